@@ -8,6 +8,7 @@ import sys
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
+from itertools import chain, islice
 from pathlib import Path
 from typing import Any
 
@@ -51,7 +52,8 @@ def check_log(logs: object, settings: LogSettings, call: Call) -> LogCheck:
     """Check that some execution of the spec explains files or directories of logs, or events."""
     if not isinstance(logs, Iterable | os.PathLike) or isinstance(logs, Mapping | bytes):
         raise UsageError(f"logs: {logs!r:.60} is neither a path nor a list of paths or events")
-    given: list[Any] = [logs] if isinstance(logs, str | os.PathLike) else list(logs)
+    rest: Iterator[Any] = iter([logs] if isinstance(logs, str | os.PathLike) else logs)
+    given = list(islice(rest, 1))
     one, timeout = compile_file(settings.spec), settings.timeout
     call.begin(one.model.name)
     began, module, reader = time.monotonic(), module_of(one.protocol), Reader(_mapper(settings.map))
@@ -73,7 +75,7 @@ def check_log(logs: object, settings: LogSettings, call: Call) -> LogCheck:
     )
 
     def records() -> Iterator[Record]:
-        for number, record in enumerate(_records(reader, given)):
+        for number, record in enumerate(_records(reader, given, rest)):
             if not number % 2000:
                 call.advance(reader.total, None, "lines read")
             yield record
@@ -89,11 +91,11 @@ def check_log(logs: object, settings: LogSettings, call: Call) -> LogCheck:
     return document
 
 
-def _records(reader: Reader, given: Sequence[Any]) -> Iterator[Record]:
-    if all(isinstance(item, Mapping) for item in given):
-        yield from reader.given("<events>", given)
+def _records(reader: Reader, first: Sequence[Any], rest: Iterator[Any]) -> Iterator[Record]:
+    if all(isinstance(item, Mapping) for item in first):
+        yield from reader.given("<events>", map(_event, chain(first, rest)))
         return
-    paths = [path_of("logs", item) for item in given]
+    paths = [path_of("logs", item) for item in chain(first, rest)]
     for path in paths:
         if path.is_dir() and not (own := listing([path])).files:
             others = "".join(f"\n  left out {file}: {why}" for file, why in own.left_out.items())
@@ -109,6 +111,12 @@ def _records(reader: Reader, given: Sequence[Any]) -> Iterator[Record]:
                 "give its directory alone, without the options for logs"
             )
     yield from reader.files(found)
+
+
+def _event(item: object) -> object:
+    if not isinstance(item, Mapping):
+        raise UsageError(f"logs: {item!r:.60} is not an event; give either events or paths")
+    return item
 
 
 def _texts(option: str, value: object) -> list[str]:

@@ -7,7 +7,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from itertools import islice
+from itertools import chain, islice
 from pathlib import Path
 from typing import Any, Final, Literal
 
@@ -17,8 +17,9 @@ from accordant_runtime.contract import Module, NodeId, Role
 from accordant.conformance.logs.decide import Limits, Unexplained, decide, passes
 from accordant.conformance.logs.events import MISSING, Line, Vocabulary
 from accordant.conformance.logs.files import LogError, Reader, Source
-from accordant.conformance.logs.nodes import Decoder, Logged, Members, by_node, find_members
+from accordant.conformance.logs.nodes import Decoder, Logged, Members, find_members, resolved
 from accordant.conformance.logs.search import Search, path
+from accordant.conformance.logs.spool import Spool, Store
 from accordant.conformance.logs.system import Freedoms, Steps, System
 from accordant.model.system import Model
 
@@ -91,22 +92,31 @@ def check_log(
 ) -> LogVerdict:
     """Search for an execution of the model that explains the records. Raises `LogError`."""
     vocabulary, decoder = Vocabulary(model, module), Decoder(module)
-    lines, values = _read(vocabulary, decoder, reader, records)
-    members = find_members(module, lines, decoder.nodes, options.nodes)
-    own = by_node(vocabulary, members, lines)
-    if decoder.bare:
+    read, kinds = _read(vocabulary, decoder, reader, records)
+    members = find_members(module, kinds, decoder.nodes, options.nodes)
+    if bare := bool(decoder.bare):
         owners = {module.ORDEREDS[s.name].__class__.__name__: o for s, o in model.owners.items()}
-        decoder.find_owners(lines, lambda name, n: members.roles[n] == owners[name].result.name)
-        values = [decoder.fields(line) for line in lines]
-    for line, fields in zip(lines, values, strict=True):
-        line.values = fields
+        decoder.find_owners(
+            resolved(vocabulary, members, read),
+            lambda name, n: members.roles[n] == owners[name].result.name,
+        )
+    store, events = Store(), 0
+    own = {node: Spool[Line](store) for node in members.roles}
+    writers: dict[str, set[NodeId]] = defaultdict(set)
+    present: dict[tuple[str, str], bool] = {}
+    for line in resolved(vocabulary, members, read):
+        line.values = decoder.fields(line) if bare else line.fields
+        line.fields, line.rank = (), len(own[line.node])
         if line.variables:
             role = members.roles[line.node]
             line.variables = decoder.variables(line, role, vocabulary.variables[role])
-    del values
-    writers: dict[str, set[NodeId]] = defaultdict(set)
-    for line in lines:
+        own[line.node].append(line)
         writers[line.source.file].add(line.node)
+        events += line.counts
+        for layout, value in zip(line.event.layouts, line.values, strict=True):
+            name = line.event.name, layout.name
+            present[name] = present.get(name, False) or value is not MISSING
+    del read
     # A cut file with several nodes ends at the same moment for all of them.
     cut = {n for n, x in own.items() if x and x[-1].source.file in reader.cut}
     cut = {node for node in cut if len(writers[own[node][-1].source.file]) == 1}
@@ -114,7 +124,7 @@ def check_log(
     steps = Steps(model, module, vocabulary)
 
     def build(options: LogOptions, members: Members = members) -> System:
-        every = {node: own.get(node, []) for node in members.roles}
+        every = {node: own.get(node) or Spool(store) for node in members.roles}
         stated, optional, unsynced = (
             vocabulary.listed(f"--{name}", getattr(options, name))
             for name in ("logged", "optional", "unsynced")
@@ -137,7 +147,7 @@ def check_log(
         """Return a search that gets past the line with other options."""
         other = replace(options, **changes)
         with suppress(AccordantError):  # more nodes may need constants, or violate an assumption
-            nodes = find_members(module, lines, decoder.nodes, other.nodes)
+            nodes = find_members(module, kinds, decoder.nodes, other.nodes)
             if found is not None and passes(
                 again := Search(build(other, nodes)), found.line, short, patience
             ):
@@ -163,23 +173,25 @@ def check_log(
         ]
     elif found is None and (nested := [n for n in reader.nested if vocabulary.named(n)]):
         bounds = [f"{reader.nested[nested[0]]} names `{nested[0]}`, but was skipped; use --map"]
-    elif found is None and all(map(system.is_assumed, lines)):
+    elif found is None and all(map(system.is_assumed, chain(*own.values()))):
         bounds = ["every line may be from before the log, so none was checked; give a longer log"]
-    sources = {line.source[:2] for line in lines}
-    reached = {line.source[:2] for line in system.order[: search.level]}
+    explained = events
+    if found is not None:
+        reached, blamed = islice(system.order, search.level), found.line.source[:2]
+        explained = sum(line.counts and line.source[:2] != blamed for line in reached)
     advice: list[str] = []
     if found is not None and not system.impossible(found.line) and bounds != ["out of time"]:
         guessed = [r for r in system.nodes if r not in module.SINGLE and r not in options.nodes]
         advice += _advice(system, options, found.line, guessed, reader, retry)
     return LogVerdict(
         "unknown" if bounds else "conforms" if found is None else "deviates",
-        len(sources),
-        len(reached - {found and found.line.source[:2]}),
-        reader.total - len(sources),
+        events,
+        explained,
+        reader.total - events,
         decision.work,
         system.nodes,
         _hidden(system),
-        _absent(lines),
+        [".".join(name) for name, shown in present.items() if not shown],
         dict(sorted(decision.trail.inferred.items())),
         _warnings(vocabulary, reader) + _file_warnings(reader, writers),
         search,
@@ -238,10 +250,11 @@ def _advice(
                 f"the number of {role} nodes was guessed from the log; if there were more than "
                 f"{count}, give it, as in --nodes {role}={count + 1}"
             )
-    crashes = any(one.event.kind == "crash" for one in system.order)
+    occurring = {one.event for one in system.order}
+    crashes = any(event.kind == "crash" for event in occurring)
     if crashes and not options.unsynced and retry(unsynced=["all"]):
         yield "if the program logs a step before its writes are synced, say so with --unsynced"
-    shown = {one.event for one in system.order if one.event.kind in ("receive", "timeout")}
+    shown = {event for event in occurring if event.kind in ("receive", "timeout")}
     optional = [*options.optional, *map(str, shown)]
     if shown and (search := retry(optional=optional)):
         hidden = (move for _, move in path(search.furthest[0]) if move.line is None)
@@ -262,27 +275,33 @@ def _read(
     decoder: Decoder,
     reader: Reader,
     records: Iterable[tuple[Source, Mapping[str, Any]]],
-) -> tuple[list[Line], list[tuple[Any, ...]]]:
-    lines: list[Line] = []
-    values = []
+) -> tuple[Spool[Line], list[Line]]:
+    """Return all lines, with the module's values as their `fields`, and the first of each kind."""
+    lines, previous, telling = Spool[Line](Store()), None, False
+    kinds: dict[tuple[Any, ...], Line] = {}
     for source, record in records:
         try:
-            if (line := vocabulary.line(source, record)) is not None:
-                values.append(decoder.fields(line))
-                decoder.note_variables(line, vocabulary.variables.values())
-                line.position = len(lines)
-                lines.append(line)
+            if (line := vocabulary.line(source, record)) is None:
+                continue
+            line.fields = decoder.fields(line)
+            decoder.note_variables(line, vocabulary.variables.values())
         except LogError:
             if not source.unfinished:
                 raise
             reader.cut[source.file] = source
+            continue
+        line.position, line.counts, previous = len(lines), source[:2] != previous, source[:2]
+        telling = telling or bool(line.event.name or line.variables)
+        if (kind := (line.node, line.events, line.peer)) not in kinds:
+            kinds[kind] = line.copy()
+        lines.append(line)
     for name, source in reader.damaged.items():
         if vocabulary.named(name):  # skipping it could hide a deviation, or cause one
             raise LogError(
                 f"{source}: this `{name}` event is not valid JSON; "
                 "repair or remove the line, or read the format with --map"
             )
-    if not any(line.event.name or line.variables for line in lines):
+    if not telling:
         unknown = list(islice(vocabulary.unknown, 8))
         found = (
             f"  the log has: {', '.join(f'{name:.40}' for name in unknown)}"
@@ -302,7 +321,7 @@ def _read(
                 ]
             )
         )
-    return lines, values
+    return lines, list(kinds.values())
 
 
 def _hidden(system: System) -> dict[str, list[str]]:
@@ -320,18 +339,9 @@ def _hidden(system: System) -> dict[str, list[str]]:
     return found
 
 
-def _absent(lines: Iterable[Line]) -> list[str]:
-    shown: dict[str, bool] = {}
-    for line in lines:
-        for layout, value in zip(line.event.layouts, line.values, strict=True):
-            name = f"{line.event.name}.{layout.name}"
-            shown[name] = shown.get(name, False) or value is not MISSING
-    return [name for name, present in shown.items() if not present]
-
-
 def _warnings(vocabulary: Vocabulary, reader: Reader) -> list[str]:
     found = list(vocabulary.advice.values())
-    for name, source in islice(vocabulary.unknown.items(), 1000):
+    for name, source in vocabulary.unknown.items():
         if (near := vocabulary.suggestion(name)) is not None:
             found.append(
                 f"{source}: the spec has no event `{name}`, so such lines are skipped; "

@@ -8,7 +8,7 @@ node. If none could, the search need not deliver any, nor move their senders.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from itertools import pairwise
 from typing import Any
 
@@ -17,6 +17,7 @@ from accordant_runtime.contract import NodeId
 from accordant.conformance.logs.events import EFFECTS, Line
 from accordant.conformance.logs.handlers import Handler, Input
 from accordant.conformance.logs.network import Packet, atoms
+from accordant.conformance.logs.spool import Spool, Store
 from accordant.conformance.logs.system import System
 from accordant.conformance.logs.unsynced import Changes
 from accordant.model import forms
@@ -51,6 +52,7 @@ class Counters:
             if symbol.kind == "variable" and len(symbol.arguments) == 1
             if symbol.result in self._sorts
         }
+        self._symbols = {symbol.name: symbol for symbol in self._variables}
         rising = self._variables - {
             update.symbol
             for action in model.actions
@@ -58,17 +60,25 @@ class Counters:
             if update.symbol in self._variables
             if not _never_lowers(action, update, self._sorts[update.symbol.result])
         }
-        self._ceilings: dict[Line | None, dict[Symbol, Any]] = {}
-        for lines in system.lines.values() if rising else ():
-            self._find_ceilings(lines, rising)
+        store = Store()
+        self._backwards = {
+            node: Spool(store, self._find_ceilings(lines, rising))
+            for node, lines in system.lines.items()
+            if rising and system.stated_names[node]
+        }
 
-    def _find_ceilings(self, lines: Sequence[Line], rising: set[Symbol]) -> None:
-        """Note for each line the next values that are stated, unless a crash may undo them.
+    def _ceilings(self, line: Line | None) -> Mapping[Symbol, Any]:
+        if line is None or (own := self._backwards.get(line.node)) is None:
+            return {}
+        return {self._symbols[name]: x for name, x in own[len(own) - 1 - line.rank].items()}
+
+    def _find_ceilings(self, lines: Spool[Line], rising: set[Symbol]) -> Iterator[dict[str, Any]]:
+        """Yield for each line, backwards, the next stated values, unless a crash may undo them.
 
         An effect does not look beyond its own step. If a later statement is wrong, it would
         otherwise get the blame.
         """
-        later, found = "", dict[Symbol, Any]()
+        later, found = "", dict[str, Any]()
         for line in reversed(lines):
             last_effect = line.event.kind in EFFECTS and later not in EFFECTS
             if last_effect or (later == "crash" and line in self._system.losable):
@@ -76,14 +86,13 @@ class Counters:
             for symbol, rows in (
                 x for own in self._system.stated(line).values() for x in own.items()
             ):
-                found = found | {symbol: rows[line.node,]} if symbol in rising else found
-            if found:
-                self._ceilings[line] = found
+                found = found | {symbol.name: rows[line.node,]} if symbol in rising else found
+            yield found
             later = line.event.kind
 
     def overshoots(self, line: Line | None, change: Changes) -> bool:
         """Whether a change before a node's next line raises a variable above what it states."""
-        ceilings = self._ceilings.get(line, {})
+        ceilings = self._ceilings(line)
         return any(
             x > ceilings[s] for s in ceilings.keys() & change for x in change[s].put.values()
         )
@@ -107,7 +116,7 @@ class Counters:
             yield None
             return
         own: Iterator[Any] = (now.functions[s].get((node,), 0) for s in self._variables)
-        held = sorted({0, *own, *self._ceilings.get(line, {}).values()})
+        held = sorted({0, *own, *self._ceilings(line).values()})
 
         def given(value: int) -> dict[Var, Any]:
             return known | {variable: system.abstraction.element(variable.sort, value)}

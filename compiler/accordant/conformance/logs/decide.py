@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
+from functools import cache
 from typing import Final
 
 from accordant_runtime.contract import NodeId
@@ -15,15 +15,12 @@ from accordant.conformance.logs.explain import (
     describe,
     explain,
     never_sent,
-    variable_texts,
     worth_logging,
 )
-from accordant.conformance.logs.moves import State
-from accordant.conformance.logs.search import Search, path
+from accordant.conformance.logs.forgetting import PER_LINE, forget, settle, trail_of
+from accordant.conformance.logs.moves import Trail
+from accordant.conformance.logs.search import Search
 from accordant.conformance.logs.system import System
-
-_PER_LINE: Final = 30
-"""Further attempts for each line before it: a rejection must rule out their other explanations."""
 
 _STALLED: Final = 2_000
 """After so many attempts for one line, each node is checked alone."""
@@ -31,7 +28,7 @@ _STALLED: Final = 2_000
 _BATCH: Final = 500
 
 WINDOW: Final = 2_000
-"""How many explained lines a search keeps states for. It then forgets all but the last tenth."""
+"""How many explained lines a search keeps states for. It then drops all but the last tenth."""
 
 
 @dataclass(frozen=True)
@@ -52,33 +49,6 @@ class Unexplained:
     first: bool = True
 
 
-@dataclass
-class Trail:
-    """What an execution has that the log does not show: hidden steps, losses and assumptions."""
-
-    inferred: Counter[str] = field(default_factory=Counter)
-    lost: list[str] = field(default_factory=list)
-    assumed: list[str] = field(default_factory=list)
-
-    def add(self, search: Search, end: State) -> None:
-        """Add the steps from the root of a search to a state."""
-        system = search.system
-        for state, move in reversed(list(path(end))):
-            if state.note is not None and state.note[0] == "lost":
-                self.lost.append(state.note[1])
-            elif state.note is not None:
-                search.goto(state)
-                layout = system.variables[system.members.roles[move.node]][state.note[1]]
-                value = variable_texts(system, move.node, [layout])[layout.name]
-                self.assumed.append(f"{move.node} began with {layout.name} = {value}")
-            elif move.line is None:
-                self.inferred[str(move.event)] += 1
-            elif move.line in system.leftover and move.due is None:
-                self.assumed.append(f"{move.line.source} is of a step that began before the log")
-            elif move.granted:
-                self.assumed.append(f"{move.line.source} receives a message from before the log")
-
-
 @dataclass(frozen=True)
 class Decision:
     """The last search, the line that it does not explain, and what limited it.
@@ -97,87 +67,100 @@ def decide(build: Callable[[], System], limits: Limits) -> Decision:
     """Search for an execution of the system that `build` returns in its initial state.
 
     The first search forgets old states, so it can only succeed. If it has done so and gets stuck,
-    a second one starts over and keeps them all.
+    and no node is wrong by itself, a thorough one starts over.
     """
-    search, trail, work = Search(build()), Trail(), 0
-    total, in_time = len(search.system.order), True
+    search, work = Search(build()), 0
+    total, nodes, in_time = search.total, list(search.system.lines), True
     patience = min(10 * _STALLED, limits.attempts)
     while search.line is not None and not search.exhausted:
-        if search.stalled >= (patience if search.root.level else min(_STALLED, patience)):
+        if search.stalled >= (patience if search.forgot else min(_STALLED, patience)):
             break
         if not (in_time := limits.goes_on(search.level, total)):
             break
-        _forget(search, trail)
+        _forget(search)
         search.run(min(_BATCH, limits.attempts))
-    if search.root.level and search.line is not None and in_time:
-        search, trail, work = Search(build()), Trail(), search.work
-    found: Unexplained | None
-    if search.line is not None and not in_time:
+
+    @cache
+    def alone(node: NodeId) -> Unexplained | None:
+        return _alone(build(), node, limits.attempts, lambda: limits.goes_on(search.level, total))
+
+    def refute(line: Line) -> Unexplained | None:
+        found = next(filter(None, map(alone, (line.node, *nodes))), None)
+        if found is None:
+            return None
+        return _unexplained(search) if found.line == line else replace(found, first=False)
+
+    found, bounds, line = None, list[str](), search.line
+    if line is not None and not in_time:
         found, bounds = _unexplained(search), ["out of time"]
-    else:
-        found, bounds = _to_the_end(search, limits)
+    elif line is not None and search.forgot and not search.system.impossible(line):
+        found = refute(line)
+        if found is None:
+            search, work = Search(build()), search.work
+    if found is None:
+        found, bounds = _to_the_end(search, build, limits, refute)
     if (found is None or bounds) and (blocked := _blocked(search.system)) is not None:
         found, bounds = replace(blocked, first=found is None), []
-    trail.add(search, search.furthest[0])
-    return Decision(search, trail, work + search.work, found, bounds)
+    return Decision(search, trail_of(search, search.furthest[0]), work + search.work, found, bounds)
 
 
-def _forget(search: Search, trail: Trail | None = None) -> None:
-    if search.level - search.root.level >= WINDOW:
-        kept = search.level - WINDOW // 10
-        root = next((s for s, _ in path(search.furthest[0]) if s.level <= kept), search.root)
-        if root.level > search.root.level:
-            if trail is not None:
-                trail.add(search, root)
-            search.start_at(root)
+def _forget(search: Search) -> None:
+    if search.level - search.floor >= WINDOW:
+        forget(search, search.level - WINDOW // 10)
 
 
-def _to_the_end(search: Search, limits: Limits) -> tuple[Unexplained | None, list[str]]:
+def _thoroughly(search: Search, attempts: int) -> Iterator[None]:
+    """Run a search, a batch at a time, and drop old states without loss as long as that works.
+
+    After that, it keeps the states of more lines, as many as the limit of attempts warrants.
+    """
+    settles, most = True, max(WINDOW, attempts // 10)
+    while True:
+        if settles and search.level - search.floor >= WINDOW:
+            settles = settle(search, search.level - WINDOW // 10, attempts // 5)
+        elif search.level - search.floor >= 2 * most:
+            forget(search, search.level - most)
+        search.run(min(_BATCH, attempts))
+        yield
+
+
+def _to_the_end(
+    search: Search,
+    build: Callable[[], System],
+    limits: Limits,
+    refute: Callable[[Line], Unexplained | None],
+) -> tuple[Unexplained | None, list[str]]:
     """Return a line that is not explained, if any, and what limited the search for it."""
-    system, bounds = search.system, []
-    total = len(system.order)
-    refuted: dict[NodeId, Unexplained | None] = {}
-
-    def refute(node: NodeId) -> Unexplained | None:
-        if node not in refuted:
-            search.goto(search.root)
-            refuted[node] = _alone(
-                system, node, limits.attempts, lambda: limits.goes_on(search.level, total)
-            )
-        return refuted[node]
-
-    def refute_any(line: Line) -> Unexplained | None:
-        alone = next(filter(None, map(refute, (line.node, *system.lines))), None)
-        if alone is None:
-            return None
-        return _unexplained(search) if alone.line is line else replace(alone, first=False)
-
+    system, bounds, batches = search.system, [], _thoroughly(search, limits.attempts)
     while (line := search.line) is not None:
         if system.impossible(line):
             break
         if search.exhausted:
             bounds = [*search.moves.bounds, *_too_early(search, line)]
+            if search.forgot:
+                first = system.order[search.floor].source
+                bounds.append(f"choices before {first} were not revised; raise --search")
             break
-        if search.stalled >= _STALLED and (alone := refute_any(line)):
+        if search.stalled >= _STALLED and (alone := refute(line)):
             return alone, []
         if search.stalled >= _STALLED and (blocked := _blocked(system)):
             return replace(blocked, first=False), []
-        if search.stalled >= limits.attempts + _PER_LINE * search.level:
+        if search.stalled >= limits.attempts + PER_LINE * (search.level - search.floor):
             events = ", ".join(worth_logging(system, line))
             advice = f"to decide this line, also log {events}; or else " if events else ""
             limit = f"the search reached its limit of {limits.attempts:,} steps"
             bounds = [*filter(None, [search.unstated]), f"{limit}; {advice}raise --search"]
             break
-        if not limits.goes_on(search.level, total):
+        if not limits.goes_on(search.level, search.total):
             bounds = ["out of time"]
             break
-        search.run(min(_BATCH, limits.attempts))
+        next(batches)
     if line is None:
         return None, []
     found = _unexplained(search)
     if not bounds:
-        return _cause(search, line, limits) or found, []
-    return (alone, []) if (alone := refute_any(line)) else (found, bounds)
+        return _cause(search, build, line, limits) or found, []
+    return (alone, []) if (alone := refute(line)) else (found, bounds)
 
 
 def _too_early(search: Search, line: Line) -> Iterator[str]:
@@ -197,19 +180,19 @@ def _alone(
     That spares the search the combinations of all nodes' hidden states.
     """
     search = Search(system, node)
-    try:
-        while search.line is not None and not search.moves.bounds and goes_on():
-            if search.exhausted:
-                return _unexplained(search)
-            if search.stalled >= attempts // 5 + _PER_LINE * search.level:
-                break
-            search.run(_BATCH)
-        return None
-    finally:
-        search.goto(search.root)
+    batches = _thoroughly(search, attempts)
+    while search.line is not None and not (search.moves.bounds or search.forgot) and goes_on():
+        if search.exhausted:
+            return _unexplained(search)
+        if search.stalled >= attempts // 5 + PER_LINE * (search.level - search.floor):
+            break
+        next(batches)
+    return None
 
 
-def _cause(search: Search, line: Line, limits: Limits) -> Unexplained | None:
+def _cause(
+    search: Search, build: Callable[[], System], line: Line, limits: Limits
+) -> Unexplained | None:
     """Return a line of another node that keeps a rejected line from getting its messages.
 
     A second search grants the rejected line and all later ones their messages. A line at which a
@@ -217,21 +200,17 @@ def _cause(search: Search, line: Line, limits: Limits) -> Unexplained | None:
     """
     system, state = search.system, search.furthest[0]
     triggers = (line.event, *(event for event, _ in search.moves.hidden(state, line.node)))
-    others = (
-        lines[search.reach[node] :] for node, lines in system.lines.items() if node != line.node
-    )
-    stuck = [rest[0] for rest in others if rest]
+    others = ((own, search.reach[n]) for n, own in system.lines.items() if n != line.node)
+    stuck = [own[reach] for own, reach in others if reach < len(own)]
     if not any(event.kind == "receive" for event in triggers) or not (stuck or system.blocked):
         return None
-    search.goto(search.root)
-    again, cause = Search(system, trusted=line), None
+    again, cause = Search(build(), trusted=line), None
     last = system.order[-1] if system.blocked else max([line, *stuck], key=lambda x: x.position)
     limits = replace(limits, attempts=min(_STALLED, limits.attempts))
-    if passes(again, line, limits, 0.25, forgets=False):
-        passes(again, last, limits, forgets=False)
+    if passes(again, line, limits, 0.25):
+        passes(again, last, limits)
         sender = system.blocked and again.line and again.line.node == system.blocked[0].peer
         cause = _unexplained(again) if sender or again.line in stuck else _blocked(system)
-    again.goto(again.root)
     if cause is None:
         return None
     reason = f"{cause.explanation.reason}; {line.source} is not explained either"
@@ -245,19 +224,17 @@ def _blocked(system: System) -> Unexplained | None:
     return Unexplained(receive, _event(system, receive), never_sent(system, receive, later))
 
 
-def passes(
-    search: Search, line: Line, limits: Limits, patience: float = 1, forgets: bool = True
-) -> bool:
+def passes(search: Search, line: Line, limits: Limits, patience: float = 1) -> bool:
     """Whether a search explains all lines up to this one, which gets `patience` times the limit."""
-    order = search.system.order
-    if line.position >= len(order) or order[line.position] is not line:
+    own = search.system.lines[line.node]
+    if line.rank >= len(own):
         return False
-    while search.level <= line.position:
-        stalled = search.stalled >= limits.attempts * (patience if search.line is line else 1)
-        if search.exhausted or stalled or not limits.goes_on(search.level, len(order)):
+    position = own[line.rank].position  # other options can give another order
+    while search.level <= position:
+        stalled = search.stalled >= limits.attempts * (patience if search.line == line else 1)
+        if search.exhausted or stalled or not limits.goes_on(search.level, search.total):
             return False
-        if forgets:
-            _forget(search)
+        _forget(search)
         search.run(_BATCH // 10)
     return True
 

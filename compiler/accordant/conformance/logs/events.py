@@ -15,11 +15,12 @@ from accordant_runtime.types import Shape, Types
 from accordant.conformance.actions import flat_shape
 from accordant.conformance.logs.files import LogError, Source
 from accordant.conformance.logs.handlers import event_of
+from accordant.conformance.logs.spool import Shared
 from accordant.model.layout import FieldLayout
 from accordant.model.system import Model
 from accordant.model.term import Sort
 
-MISSING: Final[Any] = type("Missing", (), {"__repr__": lambda _: "_"})()
+MISSING: Final[Any] = type("Missing", (Shared,), {"__repr__": lambda _: "_"})()
 """The value of a field that a line does not have."""
 
 EFFECTS: Final = ("send", "output")
@@ -32,9 +33,12 @@ _VERBS: Final = {
 _LIFECYCLE: Final = {"start": "start", "crash": "crash", "restart": "restart", "recover": "restart"}
 _RESERVED: Final = ("node", "event", "from", "to", "fields")
 
+_NAMES: Final = 1000
+"""How many names of unrelated events are remembered. Some logs have another one in each line."""
+
 
 @dataclass(eq=False)
-class Event:
+class Event(Shared):
     """A kind of event, such as `send Vote`. `roles` are those whose nodes can have it.
 
     `peers` are the roles at the other end of a message. `layouts` and `shapes` describe the fields
@@ -57,7 +61,7 @@ class Line:
     """An event in a log. `events` has all that it may be, until the node's role decides.
 
     `values` are its fields, first as JSON and then as the module's values; so are the `variables`
-    that it states. `fields` are as in `effects.Occurrence`.
+    that it states. `fields` are as in `effects.Occurrence`. Copies of a line are equal.
     """
 
     source: Source
@@ -69,6 +73,26 @@ class Line:
     fields: tuple[Any, ...] = ()
     position: int = 0  # in the causal order
     rank: int = 0  # among the lines of its node
+    counts: bool = False  # it is the first event of its source
+
+    def _parts(self) -> tuple[Any, ...]:
+        return (
+            *(self.source, self.node, self.events, self.peer, self.values, self.variables),
+            *(self.fields, self.position, self.rank, self.counts),
+        )
+
+    def copy(self) -> Line:
+        """Return an equal line."""
+        return Line(*self._parts())
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Line, self._parts()
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Line) and self.rank == other.rank and self.node == other.node
+
+    def __hash__(self) -> int:
+        return self.rank
 
     @property
     def event(self) -> Event:
@@ -151,7 +175,10 @@ class Vocabulary:
             found = [event for event in events if event.name == name]
             if not found and kind is None and text.lower() in _LIFECYCLE:
                 found = self._by_name[_LIFECYCLE[text.lower()], ""]
-            self._named[text] = found or [e for e in events if folded(e.name) == folded(name)]
+            found = found or [e for e in events if folded(e.name) == folded(name)]
+            if not found and len(self._named) > _NAMES:
+                return found
+            self._named[text] = found
         return self._named[text]
 
     def suggestion(self, text: str) -> str | None:
@@ -188,7 +215,8 @@ class Vocabulary:
         if not isinstance(text, str):
             return None
         if not (events := self.named(text)):
-            self.unknown.setdefault(text, source)
+            if len(self.unknown) < _NAMES:
+                self.unknown.setdefault(text, source)
             return self._statement(source, record)
         node, sender, receiver = (_node(source, record, key) for key in ("node", "from", "to"))
         if node is None:

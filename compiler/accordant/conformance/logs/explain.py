@@ -255,7 +255,7 @@ def explain(search: Search) -> Explanation:
     """Explain the first line that a search did not explain."""
     system, line = search.system, search.line
     assert line is not None
-    if search.mismatch is not None and search.mismatch[0] is line:
+    if search.mismatch is not None and search.mismatch[0] == line:
         return _mismatch(search, *search.mismatch)
     allowed: dict[str, None] = {}
     for state in reversed(search.furthest):

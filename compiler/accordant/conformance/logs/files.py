@@ -2,34 +2,33 @@
 
 from __future__ import annotations
 
+import codecs
 import inspect
 import json
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
-from itertools import groupby
+from functools import partial
+from itertools import chain, dropwhile, groupby, islice
 from pathlib import Path
 from typing import Any, NamedTuple, TypeAlias
 
-from accordant_common.errors import AccordantError
 from accordant_common.text_files import encoding_of
 
 from accordant.conformance.logs.rotation import Listing
-from accordant.conformance.logs.unpack import decompressed, docker_record
+from accordant.conformance.logs.spool import LogError as LogError
+from accordant.conformance.logs.spool import Spool, Store
+from accordant.conformance.logs.unpack import BLOCK, decompressed, docker_record
 
 Mapper: TypeAlias = Callable[..., Any]
 """Takes a line, and the log's path if it has a second parameter. Returns None, or events."""
 
-_SAMPLE = 1 << 22
-"""How many bytes of a left-out file are searched for events, unless it is named after a log."""
+_SAMPLE = 64
+"""How many blocks of a left-out file are searched for events, unless it is named after a log."""
 
 _NO_LOGS = (".py", ".pyc", ".accord", ".md", ".html", ".xml", ".sarif")
 """Sources and reports, which may quote events."""
-
-
-class LogError(AccordantError):
-    """A log cannot be checked; the message says where and what to do."""
 
 
 class Source(NamedTuple):
@@ -82,19 +81,26 @@ class Reader:
         """Yield the records of the listed files."""
         self.listing = listing
         for self._log, group in groupby(listing.files, lambda file: file.log):
-            lines: list[Source] = []
-            previous = ""
-            for file in group:
-                if previous in self._truncated:
-                    listing.gaps.append(f"lines are missing at the end of {previous}")
-                previous, more = str(file.path), self._lines(file.path)
-                if lines and more and lines[-1].unfinished and not _json(more[0].text)[0]:
-                    whole = lines[-1].text + more[0].text  # the rotation may have split a line
+            yield from self._unwrapped(self._rotations(file.path for file in group))
+
+    def _rotations(self, paths: Iterable[Path]) -> Iterator[Source]:
+        """Yield the lines of one log's files."""
+        last, previous = None, ""
+        for path in paths:
+            if previous in self._truncated:
+                self.listing.gaps.append(f"lines are missing at the end of {previous}")
+            previous = str(path)
+            for index, line in enumerate(self._lines(path)):
+                if last and last.unfinished and not index and not _json(line.text)[0]:
+                    whole = last.text + line.text  # the rotation may have split a line
                     if _json(whole)[0]:
-                        lines[-1] = lines[-1]._replace(text=whole, unfinished=False)
-                        del more[0]
-                lines += more
-            yield from self._unwrapped(lines)
+                        last = last._replace(text=whole, unfinished=False)
+                        continue
+                if last:
+                    yield last
+                last = line
+        if last:
+            yield last
 
     def sample(self, path: Path) -> Iterator[Mapping[str, Any]]:
         """Yield the records at the start of a left-out file, unless it repeats one that is read."""
@@ -104,47 +110,48 @@ class Reader:
         other._log = path
         with suppress(LogError):
             related = any(path.name.startswith(file.log.stem) for file in self.listing.files)
-            lines = other._lines(path, -1 if related else _SAMPLE)
+            lines = other._lines(path, None if related else _SAMPLE)
             if (original := self.listing.copies.get(path)) is not None:
-                known = {line.text for line in other._lines(original)}
-                lines = [line for line in lines if line.text not in known and not line.unfinished]
+                lines = _not_among(lines, partial(other._lines, original))
             for line in _joined(lines):
                 with suppress(LogError):
                     yield from (record for _, record in other._records(line, line.text))
         yield from ({"event": name} for name in other.damaged)
 
-    def _lines(self, path: Path, limit: int = -1) -> list[Source]:
+    def _blocks(self, path: Path, limit: int | None) -> Iterator[bytes]:
         try:
             with path.open("rb") as file:
-                data, complete = decompressed(file.read(limit))
+                yield from decompressed(islice(iter(partial(file.read, BLOCK), b""), limit))
+        except EOFError:
+            self._truncated.add(str(path))
+            self.warnings.append(f"{path}: the compressed data ends early, so lines may be missing")
         except OSError as error:
             raise LogError(f"cannot read {path}: {error.strerror}") from None
         except ValueError as error:
             raise LogError(f"cannot read {path}: {error}") from None
-        name, (mark, encoding) = str(path), encoding_of(data)
-        if not complete:
-            self._truncated.add(name)
-            self.warnings.append(f"{name}: the compressed data ends early, so lines may be missing")
-        texts = re.split("\r*\n|\r", data[len(mark) :].decode(encoding, "backslashreplace"))
-        lines = [
-            Source(name, number, text, number == len(texts) and not _json(text)[0])
-            for number, text in enumerate(texts, 1)
-            if text.strip()
-        ]
-        self.lengths[name] = len(lines)
-        return lines
 
-    def _unwrapped(self, lines: list[Source]) -> Iterator[Record]:
+    def _lines(self, path: Path, limit: int | None = None) -> Iterator[Source]:
+        name, length = str(path), 0
+        for number, (text, last) in enumerate(_texts(self._blocks(path, limit)), 1):
+            if text.strip():
+                length += 1
+                yield Source(name, number, text, last and not _json(text)[0])
+        self.lengths[name] = length
+
+    def _unwrapped(self, lines: Iterable[Source]) -> Iterator[Record]:
         """Yield a log's records. A map function may expect Docker's records or their text."""
-        inner, total = list(_joined(lines)), self.total
-        if self._mapper is None or inner == lines:
-            yield from (record for line in inner for record in self._records(line, line.text))
+        store, total = Store(), self.total
+        if self._mapper is not None:
+            lines = Spool(store, lines)
+        if self._mapper is None or not any(docker_record(line.text) for line in lines):
+            yield from (r for line in _joined(lines) for r in self._records(line, line.text))
             return
         errors = []
-        for attempt in (inner, lines):
+        for attempt in (_joined(lines), lines):
             self.total, cut = total, dict(self.cut)
             try:
-                if found := [r for line in attempt for r in self._records(line, line.text)]:
+                records = (r for line in attempt for r in self._records(line, line.text))
+                if found := Spool(store, records):
                     yield from found
                     return
             except LogError as error:
@@ -196,6 +203,37 @@ class Reader:
                 "  return None for a line that is not an event"
             ) from None
         return [] if found is None else [found]
+
+
+def _texts(blocks: Iterator[bytes]) -> Iterator[tuple[str, bool]]:
+    """Yield the lines of a file, and whether each is the last one, which no line break ends."""
+    start = b""
+    while len(start) < BLOCK and (block := next(blocks, None)) is not None:
+        start += block
+    mark, encoding = encoding_of(start)
+    decoder = codecs.getincrementaldecoder(encoding)("backslashreplace")
+    begun, returns = list[str](), ""
+    for block in chain([start[len(mark) :]], blocks, [None]):
+        text = returns + decoder.decode(block or b"", final=block is None)
+        end = len(text if block is None else text.rstrip("\r"))  # a line feed may follow
+        (*whole, rest), returns = re.split("\r*\n|\r", text[:end]), text[end:]
+        for line in whole:
+            yield "".join((*begun, line)), False
+            begun = []
+        begun.append(rest)
+    yield "".join(begun), True
+
+
+def _not_among(
+    lines: Iterable[Source], original: Callable[[], Iterator[Source]]
+) -> Iterator[Source]:
+    """Yield the complete lines that the original lacks. It is held only if the two differ."""
+    texts, known = (line.text for line in original()), None
+    for line in dropwhile(lambda line: line.text == next(texts, None), lines):
+        if not line.unfinished:
+            known = known or {line.text for line in original()}
+            if line.text not in known:
+                yield line
 
 
 def _joined(lines: Iterable[Source]) -> Iterator[Source]:

@@ -12,6 +12,7 @@ better off without, is the only move of its state.
 from __future__ import annotations
 
 import heapq
+from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain, islice
@@ -91,6 +92,15 @@ class Move(NamedTuple):
     guess: str | None = None
 
 
+@dataclass
+class Trail:
+    """What an execution has that the log does not show: hidden steps, losses and assumptions."""
+
+    inferred: Counter[str] = field(default_factory=Counter)
+    lost: list[str] = field(default_factory=list)
+    assumed: list[str] = field(default_factory=list)
+
+
 @dataclass(slots=True, eq=False)
 class State:
     """The end of an execution, stored as the difference from its `parent`.
@@ -103,7 +113,9 @@ class State:
     with its node, still have the value from before the log, which nothing has depended on.
 
     `arguments` are those of the last step. `returned` messages are in flight again, and `note` is
-    for the report: `lost` or `assumed`, with a text.
+    for the report: `lost` or `assumed`, with a text. `facts` are those that changed the `key`.
+
+    A state with a `past` stands for steps that were dropped, and has no `move`; see `forgetting`.
     """
 
     parent: State | None
@@ -125,6 +137,9 @@ class State:
     arguments: Mapping[Var, Any] = field(default_factory=dict)
     returned: Sequence[Packet] = ()
     note: tuple[str, str] | None = None
+    taken: Sequence[Packet] = ()
+    facts: Sequence[Hashable] = ()
+    past: Trail | None = None
 
     def lacks(self, node: NodeId, names: Iterable[str]) -> str | None:
         """Return one of these variables that is unknown."""
@@ -162,6 +177,7 @@ class Moves:
         self.bounds: dict[str, None] = {}
         self.index = {node: index for index, node in enumerate(system.members.roles)}
         self.order = system.order if alone is None else system.lines[alone]
+        self._lengths = {node: len(lines) for node, lines in system.lines.items()}
         self._preconditions: dict[tuple[Handler, tuple[Var, ...]], Callable[..., Any]] = {}
         self._byzantine = {layout.role.name for layout in system.model.byzantine}
         self._hidden: dict[tuple[NodeId, bool], list[tuple[Event, list[NodeId]]]] = {}
@@ -169,7 +185,7 @@ class Moves:
     def next_line(self, state: State, node: NodeId, ahead: int = 0) -> Line | None:
         """Return a node's first unexplained line, or one after it."""
         lines, at = self.system.lines[node], state.cursors[self.index[node]] + ahead
-        return lines[at] if at < len(lines) else None
+        return lines[at] if at < self._lengths[node] else None
 
     def next_event(self, state: State, node: NodeId, ahead: int = 0) -> Line | None:
         """Return what `next_line` does, but pass over lines that only state variables."""
@@ -230,7 +246,7 @@ class Moves:
         handlers = system.handlers[system.members.roles[node]]
         shown = system.logged.others[node] | system.logged.optional[node]
         layouts = system.variables[system.members.roles[node]]
-        names = {name for line in system.lines[node] for name in line.variables or ()}
+        names = system.stated_names[node]
         stated = {symbol for name in names for symbol in symbols_in(layouts[name].stored)}
 
         def visible(effect: tuple[str, str]) -> bool:

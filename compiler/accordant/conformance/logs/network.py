@@ -51,6 +51,7 @@ class Network:
         self._delivered = Counter[Packet]()
         self._queues: dict[tuple[NodeId, NodeId], list[Packet]] = defaultdict(list)
         self._heads = Counter[tuple[NodeId, NodeId]]()
+        self._dropped = Counter[tuple[NodeId, NodeId]]()  # from the front of each queue
         self._index: dict[Hashable, list[Packet]] = defaultdict(list)
         self._homes: dict[Packet, list[list[Packet]]] = {}
 
@@ -76,7 +77,7 @@ class Network:
         if order == "fifo":
             queue = self._queues[packet.sender, packet.receiver]
             queue.append(packet)
-            return ((packet, len(queue)),)
+            return ((packet, self._dropped[packet.sender, packet.receiver] + len(queue)),)
         if order is not None:
             return ((packet, count - self._delivered[packet]),)
         return (packet,) if count == 1 else ()
@@ -108,6 +109,13 @@ class Network:
         if self._order.get(packet.name) == "fifo":
             self._heads[packet.sender, packet.receiver] -= 1
 
+    def shorten(self, undoable: int) -> None:
+        """Drop what `fifo` links have delivered, except for so many messages on each."""
+        for link, queue in self._queues.items():
+            count = max(0, self._heads[link] - self._dropped[link] - undoable)
+            del queue[:count]
+            self._dropped[link] += count
+
     def order(self, name: str) -> str | None:
         """Return the guarantee of a message's links; None for default links."""
         return self._order.get(name)
@@ -128,7 +136,8 @@ class Network:
 
     def head(self, sender: NodeId, receiver: NodeId) -> Packet | None:
         """Return the oldest message on a `fifo` link."""
-        queue, head = self._queues[sender, receiver], self._heads[sender, receiver]
+        link = sender, receiver
+        queue, head = self._queues[link], self._heads[link] - self._dropped[link]
         return queue[head] if head < len(queue) else None
 
     def matching(self, line: Line, senders: Iterable[NodeId]) -> Ranked:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
@@ -14,6 +14,7 @@ from accordant_runtime.types import ClassShape, IntShape, NodeShape, Shape
 
 from accordant.conformance.logs.events import MISSING, Event, Line, Vocabulary, ambiguous
 from accordant.conformance.logs.files import LogError, Source
+from accordant.conformance.logs.spool import Spool
 
 LARGEST_COUNTER: Final = 1_000_000
 """The model's state has every value of a counter up to the largest one."""
@@ -32,11 +33,11 @@ class Decoder(PlainCodec):
         self.ordered: set[Any] = set()
         self.nodes: dict[NodeId, tuple[tuple[str, ...], Source]] = {}
         self.owners: dict[tuple[str, int], NodeId] = {}
-        self.bare: list[tuple[str, int]] = []
+        self.bare: dict[tuple[str, int], None] = {}
         self._source = Source("", 0, "")
 
     def _owner_of(self, name: str, number: int) -> NodeId:
-        self.bare.append((name, number))
+        self.bare[name, number] = None
         return self.owners.get((name, number), "")
 
     def decode(self, shape: Shape, data: Json) -> Any:
@@ -91,19 +92,19 @@ class Decoder(PlainCodec):
         first sender that a receiver names.
         """
         received: set[tuple[NodeId, tuple[str, int]]] = set()
-        own: list[tuple[NodeId, tuple[str, int]]] = []
-        named: list[tuple[NodeId, tuple[str, int]]] = []
+        own: dict[tuple[NodeId, tuple[str, int]], None] = {}
+        named: dict[tuple[NodeId, tuple[str, int]], None] = {}
         first: dict[tuple[str, int], Source] = {}
         for line in lines:
-            self.bare = []
+            self.bare = {}
             self.fields(line)
             for number in self.bare:
                 first.setdefault(number, line.source)
                 if line.event.kind == "receive":
                     received.add((line.node, number))
-                    named += [] if line.peer is None else [(line.peer, number)]
+                    named |= {} if line.peer is None else {(line.peer, number): None}
                 elif (line.node, number) not in received:
-                    own.append((line.node, number))
+                    own[line.node, number] = None
         for node, number in (*own, *(pair for pair in named if pair not in received)):
             if may_own(number[0], node):
                 self.owners.setdefault(number, node)
@@ -148,12 +149,9 @@ def find_members(
             known, first = possible.get(node, (set(module.ROLES), source))
             possible[node] = (known.intersection(roles) or known, first)
 
-    distinct: dict[tuple[Any, ...], Line] = {}
     for line in lines:
-        distinct.setdefault((line.node, line.events, line.peer), line)
-    for line in distinct.values():
         narrow(line.node, (role for event in line.events for role in event.roles), line.source)
-    for line in distinct.values():
+    for line in lines:
         if line.peer is not None:
             narrow(line.peer, (role for event in line.events for role in event.peers), line.source)
     for node, (roles, source) in mentioned.items():
@@ -210,17 +208,14 @@ def _given(
     return members, counts
 
 
-def by_node(
-    vocabulary: Vocabulary, members: Members, lines: Iterable[Line]
-) -> dict[NodeId, list[Line]]:
-    """Return each node's lines, with one event each, and a `crash` in front of each `restart`.
+def resolved(vocabulary: Vocabulary, members: Members, lines: Iterable[Line]) -> Iterator[Line]:
+    """Yield the lines with one event each, and a `crash` in front of each `restart`.
 
     A `start` that is not the node's first line is a restart.
     """
-    found: dict[NodeId, list[Line]] = {node: [] for node in members.roles}
     last: dict[NodeId, str] = {}
     for line in lines:
-        role, own = members.roles[line.node], found[line.node]
+        role = members.roles[line.node]
         if len(line.events) > 1:
             events = [event for event in line.events if role in event.roles] or [line.event]
             if len(events) > 1:
@@ -230,11 +225,10 @@ def by_node(
             line.events = (vocabulary.event(role, "restart"),)
         if line.event.kind == "restart" and last.get(line.node) != "crash":
             crash = vocabulary.event(role, "crash")
-            own.append(Line(line.source, line.node, (crash,), None, position=line.position))
-        own.append(line)
+            yield Line(line.source, line.node, (crash,), None, position=line.position)
         if line.acts:
             last[line.node] = line.event.kind
-    return found
+        yield line
 
 
 class Logged:
@@ -250,7 +244,7 @@ class Logged:
         self,
         vocabulary: Vocabulary,
         members: Members,
-        lines: Mapping[NodeId, Sequence[Line]],
+        lines: Mapping[NodeId, Spool[Line]],
         stated: frozenset[Event],
         optional: frozenset[Event],
     ) -> None:
@@ -258,8 +252,9 @@ class Logged:
         optional = optional if optional.isdisjoint(crashes) else optional | crashes
         self.optional: dict[NodeId, frozenset[Event]] = {}
         kinds: dict[str, set[tuple[Event, bool]]] = defaultdict(set)
-        for node, own in lines.items():
-            kinds[members.roles[node]].update((line.event, line.peer == node) for line in own)
+        shown = {n: {(line.event, line.peer == n) for line in own} for n, own in lines.items()}
+        for node, own in shown.items():
+            kinds[members.roles[node]] |= own
         self.others: dict[NodeId, frozenset[Event]] = {}
         self.itself: dict[NodeId, frozenset[Event]] = {}
         for node, role in members.roles.items():
@@ -274,7 +269,7 @@ class Logged:
                 others.discard(start)
             self.others[node] = frozenset(others - optional)
             self.itself[node] = frozenset(event for event, own in seen if own) - optional
-            self.optional[node] = optional.intersection(line.event for line in lines[node])
+            self.optional[node] = optional.intersection(event for event, _ in shown[node])
 
     def __call__(self, node: NodeId, event: Event, peer: NodeId | None = None) -> bool:
         """Whether the node logs an event; of a message, with this peer."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import heapq
 from collections import defaultdict
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
-from itertools import accumulate
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping
+from itertools import chain, repeat
 from typing import Any
 
 from accordant_runtime.contract import NodeId
@@ -13,6 +13,7 @@ from accordant_runtime.types import IntShape
 
 from accordant.conformance.logs.events import MISSING, Line, Vocabulary
 from accordant.conformance.logs.nodes import Logged, Members
+from accordant.conformance.logs.spool import Spool
 
 
 def _columns(line: Line) -> tuple[Any, ...]:
@@ -48,6 +49,13 @@ class _Sends:
     def explains(self, receive: Line) -> bool:
         return not self._known.isdisjoint(self._keys(receive))
 
+    def explained(self, receives: Collection[Line], lines: Iterable[Line]) -> set[Line]:
+        """Return the receives that one of the lines explains, which need not have been added."""
+        wanted = {key for receive in receives for key in self._keys(receive)}
+        sends = (line for line in lines if line.event.kind == "send")
+        found = {key for send in sends for key in self._keys(send) if key in wanted}
+        return {receive for receive in receives if not found.isdisjoint(self._keys(receive))}
+
 
 class Receives:
     """Receive lines, which contain each message that one of them can stand for."""
@@ -64,44 +72,47 @@ class Receives:
         )
 
 
-def _clock(lines: Sequence[Line]) -> list[int]:
-    """Return for each line the highest counter so far; one without any goes with the next."""
-    values, following = [], 0
-    for line in reversed(lines):
+def _clock(lines: Iterable[Line]) -> Iterator[int]:
+    """Yield for each line the highest counter so far; one without any goes with the next."""
+    highest = waiting = 0
+    for line in lines:
         fields = zip(line.event.shapes, line.values, strict=True)
         counters = (x for shape, x in fields if isinstance(shape, IntShape) and x is not MISSING)
-        values.append(following := next(counters, following))
-    return list(accumulate(reversed(values), max))
+        waiting += 1
+        if (value := next(counters, None)) is not None:
+            yield from repeat(highest := max(highest, value), waiting)
+            waiting = 0
+    yield from repeat(highest, waiting)
 
 
 def causal_order(
     vocabulary: Vocabulary,
     members: Members,
-    lines: Mapping[NodeId, Sequence[Line]],
+    lines: Mapping[NodeId, Spool[Line]],
     logged: Logged,
     cut: Collection[NodeId],
-    early: Callable[[Line], bool],
-) -> tuple[list[Line], tuple[Line, bool] | None]:
-    """Return the lines that can be ordered, and a receive that cannot, if there is one.
+    early: Collection[Line],
+    add: Callable[[Line], None],
+) -> tuple[Line, bool] | None:
+    """Pass the lines that can be ordered to `add`. Return a receive that cannot, if there is one.
 
     The receive comes with whether some later line does send its message. No execution reaches it,
     because all its possible senders log that message. `cut` nodes may have sent anything after
     their last line, and an `early` line may receive what was sent before the log. On entry,
     `Line.position` is the order of the files, which breaks ties.
     """
-    everything = [line for own in lines.values() for line in own]
-    sends, cursors = _Sends(everything), dict.fromkeys(lines, 0)
-    everywhere = _Sends(everything)
-    for line in everything:
-        if line.event.kind == "send":
-            everywhere.add(line)
+    sends, cursors = _Sends(chain(*lines.values())), dict.fromkeys(lines, 0)
     nodes = {role: members.of(role) for role in set(members.roles.values())}
-    old = {(line.event, _columns(line)) for line in everything if early(line)}
+
+    def ever_sent(receives: Collection[Line]) -> set[Line]:
+        return sends.explained(receives, chain(*lines.values())) if receives else set()
+
+    old = {(line.event, _columns(line)) for line in set(early) - ever_sent(early)}
 
     def ready(line: Line) -> bool:
         if line.event.kind != "receive" or sends.explains(line):
             return True
-        if (line.event, _columns(line)) in old and not everywhere.explains(line):
+        if (line.event, _columns(line)) in old:
             return True
         send = vocabulary.event("", "send", line.event.name)
         senders = [n for role in line.event.peers for n in nodes[role] if line.peer in (None, n)]
@@ -114,37 +125,44 @@ def causal_order(
     # clock, and lines with the same value are spread evenly.
     merged = len({frozenset(x.source.file for x in own) for own in lines.values() if own}) == 1
 
-    clocks = {node: [] if merged else _clock(own) for node, own in lines.items()}
+    clocks = {node: _clock(own) for node, own in lines.items()}
+    rest = {node: iter(own) for node, own in lines.items()}
+    heads: dict[NodeId, Line] = {}
+    entries: dict[NodeId, tuple[float, NodeId]] = {}
+    heap: list[tuple[float, NodeId]] = []
 
-    def entry(node: NodeId) -> tuple[float, NodeId]:
-        at, own = cursors[node], lines[node]
-        return own[at].position if merged else clocks[node][at] + (at + 0.5) / len(own), node
+    def advance(node: NodeId) -> bool:
+        if (line := next(rest[node], None)) is not None:
+            at = line.position
+            time = at if merged else next(clocks[node]) + (line.rank + 0.5) / len(lines[node])
+            heads[node], entries[node] = line, (time, node)
+            heapq.heappush(heap, entries[node])
+        return line is not None
 
-    heap = sorted(entry(node) for node in lines if lines[node])
-    order: list[Line] = []
+    for node in lines:
+        advance(node)
     blocked: list[NodeId] = []
-    while heap or any(early(lines[node][cursors[node]]) for node in blocked):
+    while heap or any(heads[node] in early for node in blocked):
         if released := not heap:
-            heads = (lines[node][cursors[node]] for node in blocked)
-            blocked.remove(node := min(filter(early, heads), key=lambda x: x.rank).node)
+            waiting = (heads[node] for node in blocked if heads[node] in early)
+            blocked.remove(node := min(waiting, key=lambda x: x.rank).node)
         else:
             _, node = heapq.heappop(heap)
-        line = lines[node][cursors[node]]
+        line = heads[node]
         if not released and not ready(line):
             blocked.append(node)
             continue
-        order.append(line)
+        add(line)
         cursors[node] += 1
-        more = cursors[node] < len(lines[node])
-        if more:
-            heapq.heappush(heap, entry(node))
+        more = advance(node)
         if line.event.kind == "send":
             sends.add(line)
         if line.event.kind == "send" or not more:
             while blocked:
-                heapq.heappush(heap, entry(blocked.pop()))
+                heapq.heappush(heap, entries[blocked.pop()])
     if not blocked:
-        return order, None
-    stuck = [lines[node][cursors[node]] for node in sorted(blocked, key=entry)]
-    first = min(stuck, key=everywhere.explains)
-    return order, (first, everywhere.explains(first))
+        return None
+    stuck = [heads[node] for node in sorted(blocked, key=entries.__getitem__)]
+    later = ever_sent(stuck)
+    first = min(stuck, key=later.__contains__)
+    return first, first in later

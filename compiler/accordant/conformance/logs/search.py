@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import heapq
 from collections import defaultdict
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import count
 from math import ceil, log2
@@ -82,6 +82,9 @@ class Search:
 
     `reach` is the most lines of each node that any state explains. `mismatch` is a line whose
     variables are not those after a change in a state. See `Moves` for the arguments.
+
+    No state before the line at `floor` has moves left. If the search `forgot` some that had, it is
+    not exhaustive.
     """
 
     def __init__(
@@ -92,6 +95,8 @@ class Search:
     ) -> None:
         self.system = system
         self.moves = Moves(system, alone, trusted)
+        self.total = len(self.moves.order)
+        self.forgot = False
         self.work = 0
         self.stalled = 0  # the work since `furthest` last got further
         self.reach = dict.fromkeys(system.members.roles, 0)
@@ -109,11 +114,9 @@ class Search:
 
     def start_at(self, root: State) -> None:
         """Forget all states, and search only for executions that continue this one."""
-        self.goto(root)
-        root.parent = None
-        self.moves.awaited.clear()
-        self.root, self.furthest = root, [root]
-        self._seen: set[Hashable] = {(root.key, root.cursors, root.dues)}
+        self._move_root(root)
+        self.furthest, self.floor, self.mismatch = [root], root.level, None
+        self._seen: dict[Hashable, int] = {(root.key, root.cursors, root.dues): root.level}
         self._numbers: dict[Hashable, int] = {}
         self._anonymous: set[Hashable] = set()
         self._episodes: dict[int, list[_Episode]] = defaultdict(list)  # by level
@@ -121,6 +124,55 @@ class Search:
         self._waiting = root.level - 1  # the episodes up to this level are not active
         self._paid: dict[int, float] = {}  # what the first explanation of each line cost
         self._begin(root, 0)
+
+    def _move_root(self, root: State) -> None:
+        self.goto(root)
+        self.root, root.parent, root.move = root, None, None
+        self.moves.awaited.clear()
+        self.system.network.shorten(sum(map(len, root.unsynced.values())))
+
+    def exhaust(self, level: int, each: int, attempts: int) -> bool:
+        """Try all moves that are left before a line. Return False if that takes too many attempts.
+
+        `each` is the limit for one episode. The order is depth first, which keeps `goto` short.
+        """
+        end, stalled, self._waiting = self.work + attempts, self.stalled, self.total
+        stack = [e for at in range(self.floor, level) for e in self._episodes.get(at, ())]
+        while stack and not self.moves.bounds:
+            episode, limit, more = stack[-1], min(end, self.work + each), list[_Episode]()
+            while episode.queue and self.work < limit:
+                for state, _ in self._advance(episode):
+                    self._begin(state, 0)
+                    more += self._episodes[state.level][-1:] if state.level < level else []
+            if episode.queue:
+                break
+            stack[-1:] = more
+        self._active, self._waiting, self.stalled = [], self.level, stalled
+        return not stack
+
+    def waiting(self, level: int) -> Iterator[State]:
+        """Yield the states from a line on that the search may return to."""
+        yield from self.furthest
+        if self.mismatch is not None and self.mismatch[1].level >= level:
+            yield self.mismatch[1]
+        for at, episodes in self._episodes.items():
+            yield from (entry[3] for e in episodes if at >= level for entry in e.queue)
+
+    def drop_before(self, level: int, root: State, facts: Collection[Hashable]) -> None:
+        """Drop what is known about exhausted lines. The remaining states differ in these facts.
+
+        Any other fact gets a new number if it comes up again. Equal keys still mean equal states.
+        """
+        self._move_root(root)
+        for at in range(self.floor, level):
+            self._episodes.pop(at, None)
+            self._paid.pop(at, None)
+        if self.mismatch is not None and self.mismatch[1].level < level:
+            self.mismatch = None
+        self.floor = level
+        self._seen = {key: at for key, at in self._seen.items() if at >= level}
+        self._numbers = {fact: x for fact, x in self._numbers.items() if fact in facts}
+        self._anonymous.intersection_update(facts)
 
     @property
     def level(self) -> int:
@@ -130,22 +182,20 @@ class Search:
     @property
     def line(self) -> Line | None:
         """The first line that is not explained; None if all are."""
-        return self.moves.order[self.level] if self.level < len(self.moves.order) else None
+        return self.moves.order[self.level] if self.level < self.total else None
 
     @property
     def exhausted(self) -> bool:
         """Whether there is no move left to try."""
-        return not self._active and self._waiting < self.root.level
+        return not self._active and self._waiting < self.floor
 
     def run(self, attempts: int) -> None:
         """Continue until all lines are explained, no move is left, or `attempts` are made."""
-        end, total = self.work + attempts, len(self.moves.order)
+        end, total = self.work + attempts, self.total
         while not self.exhausted and self.work < end and self.level < total:
             top, order = self.level, self.moves.order
             offset = 1.5 * log2(1 + top - self._waiting)
-            if self._waiting >= self.root.level and (
-                not self._active or offset <= self._active[0][0]
-            ):
+            if self._waiting >= self.floor and (not self._active or offset <= self._active[0][0]):
                 offset += _OTHER_NODE * (order[self._waiting].node != order[top].node)
                 episodes = self._episodes[self._waiting]
                 episodes[:] = [episode for episode in episodes if episode.queue]
@@ -188,7 +238,7 @@ class Search:
             )
 
     def _begin(self, state: State, offset: float) -> None:
-        if state.level < len(self.moves.order):
+        if state.level < self.total:
             cost = _surcharge(state)
             episode = _Episode(state.level, [(cost, 0, cost, state, None, None)], offset)
             self._episodes[state.level].append(episode)
@@ -236,12 +286,11 @@ class Search:
         while here is not there:
             if here.depth >= there.depth:
                 assert here.parent is not None
-                assert here.move is not None
                 live.move(here.undo)
                 for packet in reversed(here.sent):
                     network.unsend(packet)
-                if here.move.packet is not None:
-                    network.undeliver(here.move.packet)
+                for packet in here.taken:
+                    network.undeliver(packet)
                 for packet in here.returned:
                     network.deliver(packet)
                 here = here.parent
@@ -250,12 +299,11 @@ class Search:
                 redo.append(there)
                 there = there.parent
         for state in reversed(redo):
-            assert state.move is not None
             live.move(state.change)
             for packet in state.returned:
                 network.undeliver(packet)
-            if state.move.packet is not None:
-                network.deliver(state.move.packet)
+            for packet in state.taken:
+                network.deliver(packet)
             for packet in state.sent:
                 network.send(packet)
         self._at = target
@@ -374,7 +422,7 @@ class Search:
             differences = self.moves.differences(line)
             system.state.move(undo)
             if differences:
-                if line is self.line and (self.mismatch is None or self.mismatch[0] is not line):
+                if line == self.line and (self.mismatch is None or self.mismatch[0] != line):
                     self.mismatch = line, state, step.change
                 return
         if node in state.unsynced and step.note is None:
@@ -428,7 +476,8 @@ class Search:
             facts += [mark for one in pending[node] for mark in one.marks]
             pending = {other: steps for other, steps in pending.items() if other != node}
         key, own_key, anonymous = state.key, state.keys[index], state.anonymous
-        for at, fact in enumerate((*facts, *self._traffic(move.packet, sent, step.returned))):
+        facts += self._traffic(move.packet, sent, step.returned)
+        for at, fact in enumerate(facts):
             if (number := self._numbers.get(fact)) is None:
                 ignored = type(fact) is Packet and system.unreceived(fact)
                 number = self._numbers[fact] = 0 if ignored else self._random.getrandbits(128)
@@ -446,13 +495,13 @@ class Search:
         all_dues = (*state.dues[:index], dues, *state.dues[index + 1 :])
         if (key, cursors, all_dues) in self._seen:
             return
-        self._seen.add((key, cursors, all_dues))
         self.reach[node] = max(self.reach[node], cursors[index])
         level, order = state.level, self.moves.order
-        while (
-            level < len(order) and order[level].rank < cursors[self.moves.index[order[level].node]]
-        ):
+        while explains and level < self.total:
+            if (line := order[level]).rank >= cursors[self.moves.index[line.node]]:
+                break
             level += 1
+        self._seen[key, cursors, all_dues] = level
         picked = state.picked
         for variable in move.handler.action.fresh if move.handler else ():
             if isinstance(system.sorts[variable.sort], OrderedSort):
@@ -479,6 +528,8 @@ class Search:
             step.arguments,
             step.returned,
             step.note,
+            () if move.packet is None else (move.packet,),
+            facts,
         )
         if level > self.level:
             self.furthest, self.stalled = [child], 0

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import islice
 from typing import Any
@@ -18,7 +18,8 @@ from accordant.conformance.logs.handlers import Handler, event_of, local_model
 from accordant.conformance.logs.network import Network, Packet
 from accordant.conformance.logs.nodes import Logged, Members
 from accordant.conformance.logs.order import Receives, causal_order
-from accordant.conformance.logs.unsynced import losable_lines
+from accordant.conformance.logs.spool import Spool, Store
+from accordant.conformance.logs.unsynced import Losable
 from accordant.conformance.logs.values import Values, successors
 from accordant.conformance.logs.variables import declared
 from accordant.finite.stepping import Change
@@ -67,7 +68,7 @@ class System:
 
     `order` has the lines that an execution can reach, and `lines` has them by node. `blocked` is a
     receive that none can reach; see `causal_order`. `cut` nodes may continue after their last line.
-    `running` nodes started before the log.
+    `running` nodes started before the log. `stated_names` are the variables in each node's lines.
     """
 
     def __init__(
@@ -76,7 +77,7 @@ class System:
         members: Members,
         cluster: Any,
         code: Mapping[NodeId, Role],
-        lines: Mapping[NodeId, Sequence[Line]],
+        lines: Mapping[NodeId, Spool[Line]],
         ordered: Collection[Any],
         freedoms: Freedoms,
         cut: Collection[NodeId],
@@ -109,24 +110,26 @@ class System:
         self.running = [n for n in lines if freedoms.mid_run and not _starts(lines[n])]
         self._early: set[Line] = set()
         self.leftover: set[Line] = set()
+        scratch, store = Store(), Store()
+        lines = {node: Spool(scratch, map(self._converted, own)) for node, own in lines.items()}
         for node, own in lines.items():
-            for rank, line in enumerate(own):
-                line.rank = rank
-                self._convert(line)
-            events = (line for line in own if line.acts)
-            self._early.update(islice(events, freedoms.mid_run))
+            self._early.update(islice((line for line in own if line.acts), freedoms.mid_run))
             if node in self.running:
                 self._join(node, (line for line in own if line.acts))
-        self.losable = set(losable_lines(lines, freedoms.unsynced, logged, cut, self.early))
-        self.order, self.blocked = causal_order(
-            self.vocabulary, members, lines, logged, cut, self.early
-        )
-        self.lines: dict[NodeId, list[Line]] = {node: [] for node in members.roles}
-        for position, line in enumerate(self.order):
-            line.position = position
-            self.lines[line.node].append(line)
+        self.losable = Losable(lines, freedoms.unsynced, logged, cut, self.early)
+        self.order = Spool[Line](store)
+        self.lines = {node: Spool[Line](store) for node in members.roles}
+        self.stated_names = {node: set[str]() for node in members.roles}
+        early = set(filter(self.early, self._early))
+        self.blocked = causal_order(self.vocabulary, members, lines, logged, cut, early, self._add)
         self.values = Values(local, self.abstraction, self.order, lambda x: self.stated(x).values())
         self._receives: dict[tuple[NodeId, str], Receives] = {}
+
+    def _add(self, line: Line) -> None:
+        line.position = len(self.order)
+        self.order.append(line)
+        self.lines[line.node].append(line)
+        self.stated_names[line.node].update(line.variables or ())
 
     def _join(self, node: NodeId, events: Iterator[Line]) -> None:
         """Let a node be up, and find the `leftover` lines: effects of one step before the log."""
@@ -203,9 +206,9 @@ class System:
                     try:
                         self.abstraction.element(one.sort, value)
                     except Foreign:
-                        continue  # `_convert` reports it, with its line
+                        continue  # `_converted` reports it, with its line
 
-    def _convert(self, line: Line) -> None:
+    def _converted(self, line: Line) -> Line:
         columns, fields = self.abstraction.columns, list[Any]()
         for layout, value in zip(line.event.layouts, line.values, strict=True):
             try:
@@ -219,8 +222,10 @@ class System:
                     fields.append(row if layout.member is None else row[0])
             except Foreign as error:
                 raise LogError(f"{line.source}: the field `{layout.name}`: {error}") from None
+        line = line.copy()  # other systems read the same lines
         line.fields = tuple(fields)
         self.stated(line)  # puts the values into their carriers
+        return line
 
     def effects(
         self, handler: Handler, arguments: Mapping[Var, Any]
@@ -248,5 +253,5 @@ class System:
         return [node for role, nodes in self.nodes.items() if role in event.peers for node in nodes]
 
 
-def _starts(lines: Sequence[Line]) -> bool:
+def _starts(lines: Iterable[Line]) -> bool:
     return next((line.event.kind for line in lines if line.acts), None) == "start"

@@ -8,9 +8,12 @@ import lzma
 import re
 import sys
 import zlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Any, Final
+
+BLOCK: Final = 1 << 16
+"""How many bytes are read or decompressed at a time."""
 
 
 def _zstd() -> Any:
@@ -35,26 +38,33 @@ _FORMATS: Final[dict[str, tuple[bytes, Callable[[], Any] | None]]] = {
 """The first bytes of each format, and its decompressor if it is supported."""
 
 
-def decompressed(data: bytes) -> tuple[bytes, bool]:
-    """Return the content of any number of streams, and whether the last one is complete.
+def decompressed(blocks: Iterator[bytes]) -> Iterator[bytes]:
+    """Yield the content of any number of streams. Text that was appended to them is kept.
 
-    Text that was appended to them is kept. Raises `ValueError`.
+    Raises `ValueError`, or `EOFError` after the content of an incomplete stream.
     """
-    parts = []
+    data = next(blocks, b"")
     while name := next((n for n, (magic, _) in _FORMATS.items() if re.match(magic, data)), None):
         if (decompressor := _FORMATS[name][1]) is None:
             raise ValueError(f"the {name} format is not supported; decompress the file first")
         try:
             stream = decompressor()
-            parts.append(stream.decompress(data))
         except ImportError as error:
             raise ValueError(f"{error}; decompress the file first") from None
-        except Exception as error:  # each format has its own class
-            raise ValueError(f"damaged {name} data ({error})") from None
-        if not stream.eof:
-            return b"".join(parts), False
+        while not stream.eof:
+            try:
+                part = stream.decompress(data, BLOCK)
+            except Exception as error:  # each format has its own class
+                raise ValueError(f"damaged {name} data ({error})") from None
+            yield part
+            data = getattr(stream, "unconsumed_tail", b"")  # the others keep it themselves
+            if not (part or data or stream.eof or (data := next(blocks, b""))):
+                raise EOFError
         data = stream.unused_data.lstrip(b"\0")
-    return b"".join((*parts, data)), True
+        while len(data) < BLOCK and (more := next(blocks, b"")):
+            data = (data + more).lstrip(b"\0")
+    yield data
+    yield from blocks
 
 
 def docker_record(line: str) -> tuple[str, str] | None:

@@ -9,8 +9,7 @@ these steps, what remains is an execution of the model.
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple, TypeAlias
 
 from accordant_runtime.contract import NodeId
@@ -19,9 +18,11 @@ from accordant.conformance.logs.events import MISSING, Event, Line
 from accordant.conformance.logs.handlers import Handler
 from accordant.conformance.logs.network import Packet
 from accordant.conformance.logs.nodes import Logged
+from accordant.conformance.logs.spool import Spool, Store
 from accordant.finite.integers import lookup
 from accordant.finite.live import LiveState
 from accordant.finite.stepping import Change
+from accordant.finite.structure import Row, Structure
 from accordant.finite.successors import Machine
 from accordant.model.term import BOOL, Symbol
 
@@ -42,37 +43,47 @@ class Unsynced(NamedTuple):
     marks: Sequence[Hashable]
 
 
-def losable_lines(
-    lines: Mapping[NodeId, Sequence[Line]],
-    unsynced: Collection[Event],
-    logged: Logged,
-    cut: Collection[NodeId],
-    early: Callable[[Line], bool],
-) -> Iterator[Line]:
-    """Yield the lines from which all lines up to a crash are `unsynced`, and may be unheard of."""
-    if not unsynced:
-        return
-    receives = (x for own in lines.values() for x in own if x.event.kind == "receive")
-    heard = {
-        (x.peer, x.event.name, x.fields) for x in receives if x.peer != x.node and not early(x)
-    }
-    for node, own in lines.items():
-        synced = set() if node in cut else _heard_of(own, heard, logged)
-        losable = False
-        for line in reversed(own):
-            if line.event.kind == "crash":
-                losable = True
-            elif (
-                losable := losable
-                and line not in synced
-                and (line.event in unsynced or not line.acts)
-            ):
-                yield line
+class Losable:
+    """The lines from which all lines up to a crash are `unsynced`, and may be unheard of."""
+
+    def __init__(
+        self,
+        lines: Mapping[NodeId, Spool[Line]],
+        unsynced: Collection[Event],
+        logged: Logged,
+        cut: Collection[NodeId],
+        early: Callable[[Line], bool],
+    ) -> None:
+        self._backwards: dict[NodeId, Spool[bool]] = {}
+        if not unsynced:
+            return
+        receives = (x for own in lines.values() for x in own if x.event.kind == "receive")
+        heard = {
+            (x.peer, x.event.name, x.fields) for x in receives if x.peer != x.node and not early(x)
+        }
+        store = Store()
+        for node, own in lines.items():
+            synced = set() if node in cut else _heard_of(own, heard, logged)
+            self._backwards[node] = Spool(store, _losable(own, unsynced, synced))
+
+    def __contains__(self, line: Line | None) -> bool:
+        if line is None or (own := self._backwards.get(line.node)) is None:
+            return False
+        return own[len(own) - 1 - line.rank]
 
 
-def _heard_of(lines: Sequence[Line], heard: Collection[Hashable], logged: Logged) -> set[Line]:
-    """Return the first line of each message that was received, and sent in only one incarnation."""
-    first: dict[Hashable, dict[int, Line]] = defaultdict(dict)
+def _losable(lines: Spool[Line], unsynced: Collection[Event], synced: set[int]) -> Iterator[bool]:
+    losable = False
+    for line in reversed(lines):
+        undone = losable and line.rank not in synced and (line.event in unsynced or not line.acts)
+        losable = undone or line.event.kind == "crash"
+        yield undone and line.event.kind != "crash"
+
+
+def _heard_of(lines: Iterable[Line], heard: Collection[Hashable], logged: Logged) -> set[int]:
+    """Return the first rank of each message that was received, and sent in only one incarnation."""
+    first: dict[Hashable, tuple[int, int, Event]] = {}
+    again: set[Hashable] = set()
     crashes, vague = 0, set[Event]()
     for line in lines:
         crashes += line.event.kind == "crash"
@@ -80,13 +91,12 @@ def _heard_of(lines: Sequence[Line], heard: Collection[Hashable], logged: Logged
             MISSING in line.fields or not logged(line.node, line.event)
         ):
             vague.add(line.event)
-        elif (
-            line.event.kind == "send"
-            and (key := (line.node, line.event.name, line.fields)) in heard
-        ):
-            first[key].setdefault(crashes, line)
-    once = (line for own in first.values() if len(own) == 1 for line in own.values())
-    return {line for line in once if line.event not in vague}
+        elif line.event.kind == "send":
+            key, own = (line.node, line.event.name, line.fields), (crashes, line.rank, line.event)
+            if key in heard and first.setdefault(key, own)[0] != crashes:
+                again.add(key)
+    once = (one for key, one in first.items() if key not in again)
+    return {rank for _, rank, event in once if event not in vague}
 
 
 def rolled_back(
@@ -108,16 +118,26 @@ def rolled_back(
     for action in (handler.action for handler in crashes):
         if (arguments := next(machine.enabled(action, now, {action.node: node}), None)) is not None:
             make(machine.changes(action, now, arguments))
-    found: dict[Symbol, Change] = {}
-    for symbol, one in (pair for change, _ in made for pair in change.items()):
-        old = found.get(symbol, Change())
-        if symbol.result == BOOL:
-            gained = frozenset((old.gained - one.lost) | (one.gained - old.lost))
-            lost = frozenset((old.lost - one.gained) | (one.lost - old.gained))
-            found[symbol] = Change(gained, lost)
-        else:
-            rows = (*old.put, *one.put)
-            found[symbol] = Change(put={r: lookup(symbol, now.functions[symbol], r) for r in rows})
+    found = net_change(now, (change for change, _ in made))
     for _, undo in reversed(made):
         live.move(undo)
     return found
+
+
+def net_change(now: Structure, changes: Iterable[Changes]) -> Changes:
+    """Return one change for several, which have led to the state `now`."""
+    rows: dict[Symbol, dict[Row, int]] = {}
+    for symbol, one in (pair for change in changes for pair in change.items()):
+        own = rows.setdefault(symbol, {})
+        for sign, changed in (1, one.gained), (-1, one.lost), (0, one.put):
+            for row in changed:
+                own[row] = own.get(row, 0) + sign
+    return {
+        symbol: Change(
+            frozenset(row for row, count in own.items() if count > 0),
+            frozenset(row for row, count in own.items() if count < 0),
+        )
+        if symbol.result == BOOL
+        else Change(put={row: lookup(symbol, now.functions[symbol], row) for row in own})
+        for symbol, own in rows.items()
+    }

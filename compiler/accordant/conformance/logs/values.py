@@ -9,16 +9,19 @@ infinite, and their candidates are a sample.
 from __future__ import annotations
 
 import heapq
+from array import array
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain, count, islice
 from math import log2
+from operator import itemgetter
 from typing import Any, NamedTuple
 
 from accordant.conformance.abstraction import Abstraction, Rows, Unnamed
 from accordant.conformance.logs.events import MISSING, Line
+from accordant.conformance.logs.spool import CHUNK, Spool, Store
 from accordant.finite.integers import OTHER
 from accordant.finite.structure import Row
 from accordant.model.layout import Flat, Leaf, Product, leaves
@@ -51,6 +54,30 @@ class Context(NamedTuple):
     inputs: int
 
 
+class _Occurrences:
+    """Values in the order of their lines. Of equal neighbours, only the last one is kept."""
+
+    def __init__(self, store: Store) -> None:
+        self._pairs = Spool[list[Any]](store)
+        self._ends = array("q")  # the last position in each full chunk
+        self._last: list[Any] = []
+
+    def add(self, position: int, value: Any) -> None:
+        if self._last and self._last[1] == value:
+            self._last[0] = position
+            return
+        if self._last and not len(self._pairs) % CHUNK:
+            self._ends.append(self._last[0])
+        self._last = [position, value]
+        self._pairs.append(self._last)
+
+    def near(self, position: int) -> list[Any]:
+        pairs, low = self._pairs, CHUNK * bisect_left(self._ends, position)
+        at = bisect_left(pairs, position, low, min(low + CHUNK, len(pairs)), key=itemgetter(0))
+        after, before = range(at, min(at + _NEAR, len(pairs))), range(max(0, at - _NEAR // 2), at)
+        return list(dict.fromkeys(pairs[index][1] for index in (*after, *reversed(before))))
+
+
 class Values:
     """The candidates for one log, whose `lines` are in causal order and have `stated` variables."""
 
@@ -58,15 +85,16 @@ class Values:
         self,
         model: Model,
         abstraction: Abstraction,
-        lines: Sequence[Line],
+        lines: Iterable[Line],
         stated: Callable[[Line], Iterable[Rows]],
     ) -> None:
         self.anonymous = False  # whether any anonymous value was a candidate so far
         self._abstraction = abstraction
         self._sorts = {declaration.sort: declaration for declaration in model.sorts}
         # The occurrences of each sort's values, in the lines of one node and (None) of all.
-        self._positions: dict[tuple[Sort, str | None], list[int]] = defaultdict(list)
-        self._values: dict[tuple[Sort, str | None], list[Any]] = defaultdict(list)
+        store = Store()
+        self._occurrences: dict[tuple[Sort, str | None], _Occurrences]
+        self._occurrences = defaultdict(lambda: _Occurrences(store))
         for line in lines:
             for layout, value in zip(line.event.layouts, line.fields, strict=True):
                 if value is not MISSING:
@@ -89,11 +117,7 @@ class Values:
             if isinstance(value, Unnamed):
                 continue  # padding
             for key in (sort, line.node), (sort, None):
-                if self._values[key][-1:] == [value]:
-                    self._positions[key][-1] = line.position
-                else:
-                    self._positions[key].append(line.position)
-                    self._values[key].append(value)
+                self._occurrences[key].add(line.position, value)
             declaration = self._sorts.get(sort)
             if isinstance(declaration, ListSort | SetSort):
                 for element in value:
@@ -135,17 +159,14 @@ class Values:
             cases = (case(index, label) for index, label in enumerate(shape.labels))
             yield from (row for _, row in heapq.merge(*cases, key=lambda pair: pair[0]))
 
-    def _near(self, key: tuple[Sort, str | None], position: int) -> list[Any]:
-        at, values = bisect_left(self._positions[key], position), self._values[key]
-        near = [*values[at : at + _NEAR], *reversed(values[max(0, at - _NEAR // 2) : at])]
-        return list(dict.fromkeys(near))
-
     def _candidates(self, sort: Sort, context: Context) -> Iterator[Any]:
         if sort == BOOL:
             yield from (True, False)
             return
         declaration, element = self._sorts[sort], self._abstraction.element
-        own, every = (self._near((sort, n), context.position) for n in (context.node, None))
+        own, every = (
+            self._occurrences[sort, n].near(context.position) for n in (context.node, None)
+        )
         near = list(dict.fromkeys([*own[:1], *every[:1], *own[1:4], *every, *own]))
         if isinstance(declaration, OpaqueSort):
             held = [value for value in context.anonymous if value.sort == sort.name]
