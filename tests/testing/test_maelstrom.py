@@ -1,11 +1,14 @@
 """Programs that speak Maelstrom's protocol: in real time, and their RPCs in the simulator."""
 
 import json
+import re
 import sys
 from pathlib import Path
+from random import Random
 
 import accordant
 import pytest
+from accordant.testing.maelstrom import network
 
 NODE = Path(__file__).with_name("maelstrom_node.py")
 WORKLOADS = ["broadcast", "g_set", "g_counter", "pn_counter"]
@@ -31,6 +34,11 @@ def test_a_correct_program_passes(workload):
     assert result.status == "no violation"
     assert result.data["real_time"]["updates"] == 12
     assert "not replayable: when the programs' timers fire" in result.text
+    steps = drawn(result)["steps"]
+    assert sum(step["name"] in ("add", "broadcast") for step in steps) == 12
+    merges = [step for step in steps if step["name"] == "merge" and step["sender"]]
+    assert merges
+    assert all(steps[step["sent"]]["node"] == step["sender"] for step in merges)
 
 
 @pytest.mark.ci
@@ -45,6 +53,51 @@ def test_replicas_must_converge(tmp_path):
     assert result.violation.name == "convergence"
     first = (tmp_path / "messages.jsonl").read_text().splitlines()[0]
     assert json.loads(first)["body"]["type"] == "init"
+
+
+def drawn(result):
+    """Return the execution on a result's page."""
+    page = re.search(r'\{"command":.*\}', result.html())[0]
+    (execution,) = json.loads(page)["parts"][0]["executions"]
+    return execution
+
+
+@pytest.mark.ci
+def test_the_drawing_ends_at_the_wrong_answer():
+    execution = drawn(run("g_set", "invents", play_timeout=120))
+    steps, last = execution["steps"], execution["steps"][-1]
+    assert (execution["tone"], last["node"], last["name"]) == ("bad", "clients", "read_ok")
+    assert last["event"].endswith("(not explained)")
+    asked = steps[last["sent"]]
+    assert (asked["node"], asked["kind"], asked["name"]) == (last["sender"], "request", "read")
+
+
+def test_a_node_hears_no_other_before_it_has_answered_init():
+    class Process:
+        def __init__(self):
+            self.got = []
+
+        def post(self, envelope):
+            self.got.append(envelope["body"]["type"])
+
+        def poll(self):
+            return []
+
+    slow = Process()
+    net = network.Network({"n0": Process(), "n1": slow}, Random(0), pytest.fail)
+
+    def delivered():
+        net.now += 1
+        net.poll()
+        return slow.got
+
+    net.send("n0", "n1", {"type": "gossip"})
+    net.send("c1", "n1", {"type": "init"})
+    assert delivered() == ["init"]
+    net.admit("n1")
+    assert delivered() == ["init", "gossip"]
+    net.send("n0", "n1", {"type": "more"})
+    assert delivered() == ["init", "gossip", "more"]
 
 
 def test_bad_input_is_refused():

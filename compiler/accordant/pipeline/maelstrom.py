@@ -8,6 +8,7 @@ import shlex
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -18,6 +19,7 @@ from accordant_runtime.membership import make_cluster, nodes
 from accordant import library
 from accordant.conformance.sequential import Sequential
 from accordant.describe.common import header
+from accordant.describe.maelstrom_steps import maelstrom_execution
 from accordant.describe.simulate import found
 from accordant.document import runs
 from accordant.errors import UsageError
@@ -111,9 +113,9 @@ def maelstrom(path: Path, settings: SimulateSettings, call: Call) -> runs.ModelB
             _command(path, programs, settings, seed) if violation else None,
         ),
     )
-    call.report(
-        document, Extras(objects={"violation": violation, "seed": seed if violation else None})
-    )
+    steps = partial(maelstrom_execution, last, one.protocol.roles[0].type.name, workload.nodes)
+    objects = {"violation": violation, "seed": seed if violation else None}
+    call.report(document, Extras(one.source, steps=steps, objects=objects))
     return document
 
 

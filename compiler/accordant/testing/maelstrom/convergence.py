@@ -35,6 +35,7 @@ class Call:
     responded: float = float("inf")
     answer: Message | None = None
     replied: str = "no answer"
+    client: str = ""
 
     def __str__(self) -> str:
         return f"{self.node}: {self.asked} -> {self.replied}"

@@ -32,7 +32,8 @@ _LONGEST_TICK: Final = 0.1
 class Network:
     """`now` is the time since the start, in seconds. The nodes `apart` do not hear the others.
 
-    `log` has every envelope with its time, and whether it was lost. `to_client` takes those that
+    `log` has every envelope with its time, and whether it was lost. `arrivals` has, by its index,
+    the time at which a node got it, and the length of the log then. `to_client` takes those that
     are for neither a node nor a service, and may raise `Misbehaved`.
     """
 
@@ -42,6 +43,7 @@ class Network:
         self.now = 0.0
         self.apart: frozenset[str] = frozenset()
         self.log: list[tuple[float, Json, bool]] = []
+        self.arrivals: dict[int, tuple[float, int]] = {}
         self._processes, self._random, self._to_client = processes, random, to_client
         self._services = services.Services()
         self._in_flight: list[tuple[float, int, Json]] = []
@@ -73,6 +75,7 @@ class Network:
         self.now += min(self._polled - before, _LONGEST_TICK)
         while self._in_flight and self._in_flight[0][0] <= self.now:
             envelope = heappop(self._in_flight)[2]
+            self.arrivals[envelope["id"]] = self.now, len(self.log)
             self._processes[envelope["dest"]].post(envelope)
         for node, process in self._processes.items():
             try:

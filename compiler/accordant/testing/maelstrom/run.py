@@ -52,12 +52,18 @@ class Plan:
 
 
 class Run:
-    """The run of a seed. It ends with a `violation`, a reason why it is `undecided`, or neither."""
+    """The run of a seed. It ends with a `violation`, a reason why it is `undecided`, or neither.
+
+    `blamed` are the calls whose answers are the violation. Each of the `partitions` has its time,
+    the length of the network's log then, and a text.
+    """
 
     def __init__(self, plan: Plan, seed: int) -> None:
         self.seed = seed
         self.updates: list[Call] = []
         self.reads: list[Call] = []
+        self.blamed: Sequence[Call] = ()
+        self.partitions: list[tuple[float, int, str]] = []
         self.violation: Violation | None = None
         self.undecided: str | None = None
         self._plan, self._workload = plan, plan.workload
@@ -114,7 +120,7 @@ class Run:
                 self._judge(check, None if converged else last, network.now - healed)
                 return
             if (wrong := check.unexplained(calls)) is not None:
-                self._fail(check, "mismatch", "answers", _unexplained(wrong))
+                self._fail(check, "mismatch", "answers", _unexplained(wrong), [wrong])
                 return
 
     def _agenda(
@@ -164,6 +170,7 @@ class Run:
             self.network.apart = frozenset(apart)
             text = f"{', '.join(sorted(apart))} cut off" if apart else "the network heals"
             self._events.append((self.network.now, text))
+            self.partitions.append((self.network.now, len(self.network.log), text))
 
     def _update(self, node: str, request: Message) -> None:
         self.updates.append(call := self._call(node, request))
@@ -177,14 +184,15 @@ class Run:
     def _call(self, node: str, request: Message) -> Call:
         body = self._workload.body(request)
         call = Call(node, request, text_of(body), self.network.now)
-        self._send(node, body, partial(self._complete, call))
+        call.client = self._send(node, body, partial(self._complete, call))
         return call
 
-    def _send(self, node: str, body: Json, on_reply: Callable[[Json], None]) -> None:
-        """Send a request from a new client, whose number is also its `msg_id`."""
+    def _send(self, node: str, body: Json, on_reply: Callable[[Json], None]) -> str:
+        """Send a request from a new client, whose number is also its `msg_id`. Return its name."""
         number = len(self._awaited) + 1
         self._awaited[f"c{number}"] = on_reply
         self.network.send(f"c{number}", node, {**body, "msg_id": number})
+        return f"c{number}"
 
     def _receive(self, envelope: Json) -> None:
         client, body = envelope["dest"], envelope["body"]
@@ -209,7 +217,7 @@ class Run:
     def _judge(self, check: Convergence, stale: Sequence[Call] | None, waited: float) -> None:
         """Give the verdict at the end. `stale` are the last reads, if they have not converged."""
         if (wrong := check.unexplained([*self.updates, *self.reads])) is not None:
-            self._fail(check, "mismatch", "answers", _unexplained(wrong))
+            self._fail(check, "mismatch", "answers", _unexplained(wrong), [wrong])
         elif stale is not None:
             states = check.final_states(stale[0].invoked)
             lines = [f"{waited:.0f} s after the last update and partition, the reads are"]
@@ -219,12 +227,15 @@ class Run:
                     lines.append(
                         f"the acknowledged updates give: {text_of(self._workload.body(due))}"
                     )
-            self._fail(check, "liveness", "convergence", "\n    ".join(lines))
+            self._fail(check, "liveness", "convergence", "\n    ".join(lines), stale)
         elif not any(call.outcome == "answered" for call in self.updates):
             self.undecided = f"no update was acknowledged, as in {self.updates[0]}"
 
-    def _fail(self, check: Convergence, kind: _Kind, name: str, detail: str) -> None:
+    def _fail(
+        self, check: Convergence, kind: _Kind, name: str, detail: str, calls: Sequence[Call]
+    ) -> None:
         if (clash := check.clash()) is None:
+            self.blamed = calls
             self._report(kind, name, detail)
         else:
             first, second = (call.asked for call in clash)

@@ -37,6 +37,7 @@ class ExecutionView {
     /** The index of the chosen step; -1 is the state before the first. */
     this.at = execution.steps.length - 1;
     this.states = statesOf(execution);
+    this.hasState = Object.keys(execution.initial).length > 0 || execution.steps.some((step) => step.changes.length);
 
     this.chart = make("div", { class: "chart" });
     this.moment = make("aside", { class: "moment", "aria-label": "Selected step" });
@@ -261,10 +262,10 @@ class ExecutionView {
         ? make("h4", {}, make("span", { class: `node role-${(this.roles.get(step.node) ?? 0) % 6}` }, step.node), " ", ...this.said(step))
         : make("h4", {}, "Before the first step"),
       step?.choices.length ? make("p", { class: "hint" }, step.choices.join(", ")) : null,
-      step ? this.changes(step) : null,
+      step && this.hasState ? this.changes(step) : null,
       step ? this.records(step) : null,
       step?.lines && this.source ? this.handler(step.lines) : null,
-      this.state(),
+      this.hasState ? this.state() : null,
       this.history(),
       !step && facts ? this.facts(facts) : null,
     ];
