@@ -75,10 +75,10 @@ def heartbeats() -> Iterator[Event]:
 
 
 def repeats() -> Iterator[Event]:
-    """Ship ten orders, and then confirm duplicates of them: the model's state does not grow."""
-    yield from islice(orders(), 70)
+    """Ship three orders, and then confirm duplicates of them: the model's state does not grow."""
+    yield from islice(orders(), 21)
     for number in count():
-        order = f"o{number % 10}"
+        order = f"o{number % 3}"
         yield {"node": "depot", "event": "Ship", "from": "shop", "order": order}
         yield from _exchange("depot", "shop", "Confirm", order=order)
 

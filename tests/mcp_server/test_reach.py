@@ -15,6 +15,20 @@ from tests.command.running import ONCE, WEAK
 PROOF = "Proved for any size that the spec's roles and parameters allow"
 POSSIBLE = f"{ONCE}\npossible stored: forall s: Store: s.kept != none\n"
 ON_DEMAND = f"{ONCE}\neventually late on demand: forall s: Store: true leads to s.kept != none\n"
+PING = """protocol Ping
+message Ping
+role Client single:
+    timer again
+    on start: arm again
+    on recover: arm again
+    on timeout again:
+        send Ping to Server
+        arm again
+role Server single:
+    heard: bool
+    on Ping: heard := true
+eventually answered when stable: forall s: Server: true leads to s.heard
+"""
 
 
 def test_a_proof_names_its_claims_and_assumptions() -> None:
@@ -43,6 +57,16 @@ def test_what_verify_has_not_proved_is_named(
     text = reach(decode(accordant.verify("x.accord", jobs=1, **options).data))
     assert expected in text
     assert (f"{PROOF}: one_value, what_is_told_is_kept." in text) == (PROOF in text) == proves
+
+
+def test_a_liveness_claim_is_named_with_what_it_assumes() -> None:
+    Path("x.accord").write_text(PING)
+    document = accordant.verify("x.accord", jobs=1, infer=False).data
+    text = reach(decode(document))
+    (claim,) = document["eventualities"]
+    assert "answered when stable is not proved" in text
+    assert claim["assumes"]
+    assert all(one in text.partition("Assumed: ")[2] for one in claim["assumes"])
 
 
 @pytest.mark.ci
