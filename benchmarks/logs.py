@@ -98,7 +98,6 @@ CASES: dict[str, tuple[Path, Callable[[], Iterator[Event]], str | None]] = {
     "elections, messages": (ELECTION, elections, None),
     "heartbeats": (ELECTION, heartbeats, None),
     "duplicates": (ORDERS, repeats, None),
-    "heartbeats, deviating": (ELECTION, heartbeats, "AppendEntries"),
     "duplicates, deviating": (ORDERS, repeats, "Confirm"),
     "orders, deviating": (ORDERS, orders, "Shipped"),
     "elections, deviating": (ELECTION, elections, "ResponseVote"),
@@ -140,10 +139,10 @@ def peak(name: str, length: int, folder: Path) -> tuple[float, str]:
 
 
 def memory(lines: int = 10_000) -> None:
-    """Print a row of peak sizes for each kind of log."""
+    """Print a row of peak sizes for logs whose model has a fixed state, and a growing one."""
     print(f"{'log':<24}{'verdict':<10}{lines:>9,} lines{10 * lines:>9,} lines")
     with tempfile.TemporaryDirectory() as folder:
-        for name in CASES:
+        for name in ("heartbeats", "duplicates, deviating", "elections, messages"):
             (short, _), (long, status) = (peak(name, n, Path(folder)) for n in (lines, 10 * lines))
             print(f"{name:<24}{status:<10}{short:>12.0f} MB{long:>12.0f} MB", flush=True)
 

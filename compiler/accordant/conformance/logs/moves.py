@@ -422,14 +422,14 @@ class Moves:
     def hidden_steps(self, state: State, node: NodeId, guided: bool = True) -> list[Stream]:
         """Return the steps whose trigger is hidden; if not `guided`, whatever the next line is."""
         system, line = self.system, self.next_line(state, node)
-        if self._waits(state, node):
+        if self._waits(state, node) or not (useful := self._useful(state, node)):
             return []
         target, line = self.order[state.level], self.next_event(state, node) or line
-        hints = list(islice(atoms((() if line is None else line.fields, target.fields)), 8))
+        hints: list[Any] = []
         wanted = None if line is None else (line.event.kind, line.event.name)
-        streams = []
-        for event, peers in self._useful(state, node):
-            if system.phase(node) != _PHASES.get(event.kind, "Up"):
+        streams, phase = [], system.phase(node)
+        for event, peers in useful:
+            if phase != _PHASES.get(event.kind, "Up"):
                 continue
             handlers = system.handlers[system.members.roles[node]][event]
             cost = 0.3 if any(wanted in h.emits for h in handlers) else _HIDDEN[event.kind]
@@ -450,6 +450,9 @@ class Moves:
                     if n not in (None, node)
                 ]
             if inside := [n for n in peers if n not in outside]:
+                hints = hints or list(
+                    islice(atoms((line.fields if line else (), target.fields)), 8)
+                )
                 packets = system.network.inbox(node, event.name, inside, hints)
                 streams.append(self._deliveries(state, move, cost, packets, guided))
         return streams
