@@ -53,6 +53,7 @@ ARGUMENTS = {
     "python -m benchmarks.checking": "--baseline . --rounds 1 --seeds 8",
     "python -m benchmarks.streams": "raft multi_paxos",
     "python -m benchmarks.logs": "300",
+    "python -m benchmarks.logs --memory": "30",
     "python -m tests.conformance.syncobj": "1 5",
     "python -m benchmarks.validation": "pn_counter",
     "python -m benchmarks.validation_mutants --quick": "--count 10 pn_counter",
