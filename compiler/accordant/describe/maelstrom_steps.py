@@ -67,10 +67,10 @@ class _Steps:
         cause = self._received.get((src, dest, repr(body.get("in_reply_to"))))
         if cause is None or lost:
             if self._sending == (last, at, text, lost) and self.steps[last].node == src:
-                event = f"{self.steps[last].event}, {to}"
+                event = self.steps[last].event.replace(": ", f", {to}: ", 1)
                 self.steps[last] = replace(self.steps[last], event=event)
             else:
-                self.add(at, Step(src, "other", f"sends {_short(text)} to {to}", body["type"]))
+                self.add(at, Step(src, "other", f"sends to {to}: {_short(text)}", body["type"]))
             cause = len(self.steps) - 1
             self._sending = cause, at, text, lost
         records = (*self.steps[cause].records, f"sent {text} to {to}")
