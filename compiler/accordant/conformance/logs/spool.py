@@ -75,7 +75,7 @@ class Store:
             return -id(items)
         try:
             if self._file is None:
-                self._file = tempfile.TemporaryFile(buffering=0)  # noqa: SIM115
+                self._file = tempfile.TemporaryFile(buffering=0)  # noqa: SIM115  closed with the store
                 weakref.finalize(self, self._file.close)
             place, rest = self._file.seek(0, os.SEEK_END), data.getbuffer()
             rest = memoryview(len(rest).to_bytes(8, "little") + rest)
