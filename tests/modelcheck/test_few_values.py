@@ -55,6 +55,20 @@ def test_an_integer_that_meets_a_computed_one_takes_the_whole_range() -> None:
     assert phrases(register(claim="Backup.held != some Primary.writes")) == []
 
 
+def test_whole_options_are_compared_for_equality() -> None:
+    assert phrases(register(claim="Backup.held = Primary.held")) == ["value -1..1"]
+
+
+def test_the_bound_of_a_range_is_computed_with() -> None:
+    assert phrases(register("len([i for i in range(value)]) >= 5")) == []
+
+
+def test_the_handlers_of_one_request_take_the_same_values() -> None:
+    handlers = "on request Go(x) when x <= 100: pass\n    on request Go(x): big := true"
+    text = f"protocol Go\nrequest Go(x: int)\nrole Node:\n    big: bool\n    {handlers}\n"
+    assert phrases(f"{text}safety s: forall n: Node: not n.big\n") == ["x 98..102"]
+
+
 def test_a_duration_takes_values_that_differ_by_much() -> None:
     text = """protocol Lease
 clocks drift 0

@@ -214,6 +214,54 @@ def test_a_violation_without_real_times_is_not_shown_and_not_passed(tmp_path: Pa
     assert (result.violated, result.data["unsure"], result.status) == (None, ["s"], "unknown")
 
 
+DUE = """protocol Due
+clocks drift 0
+request Go
+request Check
+role Node single never crashes:
+    due: option int
+    hit: bool
+    on request Go when due is none: due := some (now + 5)
+    HANDLERS
+safety s: CLAIM
+"""
+
+
+@pytest.mark.default_cases("unpacked", "second handler")
+@pytest.mark.parametrize(
+    ("handlers", "claim", "violated"),
+    [
+        pytest.param(
+            "when due is some t and t = now: hit := true", "not Node.hit", True, id="unpacked"
+        ),
+        pytest.param("when due = some now: hit := true", "not Node.hit", True, id="looked up"),
+        pytest.param(
+            ": pass", "forall t: int: Node.due = some t implies t != Node.now", True, id="bound"
+        ),
+        pytest.param(
+            "when due is some t and now < t: pass\n    on request Check when due is some: hit := true",
+            "not Node.hit",
+            True,
+            id="second handler",
+        ),
+        pytest.param(
+            "when due is some t and not (t < now or t = now or t > now): hit := true",
+            "not Node.hit",
+            False,
+            id="trichotomy",
+        ),
+        pytest.param(": hit := true", "old(Node.hit) implies Node.hit", False, id="old"),
+    ],
+)
+def test_equations_priority_and_old(
+    tmp_path: Path, handlers: str, claim: str, violated: bool
+) -> None:
+    text = DUE.replace("HANDLERS", f"on request Check {handlers}").replace("CLAIM", claim)
+    result = explored(tmp_path, text, "tick=2")
+    assert (result.data["engine"], result.data["unsure"]) == ("native", [])
+    assert result.violated == ("s" if violated else None)
+
+
 @pytest.mark.ci
 def test_the_deep_search_has_zones_too() -> None:
     model = model_of(LEASE)

@@ -7,23 +7,30 @@ it: literals, arithmetic, and clocks.
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator
+from collections.abc import Collection, Hashable, Iterable, Iterator
 from typing import TypeAlias
 
-from accordant.finite.priority import event_fields
+from accordant.finite.bounds import contributes
 from accordant.model.clocks import is_clock
 from accordant.model.system import Action, Model, Update
 from accordant.model.term import (
     INT,
+    And,
     Apply,
     Arithmetic,
     AtMost,
     Equal,
+    Implies,
     Ite,
+    Join,
+    Not,
     Operation,
+    Or,
+    Quantified,
     Sum,
     Symbol,
     Term,
+    Truth,
     Var,
     subterms,
 )
@@ -38,19 +45,17 @@ Place: TypeAlias = str
 class IntegerClasses:
     """The classes of a model's initial state, actions, properties and assumptions.
 
-    `tests`: comparisons that copy nothing. `operands`: terms that are computed with, other than by
-    arithmetic. `timed`: the classes that may hold readings of clocks.
+    `bindings`: the equations that give a variable its value, each with that variable. `tests`: the
+    other comparisons. `operands`: terms that are computed with, other than by arithmetic.
+    `unguarded`: variables that need not have a stored or named value, such as those of a `range`.
+    `timed`: the classes that may hold readings of clocks.
     """
 
     def __init__(self, model: Model) -> None:
         self._parents: dict[Slot, Slot] = {}
-        self._fields = {
-            (action.name, v)
-            for action in model.actions
-            for field in event_fields(action)
-            for v in field.variables
-        }
         self._sources: list[tuple[Slot, Place, Term]] = []
+        self.bindings: dict[tuple[Place, Term], Var] = {}
+        self.unguarded: set[Slot] = set()
         self.tests: list[tuple[Place, Equal | AtMost]] = []
         self.operands: list[tuple[Place, Term]] = []
         for update in model.initial:
@@ -60,6 +65,12 @@ class IntegerClasses:
         for claim in model.properties:
             self._read(claim.name, (), (claim.formula,))
         for action in model.actions:
+            for content in action.contents:
+                self._bind(action.name, content.variables, content.formula)
+            picked = (
+                v for choice in action.choices if choice.kind == "pick" for v in choice.variables
+            )
+            self._bind(action.name, picked, action.guard)
             self._read(action.name, action.updates, _formulas(action))
         self.timed: set[Slot] = set()
         while new := {c for c, at, term in self.sources if self.is_timed(at, term)} - self.timed:
@@ -104,8 +115,13 @@ class IntegerClasses:
         terms = list(formulas)
         for update in (u for u in updates if u.symbol.kind != "clock"):
             self._row(place, update.symbol, (*update.formals, update.value))
+            self._bind_anywhere(place, update.formals, update.value)
             terms.append(update.value)
-        for part in dict.fromkeys(part for term in terms for part in subterms(term)):
+        for part in (part for term in terms for part in subterms(term)):  # binders come first
+            if isinstance(part, Quantified):
+                self._bind(place, part.variables, part.body, part.kind == "exists")
+            elif isinstance(part, Sum | Join):
+                self._bind(place, part.variables, contributes(part.body))
             match part:
                 case Apply(symbol=symbol, arguments=arguments):
                     self._row(place, symbol, arguments)
@@ -123,22 +139,28 @@ class IntegerClasses:
                 case _:
                     pass
 
-    def binding(self, place: Place, atom: Equal | AtMost) -> tuple[Var, Term] | None:
-        """Return the variable to which an equation may give a value, and the value."""
-        for one, other in ((atom.left, atom.right), (atom.right, atom.left)):
-            if (
-                isinstance(atom, Equal)
-                and isinstance(one, Var)
-                and (place, one) not in self._fields
-            ):
-                return one, other
-        return None
+    def _bind(
+        self, place: Place, variables: Iterable[Var], formula: Term, holds: bool = True
+    ) -> None:
+        """Note the equations that give values to variables where a formula `holds`, or fails."""
+        for variable in (v for v in variables if v.sort == INT):
+            if (found := _guarding(formula, variable, holds)) is None:
+                self.unguarded.add((place, variable))
+                self._bind_anywhere(place, (variable,), formula)
+            else:
+                self.bindings.update(((place, equation), variable) for equation in found)
+
+    def _bind_anywhere(self, place: Place, variables: Collection[Var], term: Term) -> None:
+        for part in (part for part in subterms(term) if isinstance(part, Equal)):
+            for side in (part.right, part.left):
+                if isinstance(side, Var) and side in variables:
+                    self.bindings[place, part] = side
 
     def _compared(self, place: Place, atom: Equal | AtMost) -> None:
-        if (bound := self.binding(place, atom)) is None:
+        if (variable := self.bindings.get((place, atom))) is None:
             self.tests.append((place, atom))
         else:
-            self._flow((place, bound[0]), place, bound[1])
+            self._flow((place, variable), place, atom.right if atom.left == variable else atom.left)
 
     def _row(self, place: Place, symbol: Symbol, terms: Iterable[Term]) -> None:
         for column, term in enumerate(terms):
@@ -177,6 +199,36 @@ def leaves(term: Term) -> Iterator[Term]:
             yield from leaves(branch.body)
         else:
             yield branch
+
+
+def _guarding(formula: Term, variable: Var, holds: bool) -> list[Term] | None:
+    """Return few equations such that, where a formula `holds` or fails, a variable has its value
+    from one of them or from a stored row. None if it may have any other."""
+    match formula:
+        case Truth(value=value):
+            return None if value is holds else []
+        case Not(operand=operand):
+            return _guarding(operand, variable, not holds)
+        case Implies(left=left, right=right):
+            return _guarding(Or((Not(left), right)), variable, holds)
+        case Ite(condition=condition, then=then, otherwise=otherwise):
+            cases = zip((condition, Not(condition)), (then, otherwise), strict=True)
+            either = (And((test, value if holds else Not(value))) for test, value in cases)
+            return _guarding(Or(tuple(either)), variable, True)
+        case And(operands=operands) | Or(operands=operands):
+            parts = [_guarding(operand, variable, holds) for operand in operands]
+            found = [part for part in parts if part is not None]
+            if isinstance(formula, And) is holds:
+                return min(found, key=len, default=None)
+            return [one for part in found for one in part] if len(found) == len(parts) else None
+        case Quantified(kind=kind, body=body) if (kind == "exists") is holds:
+            return _guarding(body, variable, holds)
+        case Apply(arguments=arguments) | Operation(arguments=arguments):
+            return [] if holds and variable in arguments else None
+        case Equal(left=left, right=right):
+            return [formula] if holds and variable in (left, right) else None
+        case _:
+            return None
 
 
 def _formulas(action: Action) -> Iterator[Term]:

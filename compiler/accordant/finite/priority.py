@@ -61,16 +61,20 @@ class Rivals:
         return False
 
 
-def refused(actions: Sequence[Action], last: Action) -> Action:
+def refused(actions: Sequence[Action], last: Action, asking: bool = True) -> Action:
     """Return an action, which comes after `actions`, for the case that none accepts its event.
 
-    `Rivals` see to that, except for handlers that ask. Their answers become parameters.
+    `Rivals` see to that, except for handlers that ask. Their answers become parameters. Without
+    `asking`, the guard says what `Rivals` would see to.
     """
     event = (last.node, *event_inputs(last))
     guard, choices = [last.guard], list(last.choices)
     for handler in actions:
         asked = [choice for choice in handler.choices if choice.kind == "ask"]
-        if not asked or (handler.role, event_key(handler)) != (last.role, event_key(last)):
+        if bool(asked) != asking or (handler.role, event_key(handler)) != (
+            last.role,
+            event_key(last),
+        ):
             continue
         own = {p: Var(f"{p.name} of {handler.name}", p.sort) for p in handler.parameters}
         own |= zip((handler.node, *event_inputs(handler)), event, strict=True)

@@ -44,7 +44,7 @@ from accordant.native.integers import c_type
 from accordant.native.layout import WORD
 from accordant.native.terms import Names
 from accordant.native.writer import Writer
-from accordant.native.zones import TIME, compares
+from accordant.native.zones import compares
 
 _VARIANTS = 3
 """Option fields of an event at most that get a function for "some" and one for "none"."""
@@ -199,17 +199,26 @@ class Actions:
 
             return writer.solve([update.value] * is_relation, formals, {}, leaf, formals)
 
-        stored = [update for update in action.updates if update.symbol != TIME]
+        stored = [
+            update
+            for update in action.updates
+            if not zones.readings.keys().isdisjoint(
+                (*update.symbol.arguments, update.symbol.result)
+            )
+        ]
         writes = (
             each(update, code)
             for update in stored
             for code in (("CLEAR", "SET") if update.symbol.result == BOOL else ("PUT",))
         )
-        guard = writer.formula(action.guard, {action.node: "0"})
+        known = {action.node: "0"}
+        others = (self._update(u, known) for u in action.updates if u not in stored)
         return (
-            f"u32 used=0;int to[INSTANTS],outside;{''.join(each(u, '') for u in stored)}"
-            f"EACH_CASE(begin_tick(w->cases);if({guard}&&end_tick(w->cases,used,to))"
-            f"{{BEGIN;{''.join(writes)}end_case(w,t,{number});}})"
+            f"u32 used=0;int to[INSTANTS];{''.join(each(u, '') for u in stored)}"
+            f"EACH_CASE(begin_tick(w->cases);if({writer.formula(action.guard, known)}){{"
+            f"BEGIN;int outside=0;{''.join(others)}w->lost|=outside;"
+            f"if(!end_tick(w->cases,used,to))undo(w,t);"
+            f"else{{{''.join(writes)}end_case(w,t,{number});}}}})"
         )
 
     # --- updates --------------------------------------------------------------------------------

@@ -9,7 +9,8 @@ The search then covers each execution, with any lengths of ticks and any first r
 - at each tick, stored readings refer to no more instants than the instance has ticks;
 - each clock keeps one rate, the least or the greatest;
 - no comparison depends on the rounding of clocks to milliseconds;
-- readings are equal only where they are the same triple, or `=` compares those of one clock.
+- no readings of two clocks are equal, and a variable is looked up in a set, option or message only
+  where it is the same triple as a stored reading or differs from it.
 
 It also has executions that are not real, so a violation counts only once it has real times.
 """
@@ -25,13 +26,12 @@ from typing import TypeAlias, cast
 
 from msgspec.structs import replace
 
-from accordant.finite.bounds import contributes
 from accordant.finite.integer_classes import IntegerClasses, Place, Slot, result_of
 from accordant.finite.integers import inputs
 from accordant.finite.structure import Row, Structure
 from accordant.finite.timed import timed_symbols
 from accordant.model.clocks import REAL_TIME, Ticked, is_clock
-from accordant.model.forms import instantiate, lift_conditionals, negation_normal, rebuild
+from accordant.model.forms import instantiate, rebuild
 from accordant.model.sorts import EnumSort
 from accordant.model.system import (
     Action,
@@ -48,7 +48,6 @@ from accordant.model.term import (
     FALSE,
     INT,
     ZERO,
-    And,
     Apply,
     Arithmetic,
     AtMost,
@@ -58,7 +57,6 @@ from accordant.model.term import (
     Join,
     Number,
     Operation,
-    Or,
     Quantified,
     Sort,
     Sum,
@@ -70,9 +68,9 @@ from accordant.model.term import (
     conjunction,
     conjuncts,
     equal,
+    exists,
     free_variables,
     ite,
-    subterms,
     symbols_of,
 )
 from accordant.native.build import TooLarge
@@ -296,18 +294,18 @@ class _Translation:
             case Var():
                 return self._variables(place, (term,))[0]
             case Apply(symbol=symbol) if symbol.kind != "clock":
-                new = self._symbol(symbol)
-                row = zip(new.arguments, term.arguments, strict=True)
-                return Apply(new, tuple(self._as(sort, place, one) for sort, one in row))
+                return self._applied(place, term)
             case Equal() | AtMost() if term.left.sort == INT and self._is_timed(place, term):
-                if (bound := self._classes.binding(place, term)) is not None:
-                    variable = self._term(place, bound[0])
-                    return equal(variable, self._as(variable.sort, place, bound[1]))
+                if (bound := self._classes.bindings.get((place, term))) is not None:
+                    value = term.right if term.left == bound else term.left
+                    variable = self._term(place, bound)
+                    return equal(variable, self._as(variable.sort, place, value))
+                if any((place, v) in self._classes.unguarded for v in free_variables(term)):
+                    raise Unsupported("a variable ranges over the integers near a reading")
                 branches = [_BRANCHES]
                 form = ((1, term.left), (-1, term.right))
                 return self._compare(place, isinstance(term, Equal), form, (), branches)
             case Quantified() | Sum() | Join():
-                self._refuse_unguarded(place, term)
                 variables = self._variables(place, term.variables)
                 return replace(term, variables=variables, body=self._term(place, term.body))
             case Apply():
@@ -318,19 +316,22 @@ class _Translation:
     def _is_timed(self, place: Place, atom: Equal | AtMost) -> bool:
         return any(self._classes.is_timed(place, side) for side in (atom.left, atom.right))
 
-    def _refuse_unguarded(self, place: Place, binder: Quantified | Sum | Join) -> None:
-        """Refuse a variable that is compared with readings, unless it needs only stored values."""
-        atoms = [
-            p for p in subterms(binder.body) if isinstance(p, AtMost) and self._is_timed(place, p)
-        ]
-        compared = {v for atom in atoms for v in free_variables(atom) if v.sort == INT}
-        if not (variables := compared.intersection(binder.variables)):
-            return
-        positive = not isinstance(binder, Quantified) or binder.kind == "exists"
-        body = binder.body if isinstance(binder, Quantified) else contributes(binder.body)
-        body = negation_normal(lift_conditionals(body), positive)
-        if not all(_guards(body, variable) for variable in variables):
-            raise Unsupported("a variable ranges over the integers between two readings")
+    def _applied(self, place: Place, term: Apply) -> Term:
+        """Translate a row. A reading that may equal a stored one of another form is compared."""
+        symbol, row = self._symbol(term.symbol), list[Term]()
+        variables, tests = list[Var](), list[Term]()
+        for column, (sort, one) in enumerate(zip(symbol.arguments, term.arguments, strict=True)):
+            held = self._held.get(self._classes.find((term.symbol, column)), set())
+            if sort == one.sort or isinstance(one, Var) or len({n for _, n in held}) < 2:
+                row.append(self._as(sort, place, one))
+                continue
+            stored = Var(f"stored {len(self._calls)} {column}", INT)
+            self._classes.join((term.symbol, column), (place, stored))
+            variables += self._variables(place, (stored,))
+            row.append(variables[-1])
+            tests.append(self._compare(place, True, ((1, stored), (-1, one)), (), [_BRANCHES]))
+        atom = Apply(symbol, tuple(row))
+        return exists(variables, conjunction((atom, *tests))) if tests else atom
 
     def _as(self, sort: Sort, place: Place, term: Term) -> Term:
         """Translate a term that flows into a slot of a sort."""
@@ -445,8 +446,9 @@ class _Translation:
     def _action(self, action: Action, stored: Iterable[Symbol]) -> Action:
         place, trigger = action.name, action.trigger
         if isinstance(trigger, Ticked):
-            if any(update.symbol.kind != "clock" for update in action.updates):
-                raise Unsupported("a property with `old` reads a clock")
+            others = [update for update in action.updates if update.symbol.kind != "clock"]
+            if any(self._symbol(update.symbol) != update.symbol for update in others):
+                raise Unsupported("a property stores a reading under `old`")
             self._amount = trigger.amount
             bounds = (
                 p
@@ -454,9 +456,9 @@ class _Translation:
                 if free_variables(p) != {trigger.amount} or symbols_of(p)
             )
             guard = self._term(place, conjunction(bounds))
+            updates = (*(self._update(place, u) for u in others), *map(_unchanged, (TIME, *stored)))
             self._amount = None
-            moved = tuple(_unchanged(symbol) for symbol in (TIME, *stored))
-            return replace(action, parameters=(action.node,), guard=guard, updates=moved)
+            return replace(action, parameters=(action.node,), guard=guard, updates=updates)
         if isinstance(trigger, Received | Requested | TimedOut | Forged):
             fields = (
                 replace(f, variables=self._variables(place, f.variables)) for f in trigger.fields
@@ -530,7 +532,7 @@ class _Translation:
         period *= -(-1000 * fast // period)  # a unit is at most a microsecond
         cap = self._cap * period // slow
         if cap >= _BOUND or period >= _BOUND:
-            raise TooLarge("the durations are too long for zones with so small a drift")
+            raise TooLarge("the drift has too many digits for zones with such durations")
         sizes = {"INSTANTS": self._instants, "CLOCKS": self._clocks, "REAL_CLOCK": (*real, -1)[0]}
         return sizes | {"SLOW_RATE": slow, "FAST_RATE": fast, "PERIOD": period, "CAP": cap}
 
@@ -551,20 +553,3 @@ def _tables(sort: Sort, values: list[int]) -> str:
 def _unchanged(symbol: Symbol) -> Update:
     row = tuple(Var(f"column {number}", sort) for number, sort in enumerate(symbol.arguments))
     return Update(symbol, row, Apply(symbol, row))
-
-
-def _guards(formula: Term, variable: Var) -> bool:
-    """Whether a formula in negation normal form holds only of stored or named values."""
-    match formula:
-        case And(operands=operands):
-            return any(_guards(operand, variable) for operand in operands)
-        case Or(operands=operands):
-            return all(_guards(operand, variable) for operand in operands)
-        case Quantified(kind="exists", body=body):
-            return _guards(body, variable)
-        case Apply(arguments=arguments):
-            return variable in arguments
-        case Equal(left=left, right=right):
-            return variable in (left, right)
-        case _:
-            return False

@@ -7,7 +7,7 @@ from contextlib import suppress
 from itertools import pairwise
 
 from accordant.deadline import Deadline, OutOfTime
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import Rivals, refused
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure
 from accordant.model.sorts import SetSort
@@ -19,7 +19,7 @@ from accordant.modelcheck.bmc.symbolic_clocks import round_clocks
 from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling, broken
 from accordant.modelcheck.replay import replay, violations
 from accordant.modelcheck.scope import Scope
-from accordant.verdict import Trace
+from accordant.verdict import Step, Trace
 
 _SECONDS, _ROUNDING_SECONDS = 10.0, 2.0
 """The most time for finding the times, and for making them round."""
@@ -38,11 +38,11 @@ def with_real_times(
     """
     sets = tuple((d.sort.name, _SETS) for d in model.sorts_of(SetSort))
     scope = Scope(tuple(dict((*sets, *scope.sizes)).items()), scope.parameters)
-    deadline = Deadline(_SECONDS)
+    deadline, rivals = Deadline(_SECONDS), Rivals(model)
     try:
         unrolling = SymbolicUnrolling(model, scope, True, deadline)
         circuit = unrolling.circuit
-        layers = unrolling.follow(actions)
+        layers = unrolling.follow(refused(rivals.earlier[a.name], a, False) for a in actions)
         kept = [broken(unrolling, layers, claim), *(one.active for one in layers)]
         fixed = [symbol for symbol in constants(model) if symbol.kind != "start"]
         kept += _holding(unrolling.first, fixed, None, states[0], values=True)
@@ -57,8 +57,9 @@ def with_real_times(
         deadline = Deadline(_ROUNDING_SECONDS)
         round_clocks(unrolling, layers, kept, deadline)
         circuit.shrink(kept, [n for layer in layers for n in layer.unknowns()], deadline)
-    steps = [step for layer in layers if (step := layer.step())]
-    trace, rivals = replay(model, unrolling.first.solution(), steps), Rivals(model)
+    solved = (step for layer in layers if (step := layer.step()))
+    steps = [Step(action, step.arguments) for action, step in zip(actions, solved, strict=True)]
+    trace = replay(model, unrolling.first.solution(), steps)
     if trace is None or claim not in violations(model, trace):
         return None
     taken = zip(trace.states, trace.steps, strict=False)

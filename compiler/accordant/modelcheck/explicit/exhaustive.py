@@ -395,6 +395,7 @@ def _look(
     states = distinct = depth = 0
     unsure: set[str] = set()
     without, saved, cut, missing = None, False, False, instance.missing
+    phrases = instance.phrases
     for start in instance.starts:
         try:
             visit, without = limited(deadline.remaining, partial(_visit, instance, start, options))
@@ -419,14 +420,12 @@ def _look(
         states, distinct = states + progress.all_states, distinct + progress.states
         depth, cut = max(depth, progress.depth), cut or bool(progress.limited & ~BY_OFFSETS)
         if instance.zoned and without is not None:
-            missing = lacking(instance.missing, SELECTED_TICKS)
+            missing, phrases = lacking(instance.missing, SELECTED_TICKS), instance.phrases[1:]
         elif progress.limited & BY_OFFSETS:
             missing = lacking(instance.missing, FAR_CLOCKS)
         if ending != "done":
             break
-    visited = Visited(
-        scope, states, distinct, depth, ending == "done", missing, cut, instance.phrases
-    )
+    visited = Visited(scope, states, distinct, depth, ending == "done", missing, cut, phrases)
     told = None
     if found is not None:
         trace = replace(found[1], parameters=scope.parameters)

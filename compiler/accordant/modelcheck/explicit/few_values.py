@@ -14,7 +14,7 @@ This defines an instance, and reports list the values. No claim is made about ot
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Hashable, Iterator, Mapping
 from dataclasses import dataclass
 
 from msgspec.structs import replace
@@ -27,6 +27,7 @@ from accordant.finite.integer_classes import (
     result_of,
 )
 from accordant.finite.integers import RADIUS, inputs, intervals, needs_range
+from accordant.finite.priority import event_inputs, event_key
 from accordant.finite.rigid import constants
 from accordant.finite.ticks import durations
 from accordant.model.system import Action, Axiom, Model, TimedOut
@@ -136,10 +137,18 @@ class _Uses:
                 )
         for place, term in classes.operands:
             computed += slots(place, term)
-        joined = []
+        joined, first = [], dict[Hashable, Slot]()
+        for action in model.actions:  # a later handler gets the values that an earlier one refuses
+            for column, variable in enumerate(event_inputs(action)):
+                slot = (action.name, variable)
+                joined.append(
+                    (first.setdefault((action.role, event_key(action), column), slot), slot)
+                )
         for place, test in classes.tests:
             sides = [*alternatives(test.left), *alternatives(test.right)]
             own = list(slots(place, *sides))
+            if isinstance(test, AtMost) and any((place, s) in classes.unguarded for s in sides):
+                computed += own  # the bounds of a range
             if any(classes.is_timed(place, side) for side in sides):
                 durations_ += own
             elif not all(isinstance(s, Number) or classes.of(place, s) for s in sides):

@@ -160,7 +160,8 @@ class Sweep:
             if instance.begun and instance.states and self._can_fail(instance.scope, asked):
                 sizes, gap = instance.begun.describe(self.model), instance.gap
                 if name in instance.unsure or (name is None and instance.unsure):
-                    gap = gap or "the instance lacks further values"
+                    lack = "a violation has no real times" if instance.begun.zoned else None
+                    gap = gap or lack or "the instance lacks further values"
                 if gap is None:
                     complete.append(Explored(sizes, instance.states))
                 else:

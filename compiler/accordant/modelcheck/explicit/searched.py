@@ -32,7 +32,7 @@ class Searched:
     """The `model` of an instance and its initial states. `missing`: see `begin`.
 
     `zoned`: whether time is searched with zones; if time passes and it is not, `without` says why.
-    `phrases` describe what the scope does not.
+    `phrases` describe what the scope does not; with zones, the first is about them.
     """
 
     model: Model

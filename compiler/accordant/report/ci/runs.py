@@ -62,7 +62,10 @@ def of_exploration(run: Exploration) -> Iterator[Outcome]:
 
     def judge(name: str) -> tuple[Result, str]:
         if name in run.unsure:
-            return "unknown", "violated only because a finite instance lacks further values"
+            return (
+                "unknown",
+                "violated only because a finite instance lacks further values, or at no real times",
+            )
         if run.status != "holds":
             return "unknown", f"{name} is not decided: {ending}"
         whole = plural(complete(run), "fully explored instance")
