@@ -50,6 +50,10 @@ def _notes(model: Model, found: Exploration, operations: int | None) -> Iterator
     if operations is not None:
         objects = " and on ".join(claim.object for claim in model.linearizabilities)
         yield f"Executions have at most {plural(operations, 'operation')} on {objects}."
+    whole = [instance for instance in found.visited if instance.complete and instance.states]
+    if found.found is None and whole and whole[-1].stopped:
+        more = dict(whole[-1].scope.sizes).get(TICKS, 2) + 1
+        yield f"Time stops where readings of more instants are stored; `tick={more}` goes further."
     timed = any(TICKS in dict(instance.scope.sizes) for instance in found.visited)
     if timed and found.without is not None:
         yield f"slow: {found.without}, so Python runs the search, with selected amounts of time."
@@ -65,7 +69,7 @@ def _instance(model: Model, instance: Visited) -> doc.Instance:
     return doc.Instance(
         sizes=dict(scope.named_sizes(model)),
         parameters=dict(scope.parameters),
-        description=", ".join((scope.describe(model), *instance.phrases)),
+        description=instance.description or scope.describe(model),
         states=instance.states,
         distinct=instance.distinct,
         depth=instance.depth,

@@ -48,7 +48,7 @@ class IntegerClasses:
     `bindings`: the equations that give a variable its value, each with that variable. `tests`: the
     other comparisons. `operands`: terms that are computed with, other than by arithmetic.
     `unguarded`: variables that need not have a stored or named value, such as those of a `range`.
-    `timed`: the classes that may hold readings of clocks.
+    `counted`: the variables of sums. `timed`: the classes that may hold readings of clocks.
     """
 
     def __init__(self, model: Model) -> None:
@@ -56,6 +56,7 @@ class IntegerClasses:
         self._sources: list[tuple[Slot, Place, Term]] = []
         self.bindings: dict[tuple[Place, Term], Var] = {}
         self.unguarded: set[Slot] = set()
+        self.counted: list[Slot] = []
         self.tests: list[tuple[Place, Equal | AtMost]] = []
         self.operands: list[tuple[Place, Term]] = []
         for update in model.initial:
@@ -127,8 +128,9 @@ class IntegerClasses:
                     self._row(place, symbol, arguments)
                 case Equal() | AtMost() if part.left.sort == INT:
                     self._compared(place, part)
-                case Sum(body=body):
+                case Sum(variables=variables, body=body):
                     self.operands.append((place, body))
+                    self.counted += ((place, v) for v in variables if v.sort == INT)
                 case Operation(operator=operator, arguments=arguments):
                     whole = part if operator in ("unit", "entry") or not arguments else arguments[0]
                     for argument in (a for a in arguments if a.sort == INT):

@@ -204,6 +204,8 @@ def integer_range(
     centres = {0}
     for term in (*_terms(model), *further):
         centres.update(_constants(term, parameters))
+    if model.clocks is not None and model.clocks.within:  # ages are in the units of exact clocks
+        centres = {c if c % model.clocks.units else c // model.clocks.units for c in centres}
     return tuple(sorted({c + d for c in centres for d in range(-radius, radius + 1)}))
 
 

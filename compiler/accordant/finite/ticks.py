@@ -79,9 +79,7 @@ class _Comparison:
 
 def durations(model: Model) -> list[int]:
     """Return the constants of a model that may be durations in milliseconds."""
-    layout = model.clocks
-    scaled = {layout.within * layout.units: layout.within} if layout and layout.within else {}
-    return sorted({scaled.get(v, v) for v in integer_range(model, {}, radius=0) if v > 1})
+    return [value for value in integer_range(model, {}, radius=0) if value > 1]
 
 
 class Ticks:

@@ -43,7 +43,7 @@ _Named: TypeAlias = tuple[tuple[str, int], ...]
 LEAST: Final = Sizes(1, 1, ordered=2, integer=1, length=1, link=1, ticks=1)
 """The smallest instance."""
 
-GREATEST: Final = Sizes(role=6, opaque=3, ordered=8, integer=6, length=6, link=6, ticks=6)
+GREATEST: Final = Sizes(role=6, opaque=3, ordered=8, integer=6, length=6, link=6, ticks=12)
 """How far instances grow that nobody asked for."""
 
 LIVENESS_CAPACITY: Final = 2

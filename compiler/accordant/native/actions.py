@@ -182,22 +182,28 @@ class Actions:
 
         def each(update: Update, code: str) -> str:
             """Return C that does `code` at each row with readings, or notes their instants."""
-            symbol, formals = update.symbol, update.formals
+            symbol, formals, parts = update.symbol, update.formals, conjuncts(update.value)
             is_relation = symbol.result == BOOL
 
             def leaf(names: Names) -> str:
                 row = [names[formal] for formal in formals]
                 row += [] if is_relation else [writer.read(symbol, row)]
-                used = []
+                bits = []
                 for column, sort in enumerate((*symbol.arguments, symbol.result)):
                     if sort in zones.readings and code != "CLEAR":
                         value, place = zones.readings[sort]
-                        used.append(f"used|=instant_bit({value.format(row[column])});")
+                        bits.append(f"instant_bit({value.format(row[column])})")
                         row[column] = place.format(f"renumbered({value.format(row[column])},to)")
                 new = None if is_relation else row.pop()
-                return self._write(symbol, row, code, new) if code else "".join(used)
+                text = self._write(symbol, row, code, new) if code else f"used|={'|'.join(bits)};"
+                if len(parts) == 1 or code == "CLEAR":
+                    return text
+                bit = bits[-1]  # a message's stamp, of which the rest of the update asks the age
+                if code:
+                    return f"if(!(expired&{bit})){text}"
+                return f"if({writer.formula(parts[1], names)}){{{text}}}else expired|={bit};"
 
-            return writer.solve([update.value] * is_relation, formals, {}, leaf, formals)
+            return writer.solve(parts[:1] * is_relation, formals, {}, leaf, formals)
 
         stored = [
             update
@@ -214,8 +220,8 @@ class Actions:
         known = {action.node: "0"}
         others = (self._update(u, known) for u in action.updates if u not in stored)
         return (
-            f"u32 used=0;int to[INSTANTS];{''.join(each(u, '') for u in stored)}"
             f"EACH_CASE(begin_tick(w->cases);if({writer.formula(action.guard, known)}){{"
+            f"u32 used=0,expired=0;int to[INSTANTS];{''.join(each(u, '') for u in stored)}"
             f"BEGIN;int outside=0;{''.join(others)}w->lost|=outside;"
             f"if(!end_tick(w->cases,used,to))undo(w,t);"
             f"else{{{''.join(writes)}end_case(w,t,{number});}}}})"

@@ -28,7 +28,7 @@ _HITS = 32
 
 _GIGABYTE = 1 << 30
 
-BY_OFFSETS = 2
+BY_RANGE, BY_OFFSETS, BY_INSTANTS = 1, 2, 4
 """As in steps.h."""
 
 
@@ -67,8 +67,9 @@ class Progress:
     `all_states`: with those of a symmetric instance that differ from these in names alone.
     `dropped`: whether states were left behind, on levels that were too wide or past broken claims.
     `narrowed`: whether there were such levels, so that later ones may have states reached earlier.
-    `limited`: 1 if a step was not taken because it would store a value outside its range, plus
-    `BY_OFFSETS` if readings of different clocks were compared, as if these were far apart.
+    `limited`: `BY_RANGE` if a step was not taken because it would store a value outside its range,
+    plus `BY_OFFSETS` if readings of different clocks were compared as if these were far apart, plus
+    `BY_INSTANTS` if a tick was not taken because a zone had no room.
     """
 
     states: int

@@ -92,12 +92,18 @@ void note_limit(u64 why) { if (why & ~E.limited) __atomic_fetch_or(&E.limited, w
 
 void left_range(Worker *w, u64 *t) { note_limit(BY_RANGE), end_step(w, t); }
 
+#if ZONE < W
+#define COVERED is_covered
+#else
+#define COVERED(w, t) 0
+#endif
+
 void successor(Worker *w, u64 *t, u32 action) {
     u64 names = 1, print = print_after(w, t, &names);
     w->generated++;
     if (w->mode != SEARCH) {
         other_use(w, t, print, action);
-    } else if (print && print != w->print) {
+    } else if (print && print != w->print && !COVERED(w, t)) {
         u64 level = E.depth + 1 < LAST_TAG ? E.depth + 1 : LAST_TAG;
         u64 from = level << TAG_SHIFT | (w->print & FROM);
         if (QUEUED) {                           /* its slot is on the way from memory meanwhile */
@@ -254,7 +260,7 @@ int begin(u64 table_memory, u64 frontier_memory, int threads, int file, int keep
     E.deadline = 1e300;
     E.most = table_memory;
     E.frontier_memory = frontier_memory;
-    E.threads = threads;
+    E.threads = threads = ZONE < W ? 1 : threads;
     E.file = file;
     E.keep = keep;
     E.limit = limit;
@@ -303,6 +309,9 @@ void end(void) {
     for (u64 i = 0; i < E.next.count; i++) free_block(E.next.all[i]);
     for (u64 i = 0; i < E.kept.count; i++) free_block(E.kept.all[i]);
     free(E.met), free(E.now.all), free(E.next.all), free(E.kept.all);
+#if ZONE < W
+    forget_covers();
+#endif
 #if SYMMETRIC
     forget_facts();
 #endif

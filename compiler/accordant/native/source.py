@@ -42,7 +42,7 @@ from accordant.native.zones import Zones
 _CLOCKS = "this search has no clocks"
 """Why a model in which time passes is not compiled as it is: it has to become `Zones` first."""
 
-_PARTS = ("states.h", "symmetry.h", "search.h", "walks.h", "kept.h")
+_PARTS = ("states.h", "symmetry.h", "covered.h", "search.h", "walks.h", "kept.h")
 """What is done with the states, in an order in which C can read it."""
 
 _WORDS = 1 << 14
@@ -111,7 +111,8 @@ def write(
 
     def main(writer: Writer) -> str:
         telling = _array("const u64 telling[FULL]", _words(layout, _telling(layout), sparse))
-        return "".join((telling, _symmetry(writer) if elements else "", *map(_text, _PARTS)))
+        parts = (_text(name) for name in _PARTS if zones or name != "covered.h")
+        return "".join((telling, _symmetry(writer) if elements else "", *parts))
 
     return _checking(layout, claims, rivals, sparse, sizes, main)
 

@@ -107,7 +107,7 @@ extern SHARED u64 asked[ACTIONS + 1][CW];       /* the claims to look at after e
 SHARED void successor(Worker *w, u64 *t, u32 action);
 SHARED void left_range(Worker *w, u64 *t);      /* in its place, if the step has no next state */
 SHARED void note_limit(u64 why);                /* some steps are left out */
-enum { BY_RANGE = 1, BY_OFFSETS = 2 };
+enum { BY_RANGE = 1, BY_OFFSETS = 2, BY_INSTANTS = 4 };
 SHARED void look_at_clock(Worker *w);           /* may leave the present state by `late` */
 SHARED void broken(Worker *w, u64 print, u32 claim);
 SHARED void judge(Worker *w, const u64 *s, u64 print, const u64 *ask);

@@ -187,7 +187,7 @@ static void begin_tick(Case *c) { load_zone(c), constrain(c, 0, NEXT, 0); }
    many. Bounds beyond CAP are given up, which adds executions and leaves finitely many zones. */
 static int end_tick(Case *c, u32 used, int *to) {
     int from[VARIABLES], count = 0;
-    if (__builtin_popcount(used) >= INSTANTS) return 0;
+    if (__builtin_popcount(used) >= INSTANTS) return note_limit(BY_INSTANTS), 0;
     for (int v = 0; v < VARIABLES; v++) from[v] = v > NEXT && c->flags & PLACED(v - ORIGIN(0)) ? v : -1;
     from[0] = NEXT;
     for (int v = 0; v < INSTANTS; v++)

@@ -30,7 +30,7 @@ from accordant.finite.integer_classes import IntegerClasses, Place, Slot, result
 from accordant.finite.integers import inputs
 from accordant.finite.structure import Row, Structure
 from accordant.finite.timed import timed_symbols
-from accordant.model.clocks import REAL_TIME, Ticked, is_clock
+from accordant.model.clocks import REAL_TIME, Ticked, is_clock, stamp_symbol
 from accordant.model.forms import instantiate, rebuild
 from accordant.model.sorts import EnumSort
 from accordant.model.system import (
@@ -178,6 +178,10 @@ class _Translation:
         self._sorts = {slot: Sort(f"reading {number}") for number, slot in enumerate(order)}
         self._calls: dict[Symbol, str] = {}
         self._cap = 0
+        # The invariants that the bounds add only get easier without a row; the spec's own may not.
+        own = (p.formula for p in model.properties if p.span != self._layout.span)
+        latest = {stamp_symbol(h, False) for message in model.messages for h in message.histories}
+        self._expiring = latest.difference(*map(symbols_of, own))
 
     # --- what classes hold ----------------------------------------------------------------------
 
@@ -443,6 +447,17 @@ class _Translation:
         value = self._as(symbol.result, place, update.value)
         return Update(symbol, self._variables(place, update.formals), value)
 
+    def _moved(self, place: Place, tick: Ticked, symbol: Symbol) -> Update:
+        """Return which rows with readings a tick keeps. An expired message stays so, and can go."""
+        update, layout = _unchanged(symbol), self._layout
+        for column, formal in enumerate(update.formals):
+            self._classes.join((symbol, column), (f"{place} {symbol}", formal))
+        if symbol in self._expiring and layout.real is not None and layout.within is not None:
+            later = Arithmetic("+", Apply(layout.real, (Element("time", REAL_TIME),)), tick.amount)
+            last = arithmetic("+", update.formals[-1], Number(layout.within * layout.units))
+            update = replace(update, value=conjunction((update.value, AtMost(later, last))))
+        return self._update(f"{place} {symbol}", update)
+
     def _action(self, action: Action, stored: Iterable[Symbol]) -> Action:
         place, trigger = action.name, action.trigger
         if isinstance(trigger, Ticked):
@@ -456,7 +471,8 @@ class _Translation:
                 if free_variables(p) != {trigger.amount} or symbols_of(p)
             )
             guard = self._term(place, conjunction(bounds))
-            updates = (*(self._update(place, u) for u in others), *map(_unchanged, (TIME, *stored)))
+            moved = (self._moved(place, trigger, symbol) for symbol in stored)
+            updates = (*(self._update(place, u) for u in others), _unchanged(TIME), *moved)
             self._amount = None
             return replace(action, parameters=(action.node,), guard=guard, updates=updates)
         if isinstance(trigger, Received | Requested | TimedOut | Forged):
@@ -488,7 +504,7 @@ class _Translation:
     def zones(self) -> Zones:
         model, start = self._model, self._start
         originals = {self._symbol(s): s for s in model.symbols if s.kind not in ("clock", "start")}
-        stored = [new for new, old in originals.items() if new != old]
+        stored = [old for new, old in originals.items() if new != old]
         carriers = {sort: self._carrier(slot) for slot, sort in self._sorts.items()}
         names = {sort: tuple(map(str, values)) for sort, values in carriers.items()}
         new = replace(

@@ -32,7 +32,7 @@ from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.scope import TICKS, Scope
 from accordant.modelcheck.untimed import claims, retimed, simplified, untimed
 from accordant.native.build import NoCompiler
-from accordant.native.engine import BY_OFFSETS, Limits, Progress, Stop
+from accordant.native.engine import BY_INSTANTS, BY_OFFSETS, BY_RANGE, Limits, Progress, Stop
 from accordant.verdict import Reachable
 
 _PROBING = 60.0
@@ -55,7 +55,8 @@ class Visited:
     `states`: as they are counted by hand; `distinct`: those that differ in more than names.
     `missing` says in words what the instance lacks of what the spec allows, if anything.
     `limited`: whether a step was left out because it would store a value outside its range.
-    `phrases`: see `Searched`.
+    `description`: of the instance, if its scope does not say all. `stopped`: whether time stopped
+    in some execution because a zone had no room.
     """
 
     scope: Scope
@@ -65,7 +66,8 @@ class Visited:
     complete: bool
     missing: str | None = None
     limited: bool = False
-    phrases: tuple[str, ...] = ()
+    description: str | None = None
+    stopped: bool = False
 
 
 Ending: TypeAlias = Literal["done", "broken", "time", "memory", "disk", "interrupted"]
@@ -394,8 +396,7 @@ def _look(
     ending: Ending = "done"
     states = distinct = depth = 0
     unsure: set[str] = set()
-    without, saved, cut, missing = None, False, False, instance.missing
-    phrases = instance.phrases
+    without, saved, limits = None, False, 0
     for start in instance.starts:
         try:
             visit, without = limited(deadline.remaining, partial(_visit, instance, start, options))
@@ -418,14 +419,18 @@ def _look(
         visit.close()
         unsure.update(visit.unsure)
         states, distinct = states + progress.all_states, distinct + progress.states
-        depth, cut = max(depth, progress.depth), cut or bool(progress.limited & ~BY_OFFSETS)
-        if instance.zoned and without is not None:
-            missing, phrases = lacking(instance.missing, SELECTED_TICKS), instance.phrases[1:]
-        elif progress.limited & BY_OFFSETS:
-            missing = lacking(instance.missing, FAR_CLOCKS)
+        depth, limits = max(depth, progress.depth), limits | progress.limited
         if ending != "done":
             break
-    visited = Visited(scope, states, distinct, depth, ending == "done", missing, cut, phrases)
+    if instance.zoned and without is not None:  # the state was too large after all
+        missing = lacking(instance.missing, SELECTED_TICKS)
+        instance = dataclasses.replace(instance, scope=scope, instants=0)
+    else:
+        missing = lacking(instance.missing, FAR_CLOCKS if limits & BY_OFFSETS else None)
+    done, cut, stopped = ending == "done", bool(limits & BY_RANGE), bool(limits & BY_INSTANTS)
+    details = instance.details(endless=done and not stopped)
+    words = ", ".join((instance.scope.describe(model), *details)) if details else None
+    visited = Visited(scope, states, distinct, depth, done, missing, cut, words, stopped)
     told = None
     if found is not None:
         trace = replace(found[1], parameters=scope.parameters)
@@ -440,7 +445,7 @@ def _visit(
     try:
         return instance.native(start, Limits(memory=options.memory), options.symmetric), None
     except NoCompiler as error:
-        ticks = dict(instance.scope.sizes).get(TICKS)
+        ticks = instance.instants or dict(instance.scope.sizes).get(TICKS)
         return EvaluatedVisit(instance.model, start, options.claims, ticks=ticks), str(error)
 
 

@@ -14,6 +14,7 @@ This defines an instance, and reports list the values. No claim is made about ot
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping
 from dataclasses import dataclass
 
@@ -121,7 +122,8 @@ class _Uses:
         self._longest = max(durations(model), default=1)
         literals: list[tuple[Slot, int]] = []
         ordered: list[Slot] = []
-        computed, durations_ = list(classes.timed), list[Slot]()
+        compared: list[tuple[Slot, str, Term]] = []
+        computed, durations_ = [*classes.timed, *classes.counted], list[Slot]()
 
         def slots(place: str, *terms: Term) -> Iterator[Slot]:
             found = (classes.of(place, leaf) for term in terms for leaf in leaves(term))
@@ -157,12 +159,17 @@ class _Uses:
                 joined += [(own[0], other) for other in own]
                 literals += [(own[0], side.value) for side in sides if isinstance(side, Number)]
                 ordered += own * isinstance(test, AtMost)
+                compared += [(own[0], place, s) for s in sides if not isinstance(s, Number)]
         for pair in joined:
             classes.join(*pair)
         # A constant or parameter may have any value of the range, and the others may have to match.
         rigid = (s for s in model.symbols if not s.mutable)
         given = {classes.find((s, n)) for s in rigid for n in range(len(s.arguments) + 1)}
         self._literals = [(classes.find(slot), value) for slot, value in literals]
+        # A claim or handler that compares several terms may need them all to differ.
+        distinct = {(classes.find(slot), place, term) for slot, place, term in compared}
+        terms = Counter((slot, place) for slot, place, _ in distinct)
+        self._least = {slot: n for (slot, _), n in reversed(terms.most_common())}
         self._ordered = set(map(classes.find, ordered))
         self._computed = set(map(classes.find, computed))
         self.durations = set(map(classes.find, durations_)) - self._computed
@@ -176,10 +183,11 @@ class _Uses:
         near = {value + step for value in own or {0} for step in range(-radius, radius + 1)}
         if slot in self.durations:
             return tuple(sorted(near | {2 * n for n in own - {0} or {self._longest}}))
+        least = self._least.get(slot, 0)
         if slot in self._ordered:
-            return tuple(sorted(near & whole))
+            return tuple(sorted(near & whole)) if len(near & whole) >= least else ()
         others = sorted(whole - own, key=lambda value: (abs(value), value < 0))
-        return tuple(sorted(own.union(others[: radius + 1])))
+        return tuple(sorted(own.union(others[: max(radius + 1, least)])))
 
 
 def _extremes(model: Model, symbol: Symbol, values: tuple[int, ...]) -> tuple[int, ...]:

@@ -25,7 +25,7 @@ from accordant.modelcheck.explicit.starts import FAR_CLOCKS
 from accordant.modelcheck.needs import Needs, claim_needs, is_inductive, meets
 from accordant.modelcheck.scope import Scope
 from accordant.native.build import NoCompiler, TooLarge
-from accordant.native.engine import BY_OFFSETS, Limits, Stop
+from accordant.native.engine import BY_OFFSETS, BY_RANGE, Limits, Stop
 from accordant.verdict import Explored, Reachable, Skipped
 
 _TURNS = (
@@ -314,7 +314,7 @@ def _gap(instance: Searched, visits: Sequence[Visit]) -> str | None:
         return f"without {instance.missing}"
     if any(visit.progress.limited & BY_OFFSETS for visit in visits):
         return f"without {FAR_CLOCKS}"
-    if any(visit.progress.limited for visit in visits):
+    if any(visit.progress.limited & BY_RANGE for visit in visits):
         return "limited by the range of integers or lists"
     if any(visit.progress.dropped for visit in visits):
         return "not past the violation of another property"

@@ -31,8 +31,8 @@ _TRIES = 3
 class Searched:
     """The `model` of an instance and its initial states. `missing`: see `begin`.
 
-    `zoned`: whether time is searched with zones; if time passes and it is not, `without` says why.
-    `phrases` describe what the scope does not; with zones, the first is about them.
+    `instants`: how many earlier ones a zone has, in place of the scope's ticks; 0 without zones. If
+    time passes and there are none, `without` may say why. `phrases` describe the few values.
     """
 
     model: Model
@@ -41,12 +41,25 @@ class Searched:
     starts: Sequence[Structure]
     missing: str | None
     phrases: tuple[str, ...]
-    zoned: bool = False
+    instants: int = 0
     without: str | None = None
 
-    def describe(self, model: Model) -> str:
+    @property
+    def zoned(self) -> bool:
+        """Whether time is searched with zones."""
+        return self.instants > 0
+
+    def details(self, endless: bool = False) -> tuple[str, ...]:
+        """Return what the scope does not say. `endless`: no tick lacked room in its zone."""
+        if not self.zoned or self.model.clocks is None:
+            return self.phrases
+        kept = f"readings of up to {self.instants} instant{'s' * (self.instants != 1)}"
+        clocks = "unrounded clocks" + " at steady rates" * bool(self.model.clocks.drift[0])
+        return "any number of ticks" if endless else kept, clocks, *self.phrases
+
+    def describe(self, model: Model, endless: bool = False) -> str:
         """Return the instance in words. `model` is the one that it was made from."""
-        return ", ".join((with_range(model, self.scope).describe(model), *self.phrases))
+        return ", ".join((with_range(model, self.scope).describe(model), *self.details(endless)))
 
     def bound(self, model: Model) -> str:
         """Say among which executions one is a shortest that a whole visit from one start found."""
@@ -56,7 +69,7 @@ class Searched:
 
     def zones(self, start: Structure) -> Zones:
         """Return the instance of one initial state with zones. Raises `TooLarge`."""
-        return with_zones(self.model, start, self.claims, self.scope.size(TICKS))
+        return with_zones(self.model, start, self.claims, self.instants)
 
     def native(
         self, start: Structure, limits: Limits, symmetric: bool = True, quick: bool = True
@@ -103,15 +116,14 @@ def searched(
     def instance(zoned: bool) -> Searched:
         starts, missing = begin(model, scope, deadline=deadline, few=few, zoned=zoned)
         phrases = tuple(few.describe())
-        return Searched(few.impose(model), scope, claims, starts, missing, phrases, zoned)
+        return Searched(few.impose(model), scope, claims, starts, missing, phrases)
 
-    if model.clocks is None or not has_ticks(model) or compiler() is None:
+    if not has_ticks(model) or compiler() is None or dict(scope.sizes).get(TICKS) == 0:
         return instance(False)
-    found = instance(True)
-    time = "any tick lengths, unrounded clocks" + " at steady rates" * bool(model.clocks.drift[0])
     sizes = dict(scope.sizes)
-    ticked = replace(scope, sizes=tuple({**sizes, TICKS: sizes.get(TICKS, _TICKS)}.items()))
-    found = replace(found, scope=ticked, phrases=(time, *found.phrases))
+    instants = sizes.pop(TICKS, _TICKS)
+    untimed = replace(scope, sizes=tuple(sizes.items()))
+    found = replace(instance(True), scope=untimed, instants=instants)
     try:
         for start in found.starts[:1]:
             found.zones(start)

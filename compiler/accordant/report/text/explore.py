@@ -34,7 +34,8 @@ def exploration_lines(document: Exploration) -> Iterator[str]:
             f"a violation needs at least {sizes}"
         )
     if names := ", ".join(document.unsure):
-        yield f"  {names} undecided: violated only because a finite instance lacks further values, or at no real times"
+        why = "violated only because a finite instance lacks further values, or at no real times"
+        yield f"  {names} undecided: {why}"
     if document.execution is not None:
         yield f"\n{document.violated} is violated by this execution ({document.searched}):"
         yield from execution_lines(document.execution, document.excluded_by)
