@@ -9,6 +9,8 @@ import gzip
 import json
 import lzma
 import tempfile
+import time
+from collections import defaultdict
 from itertools import count, islice
 from pathlib import Path
 
@@ -22,7 +24,7 @@ from accordant.conformance.logs.network import Packet
 from accordant.conformance.logs.rotation import listing
 from accordant.conformance.logs.search import Search
 
-from benchmarks.logs import CASES, ORDERS, log_of, repeats
+from benchmarks.logs import CASES, ORDERS, log_of, orders, repeats
 
 SECRET = """\
 protocol Secret
@@ -136,6 +138,51 @@ def test_a_search_that_forgot_a_choice_does_not_reject(monkeypatch: pytest.Monke
     assert accordant.check_log(log, spec="secret.accord", search=4000).status == "conforms"
 
 
+def test_dropping_states_does_not_count_against_the_next_line(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    charges, settle = [], decide.settle
+
+    def measured(search: Search, level: int, attempts: int) -> bool:
+        before, settled = search.stalled, settle(search, level, attempts)
+        charges.append(search.stalled - before)
+        return settled
+
+    monkeypatch.setattr(decide, "settle", measured)
+    log = secret(99, (True, False), (True, True))
+    assert accordant.check_log(log, spec="secret.accord", search=400).status == "deviates"
+    assert set(charges) == {0}
+
+
+def test_a_crash_long_ago_is_still_the_reason() -> None:
+    confirm = {"node": "shop", "event": "Confirm", "from": "depot", "order": "o0"}
+    others = [event for event in islice(repeats(), 21, 120) if event["node"] == "depot"]
+    log = [*islice(orders(), 21), {"node": "shop", "event": "crash"}, *others, confirm]
+    found = accordant.check_log(log, spec=ORDERS, logged="restart")
+    assert (found.status, found.detail) == ("deviates", "shop is not running")
+
+
+def test_an_opaque_value_may_equal_only_itself() -> None:
+    tokens = defaultdict(object)
+    log = [event | {"order": tokens[event["order"]]} for event in islice(orders(), 70)]
+    assert accordant.check_log(log, spec=ORDERS).status == "conforms"
+
+
+def test_no_node_is_checked_alone_after_the_time_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Each such check would first go through the whole log."""
+    thoroughly, later = decide._thoroughly, time.monotonic() + 1000
+
+    def late(search: Search, attempts: int):
+        monkeypatch.setattr(time, "monotonic", lambda: later)
+        return thoroughly(search, attempts)
+
+    monkeypatch.setattr(decide, "_thoroughly", late)
+    monkeypatch.setattr(decide, "_STALLED", 0)
+    monkeypatch.delattr(decide, "_alone")
+    found = accordant.check_log(islice(orders(), 7), spec=ORDERS, timeout=60)
+    assert (found.status, found.detail) == ("unknown", "out of time")
+
+
 def test_bad_input_at_the_end_is_found_before_the_search(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr(Search, "run")
     with pytest.raises(accordant.UsageError, match="<events>:101: the field `order`"):
@@ -155,7 +202,7 @@ def test_a_full_temporary_folder_is_reported(monkeypatch: pytest.MonkeyPatch) ->
 
 
 def test_an_item_that_cannot_be_written_stays_in_memory() -> None:
-    items = [*range(5), (n for n in ()), *range(20)]
+    items = [*range(5), memoryview(b"no pickle"), *range(20)]
     assert list(reversed(spool.Spool(spool.Store(), items))) == items[::-1]
 
 

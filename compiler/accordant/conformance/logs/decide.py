@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
-from functools import cache
+from functools import cache, partial
 from typing import Final
 
 from accordant_runtime.contract import NodeId
@@ -82,7 +82,8 @@ def decide(build: Callable[[], System], limits: Limits) -> Decision:
 
     @cache
     def alone(node: NodeId) -> Unexplained | None:
-        return _alone(build(), node, limits.attempts, lambda: limits.goes_on(search.level, total))
+        goes_on = partial(limits.goes_on, search.level, total)
+        return _alone(build(), node, limits.attempts, goes_on) if goes_on() else None
 
     def refute(line: Line) -> Unexplained | None:
         found = next(filter(None, map(alone, (line.node, *nodes))), None)

@@ -15,12 +15,11 @@ from accordant_runtime.types import Shape, Types
 from accordant.conformance.actions import flat_shape
 from accordant.conformance.logs.files import LogError, Source
 from accordant.conformance.logs.handlers import event_of
-from accordant.conformance.logs.spool import Shared
 from accordant.model.layout import FieldLayout
 from accordant.model.system import Model
 from accordant.model.term import Sort
 
-MISSING: Final[Any] = type("Missing", (Shared,), {"__repr__": lambda _: "_"})()
+MISSING: Final[Any] = type("Missing", (), {"__repr__": lambda _: "_"})()
 """The value of a field that a line does not have."""
 
 EFFECTS: Final = ("send", "output")
@@ -38,7 +37,7 @@ _NAMES: Final = 1000
 
 
 @dataclass(eq=False)
-class Event(Shared):
+class Event:
     """A kind of event, such as `send Vote`. `roles` are those whose nodes can have it.
 
     `peers` are the roles at the other end of a message. `layouts` and `shapes` describe the fields

@@ -290,7 +290,7 @@ def explain(search: Search) -> Explanation:
     elif event.kind in ("crash", "restart"):
         model = "`stops`, so it cannot restart" if role in system.stops else "`never crashes`"
         reason, handlers = f"the role {role} {model}", []
-    elif system.phase(node) == "Down" and last is not None and last.line is not None:
+    elif system.phase(node) == "Down" and _logged_crash(system, line):
         reason, handlers = f"{node} is not running", []
     elif event.kind != "receive":
         reason, handlers = f"{node} cannot start or recover without other lines first", []
@@ -308,6 +308,13 @@ def explain(search: Search) -> Explanation:
         tuple((name, text) for name, text in earlier.items() if text != variables.get(name, text)),
         tuple(dict.fromkeys(guards))[:4],
     )
+
+
+def _logged_crash(system: System, line: Line) -> bool:
+    """Whether the node's last event before a line is a crash. The search may lack that step."""
+    own = system.lines[line.node]
+    earlier = (own[rank] for rank in reversed(range(line.rank)))
+    return next((one.event.kind for one in earlier if one.acts), None) == "crash"
 
 
 def _known(search: Search, state: State, line: Line, first: list[VariableLayout]) -> dict[str, str]:

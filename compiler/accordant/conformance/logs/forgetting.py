@@ -68,7 +68,7 @@ def settle(search: Search, level: int, attempts: int) -> bool:
             known = parent in children
             children.setdefault(parent, []).append(state)
             state = parent
-    root, tops, joined = search.root, [search.root], list[State]()
+    root, tops, joined, stalled = search.root, [search.root], list[State](), search.stalled
     while tops:
         top = tops.pop()
         for first in children[top] if top.level < level else ():
@@ -84,6 +84,7 @@ def settle(search: Search, level: int, attempts: int) -> bool:
             tops.append(chain[-1])
     later = (state for state in children if state.level >= level)
     search.drop_before(level, root, {fact for s in (*joined, *later) for fact in s.facts})
+    search.stalled = stalled  # `goto` charges a joined step for all the steps in it
     return True
 
 

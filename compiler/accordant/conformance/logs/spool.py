@@ -26,22 +26,19 @@ class LogError(AccordantError):
     """A log cannot be checked; the message says where and what to do."""
 
 
-class Shared:
-    """An object whose identity matters. A spool refers to it, as to a class, and makes no copy."""
-
-    __slots__ = ()
-
-
 def _shared(key: int) -> Any:
     """Stands in a pickle for the look-up of a shared object."""
     raise NotImplementedError(key)
 
 
 class _Pickler(pickle.Pickler):
+    """An object that equals only itself, such as a class, is shared: a copy would differ."""
+
     shared: dict[int, Any]
 
     def reducer_override(self, value: Any) -> Any:
-        if not isinstance(value, (type, Shared)):
+        equality: object = type(value).__eq__
+        if value is _shared or equality is not object.__eq__:
             return NotImplemented
         self.shared[id(value)] = value
         return _shared, (id(value),)
@@ -101,7 +98,7 @@ class Store:
 
 
 class Spool(Generic[T]):
-    """A list that only grows. An item may come back as a copy, except for the last one."""
+    """A list that only grows. An item may come back as an equal copy, except for the last one."""
 
     def __init__(self, store: Store, items: Iterable[T] = ()) -> None:
         self._store = store
