@@ -59,6 +59,14 @@ def test_whole_options_are_compared_for_equality() -> None:
     assert phrases(register(claim="Backup.held = Primary.held")) == ["value -1..1"]
 
 
+def test_a_claim_gets_as_many_values_as_it_compares_or_counts() -> None:
+    some = " and ".join(f"sent Copy({name})" for name in "abcd")
+    assert phrases(register(claim=f"forall a, b, c, d: int: {some} implies a = b or c = d")) == [
+        "value -1..2"
+    ]
+    assert phrases(register(claim="size({v: int where sent Copy(v)}) <= 3")) == []
+
+
 def test_the_bound_of_a_range_is_computed_with() -> None:
     assert phrases(register("len([i for i in range(value)]) >= 5")) == []
 

@@ -85,7 +85,7 @@ def test_explore_limits_the_ticks_and_says_so(tmp_path: Path) -> None:
     result = accordant.explore(spec, size="Client=1,tick=1")
     (instance,) = result.instances
     assert (instance.complete, instance.limited, instance.sizes["tick"]) == (True, False, 1)
-    assert "up to 1 tick, any tick lengths" in result.text
+    assert "readings of up to 1 instant, unrounded clocks" in result.text
 
 
 @pytest.mark.slow

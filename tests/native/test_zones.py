@@ -6,6 +6,7 @@ from pathlib import Path
 
 import accordant
 import pytest
+from accordant.deadline import Deadline
 from accordant.finite.priority import Rivals
 from accordant.finite.successors import machine
 from accordant.finite.timed import timed_symbols
@@ -16,9 +17,11 @@ from accordant.modelcheck.explicit.deep import DeepSearch
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
 from accordant.modelcheck.explicit.searched import searched
 from accordant.modelcheck.initial_states import Keys
+from accordant.modelcheck.search import Search
 from accordant.native.engine import Limits
 
 from tests.compiling import ROOT, model_of
+from tests.features.time_bounds.variants import text_of
 from tests.modelcheck.test_ticks import LEASE, handlers
 
 WATCH = """protocol Watch
@@ -129,7 +132,7 @@ def test_a_lease_is_refuted_from_the_first_millisecond_too_many(
     assert result.violated == ("one_holder" if violated else None)
     (instance,) = result.data["instances"]
     assert violated or (instance["complete"], instance["missing"]) == (True, None)
-    assert "any tick lengths, unrounded clocks" in instance["description"]
+    assert "readings of up to 1 instant, unrounded clocks" in instance["description"]
     assert ("at steady rates" in instance["description"]) is (drift != "0")
 
 
@@ -149,7 +152,7 @@ def test_a_lease_for_the_wrong_duration_fails_in_the_instance_that_its_fix_finis
         None,
         False,
     )
-    assert "Elector.duration 5000 or 10000" in instance.phrases
+    assert "Elector.duration 5000 or 10000" in instance.description
 
 
 def test_instants_are_reused_so_that_an_execution_can_have_more_ticks(tmp_path: Path) -> None:
@@ -239,7 +242,8 @@ safety s: CLAIM
             ": pass", "forall t: int: Node.due = some t implies t != Node.now", True, id="bound"
         ),
         pytest.param(
-            "when due is some t and now < t: pass\n    on request Check when due is some: hit := true",
+            "when due is some t and now < t: pass\n"
+            "    on request Check when due is some: hit := true",
             "not Node.hit",
             True,
             id="second handler",
@@ -260,6 +264,47 @@ def test_equations_priority_and_old(
     result = explored(tmp_path, text, "tick=2")
     assert (result.data["engine"], result.data["unsure"]) == ("native", [])
     assert result.violated == ("s" if violated else None)
+
+
+def test_the_report_says_whether_time_stops(tmp_path: Path) -> None:
+    text = DUE.replace("HANDLERS", "on request Check when due = some now: hit := true")
+    assert "any number of ticks" in explored(tmp_path, text.replace("CLAIM", "true"), "tick=1").text
+    assert "`tick=2` goes further" in explored(tmp_path, LEASE, "Client=1,tick=1").text
+
+
+@pytest.mark.default_cases("50-None")
+@pytest.mark.parametrize(("within", "violated"), [(50, None), (60, "accurate")])
+def test_zones_keep_the_bounds_on_timers_and_messages(tmp_path: Path, within, violated) -> None:
+    text = text_of("heartbeat", "within 50", f"within {within}", invariants=False)
+    result = explored(tmp_path, text, "tick=3")
+    assert result.violated == violated
+    assert violated or "any number of ticks" in result.text
+
+
+def test_an_expired_message_frees_its_instant(tmp_path: Path) -> None:
+    text = """protocol Pings
+clocks drift 0, messages within 5
+request Go(n: int)
+message Ping(n: int)
+role Node single never crashes:
+    count: int
+    last: int
+    on request Go(n) when n = count and now >= last + 10:
+        count += 1
+        last := now
+        send Ping(n) to self
+    on Ping(_): pass
+safety few: Node.count < 4
+"""
+    assert explored(tmp_path, text, "tick=1,int=4").violated == "few"
+
+
+@pytest.mark.ci
+def test_a_handler_that_needs_many_exact_ticks_is_seen_enabled() -> None:
+    text = text_of("heartbeat", "within 50", "within 60", invariants=False)
+    search = Search(model_of(text))
+    name = "Monitor.on_timeout_silence"
+    assert search._taken_in_time([name], Deadline(120)) == {name}
 
 
 @pytest.mark.ci

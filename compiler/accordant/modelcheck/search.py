@@ -19,9 +19,13 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
 from accordant.deadline import Deadline
 from accordant.finite.integers import has_computed_values
-from accordant.model.system import Model
+from accordant.finite.timed import has_ticks
+from accordant.model.system import Assertion, Model
+from accordant.model.term import FALSE
 from accordant.modelcheck.bmc.boolean_search import BooleanSearch
 from accordant.modelcheck.bmc.driver import BoundedSearch
 from accordant.modelcheck.enumeration import search_scopes, sweep_scopes, with_fewer_voters
@@ -243,6 +247,22 @@ class Search:
         seen = set(known)
         walking = _FIRST_SECONDS if has_computed_values(self.model) else deadline.remaining
         seen |= self.walks.actions(frozenset(missing), min(deadline.remaining / 4, walking))
+        if missing - seen and has_ticks(self.sweep.model):
+            seen |= self._taken_in_time(missing - seen, deadline.within(deadline.remaining * 3 / 4))
         missing -= seen
         taken, words = self._bounded.enabled(missing, deadline) if missing else (set[str](), "")
         return frozenset(seen | taken), "; ".join(filter(None, (self.walks.bound, words)))
+
+    def _taken_in_time(self, names: Collection[str], deadline: Deadline) -> set[str]:
+        """Return the actions that executions with zones take; they may need many exact ticks."""
+        model = self.sweep.model
+        actions = (
+            replace(a, assertions=(Assertion(a.name, FALSE),) * (a.name in names))
+            for a in model.actions
+        )
+        marked = replace(model, actions=tuple(actions), properties=())
+        sweep = Sweep(marked, tuple(sweep_scopes(self.model, self.scopes)))
+        try:
+            return {name for name in sorted(names) if sweep.violation(name, deadline.remaining)}
+        finally:
+            sweep.close()

@@ -200,7 +200,7 @@ class Actions:
                     return text
                 bit = bits[-1]  # a message's stamp, of which the rest of the update asks the age
                 if code:
-                    return f"if(!(expired&{bit})){text}"
+                    return f"if(!(expired&{bit})){{{text}}}"
                 return f"if({writer.formula(parts[1], names)}){{{text}}}else expired|={bit};"
 
             return writer.solve(parts[:1] * is_relation, formals, {}, leaf, formals)
