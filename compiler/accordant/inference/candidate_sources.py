@@ -60,15 +60,17 @@ class _Selecting(Source, Generic[L]):
     credit = 30.0  # these mostly succeed or end by then
     selection: Selection[L] | None = None
 
-    def _adopt(self, selection: Selection[L], tested: Collection[Structure] = ()) -> bool:
+    def _adopt(self, selection: Selection[L], *, tested: bool = False) -> bool:
         """Connect a selection with the other sources; return whether it is worth running.
 
-        Its candidates hold in the states that were `tested`. In a simplified model, only a proof
-        of all claims is of use.
+        `tested`: its candidates hold in its own samples. In a simplified model, only a proof of all
+        claims is of use.
         """
         samples, self.selection = self.problem.samples, selection
         selection.known = self._known
-        selection.is_plausible = lambda lemma: samples.allows(lemma.formula, tested)
+        selection.is_plausible = lambda lemma: samples.allows(
+            lemma.formula, self if tested else None
+        )
         own = (claim for claim in selection.wanted if isinstance(claim, Property | Assertion))
         false = selection.false = {claim for claim in own if claim.name in samples.broken}
         selection.dropped = dict.fromkeys(false)
@@ -134,7 +136,7 @@ class _Selecting(Source, Generic[L]):
 class _OfLemmas(_Selecting[Lemma]):
     def _sampled(self, walks: Walks, count: int, *lengths: Sequence[int]) -> list[Structure]:
         states = walks.states(count, self.deadline, *lengths)
-        self.problem.samples.add(walks, states)
+        self.problem.samples.add(self, walks, states)
         return states
 
     def _printed(
@@ -169,7 +171,7 @@ class Mined(_OfLemmas):
         problem.progress(f"looking at states with {problem.scope.describe(self.model)}, and more")
         count = _WALKS if self.model.clocks is None else 2 * _WALKS  # leases expire in most of them
         states = self._sampled(Walks(self.model, problem.scope, templates.literals, seed), count)
-        if self._adopt(houdini, states):
+        if self._adopt(houdini, tested=True):
             samples = Samples(templates, states, seed)
             NumericSearch(houdini, samples, problem.progress, self._argument, problem.mined).run()
         return self._ending(houdini)
@@ -199,7 +201,7 @@ class Clauses(_OfLemmas):
         separation = Separation(templates, states, seed, self.deadline)
         clauses = Refinement(model, self.deadline, separation, problem.progress)
         clauses.mined = problem.mined
-        if self._adopt(clauses, states):
+        if self._adopt(clauses, tested=True):
             clauses.run((), problem.progress)
         return self._ending(clauses)
 
@@ -220,7 +222,7 @@ class Replicated(_Selecting[Candidate]):
         del states[_KEPT:]
         properties = machine(model).properties.items()
         walks.broken.update(name for name, holds in properties if not all(map(holds, states)))
-        problem.samples.add(walks, states)
+        problem.samples.add(self, walks, states)
         if walks.broken:
             return f"a random execution violates {', '.join(sorted(walks.broken))}"
         problem.progress("testing lemmas about the log on samples")

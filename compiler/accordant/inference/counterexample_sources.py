@@ -57,6 +57,7 @@ class _Guided(Source):
             states=options.states,
             jobs=options.jobs,
             native=options.native,
+            store=self.problem.samples,
         )
         evidence.gather(sizes.samples(self.model, scope))
         self.deadline.check()
@@ -82,6 +83,8 @@ class _Guided(Source):
         )
         proofs = Proofs(model, self.deadline)
         self.search = kind(steps, proofs, evidence, options.seed, self.problem.progress)
+        if not scope.free_quorums:  # the others' quorums are not as they are in executions
+            self.search.is_plausible = lambda lemma: True
         known = self._known()
         if options.cache is not None and options.name:
             known += recall(options.cache, options.name, self.words)

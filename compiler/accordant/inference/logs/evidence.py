@@ -38,6 +38,10 @@ class DefiningEvidence(Evidence):
         """See `Evidence`."""
         return super().allows(self._plain(lemma))
 
+    def others_allow(self, lemma: Lemma) -> bool:
+        """See `Evidence`."""
+        return super().others_allow(self._plain(lemma))
+
     def refuted(self, lemmas: Sequence[Lemma]) -> list[Lemma]:
         """See `Evidence`."""
         found = {*super().refuted([*map(self._plain, lemmas)])}

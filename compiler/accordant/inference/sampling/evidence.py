@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
 from functools import partial
 from operator import is_
 from re import finditer
@@ -19,8 +18,8 @@ from accordant.deadline import in_threads, spend
 from accordant.finite.structure import Structure
 from accordant.inference.atoms.atom import Word
 from accordant.inference.lemma import Lemma
-from accordant.inference.sampling.columns import Columns
 from accordant.inference.sampling.samples import NoBeginning, Places, States, beginning, sample_of
+from accordant.inference.sampling.store import Known, Pool, Store
 from accordant.inference.sampling.table import CompiledTable, Said, Table, Tables, library
 from accordant.model.system import Model
 from accordant.model.term import Sort, Term, symbols_of
@@ -54,30 +53,8 @@ _ON, _HUNT = 16, 10
 """It goes on for so many steps, to a state for so many that are known."""
 
 
-@dataclass
-class _Known:
-    """Some states, and what the words say of them."""
-
-    states: States
-    table: Table
-
-
-@dataclass
-class _Pool:
-    """States of one instance, up to a `limit`. The `rare` ones have refuted a lemma."""
-
-    first: States
-    common: _Known
-    limit: int
-    rare: _Known | None = None
-
-    @property
-    def known(self) -> tuple[_Known, ...]:
-        return (self.common,) if self.rare is None else (self.common, self.rare)
-
-
 class Evidence:
-    """Reachable states of instances of several sizes."""
+    """One search's view of a `store`: the instances that it has sampled, as tables of its words."""
 
     def __init__(
         self,
@@ -88,18 +65,22 @@ class Evidence:
         states: int = 30_000,
         jobs: int = 1,
         native: bool = True,
+        store: Store | None = None,
     ) -> None:
         """`states`: of each instance at most. `native`: whether to compile, if that is possible."""
-        self.model = model
+        self.model, self.store = model, store or Store()
         self.words = tuple(words)
         self.tabulate = Tables(model, self.words)
-        self._pools: list[_Pool] = []
         self._supposed: list[Table] = []
         self._chance = random.Random(seed)
         self._native = native
         self._states, self._jobs = states, jobs
         self._limit = max(min(states, _FIRST), states // 8)
         self._anew = 0
+
+    @property
+    def _pools(self) -> list[Pool]:
+        return self.store.pools(self)
 
     @property
     def tables(self) -> list[Table]:
@@ -121,17 +102,18 @@ class Evidence:
     def gather(self, scopes: Sequence[Scope]) -> None:
         """Take states of some instances; none where no constants meet the spec's assumptions."""
 
-        def pool(scope: Scope, seed: int) -> _Pool | None:
+        def pool(scope: Scope, seed: int) -> Pool | None:
             try:
                 first = beginning(self.model, scope, seed, self._native)
             except NoBeginning:
                 return None
-            return _Pool(first, self._discover(self._limit, first, seed), self._limit)
+            common = self._discover(self._limit, first, seed)
+            return Pool(self.model, self, first, common, self._limit)
 
-        self._pools += filter(None, self._beside(pool, scopes))
+        self.store.batches += filter(None, self._beside(pool, scopes))
         spend(len(scopes) * (_COMPILING + _STATE * self._limit))
 
-    def _discover(self, limit: int, first: States, seed: int) -> _Known:
+    def _discover(self, limit: int, first: States, seed: int) -> Known:
         return self._known(first.discover(limit * _STEPS, limit, seed))
 
     def _beside(self, work: Callable[[_From, int], _To], items: Sequence[_From]) -> list[_To]:
@@ -148,10 +130,12 @@ class Evidence:
         self._supposed.clear()
 
     def holds(self, formula: Term) -> bool:
-        """Whether a closed formula holds in all states that were reached."""
-        symbols = symbols_of(formula)
-        samples = (known.states.sample(symbols) for pool in self._pools for known in pool.known)
-        return all(Columns(self.model, one).formula(formula)() == one.all for one in samples)
+        """Whether a closed formula holds in all states that this search has reached."""
+        return all(pool.holds(formula) for pool in self._pools)
+
+    def others_allow(self, lemma: Lemma) -> bool:
+        """Whether no other source has reached a state that a lemma excludes."""
+        return self.store.allows(lemma.formula, self)
 
     def allows(self, lemma: Lemma) -> bool:
         """Whether no state is known that a lemma excludes."""
@@ -195,7 +179,7 @@ class Evidence:
                     starts = starts.joined(known.states.chosen(near))
             count = effort * pool.common.states.count // _HUNT + 1
             if self._learn(pool, starts.roam(_ON, 3, count, self._seed), [lemma]):
-                self._pools.sort(key=partial(is_, pool))  # the next hunt begins there
+                self.store.batches.sort(key=partial(is_, pool))  # the next hunt begins there
                 return True
         return False
 
@@ -220,7 +204,7 @@ class Evidence:
         """
         return self._fill([pool for pool in self._pools if pool.rare is not None], lemmas)
 
-    def _fill(self, pools: Sequence[_Pool], lemmas: Sequence[Lemma]) -> list[Lemma]:
+    def _fill(self, pools: Sequence[Pool], lemmas: Sequence[Lemma]) -> list[Lemma]:
         """Take as many states of some instances as are allowed; return the refuted lemmas."""
         pools = [pool for pool in pools if pool.limit < self._states]
         discover = partial(self._discover, self._states)
@@ -230,7 +214,7 @@ class Evidence:
         spend(len(pools) * _STATE * self._states)
         return [lemma for lemma in lemmas if pools and not self.allows(lemma)]
 
-    def _learn(self, pool: _Pool, states: States, lemmas: Sequence[Lemma]) -> bool:
+    def _learn(self, pool: Pool, states: States, lemmas: Sequence[Lemma]) -> bool:
         """Keep some of the states that refute lemmas; return whether there are any."""
         spend(_STATE / 3 * states.count)
         words = {part.word for lemma in lemmas for part in lemma.parts}
@@ -243,8 +227,8 @@ class Evidence:
             pool.rare = self._known(found if pool.rare is None else pool.rare.states.joined(found))
         return bool(numbers)
 
-    def _known(self, states: States) -> _Known:
-        return _Known(states, self.tabulate(states.sample()))
+    def _known(self, states: States) -> Known:
+        return Known(states, self.tabulate(states.sample()))
 
     def _said(self, lemma: Lemma) -> list[Said]:
         return [(self.tabulate.number(part.word), part.row, part.truth) for part in lemma.parts]

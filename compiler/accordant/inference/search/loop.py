@@ -87,6 +87,7 @@ class Search:
     ) -> None:
         self.steps, self.proofs, self.argument = steps, proofs, Argument(steps.model)
         self._evidence, self._log = evidence, log
+        self.is_plausible: Callable[[Lemma], bool] = evidence.others_allow
         self._guesses: Explainer = Guesses(evidence, seed, steps.deadline)
         self._instances, self._attempts = Instances(steps), Attempts(self.argument, proofs)
         self._records: defaultdict[Claim, _Record] = defaultdict(_Record)
@@ -236,6 +237,9 @@ class Search:
         refuted = self._evidence.hunt(lemma, effort)
         if refuted:
             self._drop(self._evidence.refuted([*self.argument.lemmas]))
+        elif refuted := not self.is_plausible(lemma):
+            self._guesses.avoid(lemma)
+            self._drop([lemma])
         return refuted
 
     def _exclude(self, claim: Claim, found: Break) -> bool:
