@@ -75,6 +75,15 @@ ELECTIONS = {
         ("Ask(term)", "Ask(term, asked)"),
         ("Ask(t)", "Ask(t, _)"),
     ),
+    "counter_statistic": (
+        ("counter Term", "counter Steps\ncounter Term"),
+        ("    leads: bool\n", "    leads: bool\n    steps: Steps\n"),
+        ("votes += voter\n", "votes += voter\n        steps += 1\n"),
+    ),
+    "term_statistic": (
+        ("    leads: bool\n", "    leads: bool\n    wins: Term\n"),
+        ("leads := true\n", "leads := true\n            wins := wins.next\n"),
+    ),
     "fifo": (("counter Term", "network fifo\ncounter Term"),),
     "clocks": (("counter Term", "clocks drift 1 percent\ncounter Term"),),
     "counted": counted("size(votes) >= total Node // 2 + 1"),
@@ -106,6 +115,39 @@ def test_an_integer_that_goes_below_zero_is_no_counter():
 
     assert counters("term + 1")
     assert not counters("term - 1")
+
+
+MODES = (
+    ("leads: bool", "mode: int = -1"),
+    ("leads := false\n        send", "mode := 3\n        send"),
+    ("leads := false", "mode := -1"),
+    ("leads := true", "mode := 7"),
+    ("self in votes", "mode >= 0"),
+    ("a.leads and b.leads", "a.mode > 3 and b.mode = a.mode"),
+)
+
+SENT_MODES = (
+    ("Vote(term: Term)", "Vote(term: Term, mode: int)"),
+    ("reply Vote(t)", "reply Vote(t, mode)\n        reply Vote(term.next, 3)"),
+    ("Vote(t) from voter when", "Vote(t, theirs) from voter when theirs < mode and"),
+    ("mode >= 0", "mode = 3"),
+)
+
+
+def test_an_integer_that_holds_only_literals_is_an_enum():
+    simple = next(simplifications(rewritten(ELECTION, *MODES).model))
+    assert [sorted(members.values()) for members in simple.counters.enums.values()] == [[-1, 3, 7]]
+    assert not validate(simple.model)
+    assert simple.is_promising
+    assert not simple.waits
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("more", [(), SENT_MODES], ids=["stored", "sent"])
+def test_lemmas_about_an_enum_are_proved_of_the_integer(more, monkeypatch):
+    monkeypatch.setattr("accordant.inference.find.Mined.is_wanted", False)
+    monkeypatch.setattr("accordant.inference.find.Clauses.is_wanted", False)
+    assert is_proved(rewritten(ELECTION, *MODES, *more))
 
 
 def test_a_sort_that_is_only_counted_stays():

@@ -1,7 +1,7 @@
 """Simpler models in which to search, and the way back for their lemmas.
 
 The passes are: comparisons of sizes as quorums, weaker links and no clocks, a slice, and integers
-as counters. None is trusted, since the lemmas are verified on the spec itself.
+as counters or enums. None is trusted, since the lemmas are verified on the spec itself.
 """
 
 from __future__ import annotations
@@ -114,7 +114,7 @@ def simplifications(model: Model) -> Iterator[Simplified]:
             counters = _counters(sliced.model)
             if counters is not None:
                 simple = counters.whole()
-                waits = find_log(simple) is None
+                waits = not counters.is_exact and find_log(simple) is None
                 yield Simplified(original, quorums, sliced, counters, simple, True, waits)
             sliced = Slice(start, fields=False)  # the searches for integers print their own lemmas
         if counted is not model or set(sliced.model.symbols) != set(model.symbols):
@@ -124,10 +124,14 @@ def simplifications(model: Model) -> Iterator[Simplified]:
 
 
 def _obstacles(model: Model) -> tuple[object, ...]:
-    """Return what makes a search slow, or rules one out: state on links, integers and lists."""
+    """Return what makes a search slow, or rules one out: state on links, integers and lists.
+
+    So do steps that take a fresh value: executions of a small instance end when none is left.
+    """
     hard = {INT, model.positions, *collection_sorts(model)}
     stored = [s for s in model.symbols if s.mutable and not s.is_history]
-    return has_computed_values(model), [s for s in stored if hard & {s.result, *s.arguments}]
+    fresh = sum(len(action.fresh) for action in model.actions)
+    return has_computed_values(model), fresh, [s for s in stored if hard & {s.result, *s.arguments}]
 
 
 def _counters(model: Model) -> Abstraction | None:

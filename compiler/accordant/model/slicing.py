@@ -103,15 +103,21 @@ def _forgetting(action: Action, gone: Collection[Symbol], positions: Sort | None
 
 
 def _needed(action: Action, live: Collection[Symbol]) -> Action:
-    """Return an action with the updates of some symbols, and the contents that it then uses."""
+    """Return an action with the updates of some symbols, and the values that it then uses.
+
+    These are contents, and fresh values. There always is a fresh value, so what the guard says of
+    an unused one decides nothing.
+    """
     updates = tuple(update for update in action.updates if update.symbol in live)
-    terms = (action.guard, *(a.formula for a in action.assertions), *(u.value for u in updates))
-    used, contents = set[Var]().union(*map(free_variables, terms)), []
-    for content in reversed(action.contents):
-        if not used.isdisjoint(content.variables):
-            used |= free_variables(content.formula)
-            contents.append(content)
-    return replace(action, updates=updates, contents=tuple(reversed(contents)))
+    fresh = {part: free_variables(part) & {*action.fresh} for part in conjuncts(action.above)}
+    terms = (*(a.formula for a in action.assertions), *(u.value for u in updates))
+    used, known = set[Var]().union(*map(free_variables, terms)), None
+    while used != known:
+        known = {*used}
+        guard = [p for p in conjuncts(action.guard) if not fresh.get(p) or fresh[p] & used]
+        contents = tuple(c for c in action.contents if not used.isdisjoint(c.variables))
+        used.update(*map(free_variables, (*guard, *(content.formula for content in contents))))
+    return replace(action, guard=conjunction(guard), updates=updates, contents=contents)
 
 
 def _terms(action: Action) -> Iterator[Term]:

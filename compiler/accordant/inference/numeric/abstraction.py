@@ -1,8 +1,9 @@
 """A model without integers, in which the ordinary search finds the lemmas that need no arithmetic.
 
 A class of integers (see `classes`) whose values are only copied, compared and increased by literals
-becomes a counter. Any other class becomes a sort with one value, and a condition on it becomes a
-free choice of the step. This is a heuristic: lemmas are translated back, and proved over integers.
+becomes a counter, or an enum if it holds only literals. Any other class becomes a sort with one
+value, and a condition on it becomes a free choice of the step. This is a heuristic: lemmas are
+translated back, and proved over integers.
 """
 
 from __future__ import annotations
@@ -10,7 +11,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
-from itertools import islice
+from itertools import islice, product
+from operator import eq, le
 from typing import Any, TypeVar, assert_never
 
 from msgspec import Struct, structs
@@ -118,6 +120,8 @@ class Abstraction:
         self.on_links = model.positions is not None
         self._sorts: dict[Hashable, Sort] = {}
         self.counters: dict[Sort, OrderedSort] = {}
+        self.enums: dict[Sort, dict[Element, int]] = {}
+        """The members of each enum, and the literals that they stand for."""
         self.least: dict[Sort, int] = {}
         self.ones: dict[Sort, Symbol] = {}
         self.symbols = {s: self._symbol(s) for s in model.symbols if s.kind != "parameter"}
@@ -131,6 +135,10 @@ class Abstraction:
         root = self.classes.find(place)
         if root in self.classes.erased:
             return _ERASED.sort
+        if root not in self._sorts and root in self.classes.values:
+            sort = self._sorts[root] = Sort(f"integer {len(self._sorts)}")
+            values = sorted(self.classes.values[root])
+            self.enums[sort] = {Element(f"{sort}: {value}", sort): value for value in values}
         if root not in self._sorts:
             sort = self._sorts[root] = Sort(f"integer {len(self._sorts)}")
             self.least[sort] = self.classes.least.get(root, 0)
@@ -179,6 +187,7 @@ class Abstraction:
             sorts=(
                 EnumSort(_ERASED.sort, (_ERASED.name,)),
                 *self.counters.values(),
+                *(EnumSort(s, tuple(m.name for m in own)) for s, own in self.enums.items()),
                 *(self._declaration(d) for d in model.sorts if not isinstance(d, IntegerSort)),
             ),
             symbols=(
@@ -215,7 +224,7 @@ class Abstraction:
 
     @property
     def keeps_claims(self) -> bool:
-        """Whether all claims are translated, and all counters hold only what steps have made."""
+        """Whether all claims are translated, and counters and enums hold only what steps make."""
         model, asserted = self._model, sum(len(action.assertions) for action in self._actions)
         given = [self.sort((a.name, v)) for a in model.actions for v in inputs(a)]
         given += (
@@ -224,8 +233,23 @@ class Abstraction:
         return (
             len(self._claims) == len(model.properties)
             and asserted == sum(len(action.assertions) for action in model.actions)
-            and self.counters.keys().isdisjoint(given)
+            and not any(map(self._is_bounded, given))
         )
+
+    @property
+    def is_exact(self) -> bool:
+        """Whether all integers have become enums."""
+        return not (self.counters or self.classes.erased)
+
+    def _is_bounded(self, sort: Sort) -> bool:
+        return sort in self.counters or sort in self.enums
+
+    def _outside(self, value: Term) -> Term:
+        """Return a formula that is false, but says of an integer that its sort lacks it."""
+        if value.sort in self.enums:
+            return negation(disjunction(Equal(value, one) for one in self.enums[value.sort]))
+        order = self.counters[value.sort]
+        return Apply(order.less, (value, Apply(order.zero, ())))
 
     def whole(self) -> Model:
         """Return the model without integers, with its own claims."""
@@ -303,7 +327,9 @@ class Abstraction:
         )
 
     def literal(self, value: int, sort: Sort) -> Term:
-        """Return the least value of a sort, or the one after it for any greater literal."""
+        """Return a member of an enum, or the least value of a counter or the one after it."""
+        if members := self.enums.get(sort):
+            return min(members, key=lambda member: abs(members[member] - value))
         if sort not in self.counters:
             return _ERASED
         if value <= self.least[sort]:
@@ -321,23 +347,22 @@ class Abstraction:
         return Lemma(tuple(map(self._concrete_sort, lemma.sorts)), tuple(parts))
 
     def bounded(self, lemma: Lemma) -> Lemma:
-        """Return a lemma that says of its counters that they are not below their least values."""
+        """Return a lemma that says of its counters and enums that they are within their sorts."""
         bounds = []
         for number, sort in enumerate(lemma.sorts):
-            if sort in self.counters:
-                x, order = Var("x0", sort), self.counters[sort]
-                below = Word((x,), Apply(order.less, (x, Apply(order.zero, ()))), 0, "order")
-                bounds.append(Part(below, (number,), False))
+            if self._is_bounded(sort):
+                x = Var("x0", sort)
+                bounds.append(Part(Word((x,), self._outside(x), 0, "order"), (number,), False))
         return Lemma(lemma.sorts, (*lemma.parts, *bounds))
 
     def lower_bounds(self) -> Iterator[Lemma]:
-        """Yield what a counter takes for granted: no variable is below its least value."""
+        """Yield what counters and enums take for granted: no variable is outside its sort."""
         for symbol in self.symbols.values():
-            if symbol.kind == "variable" and symbol.result in self.counters:
-                order = self.counters[symbol.result]
+            if symbol.kind == "variable" and self._is_bounded(symbol.result):
                 row = tuple(Var(f"x{i}", sort) for i, sort in enumerate(symbol.arguments))
-                below = Apply(order.less, (Apply(symbol, row), Apply(order.zero, ())))
-                part = Part(Word(row, below, 0), tuple(range(len(row))), True)
+                part = Part(
+                    Word(row, self._outside(Apply(symbol, row)), 0), (*range(len(row)),), True
+                )
                 yield Lemma(symbol.arguments, (part,))
 
     def back(self, formula: Term) -> Term:
@@ -364,7 +389,7 @@ class Abstraction:
         return own, self.back(conjunction((*bounds, body)))
 
     def all_bounds(self, histories: Iterable[Symbol]) -> Iterator[Lemma]:
-        """Yield that no variable, and no column of a relation, is below its least value."""
+        """Yield that no variable, and no column of a relation, is outside its sort."""
         yield from self.lower_bounds()
         shapes = _row_shapes(self.whole())
         for symbol in (*self.symbols.values(), *histories):
@@ -375,14 +400,13 @@ class Abstraction:
                 formals = tuple(Var(f"x{i}", v.sort) for i, v in enumerate(own))
                 there = Part(Word(formals, atom, 0, "atom"), tuple(range(len(own))), True)
                 for number, sort in enumerate(v.sort for v in own):
-                    if sort in self.counters:
-                        x, order = Var("x0", sort), self.counters[sort]
-                        below = Apply(order.less, (x, Apply(order.zero, ())))
-                        bound = Part(Word((x,), below, 0, "conclusion"), (number,), True)
+                    if self._is_bounded(sort):
+                        x = Var("x0", sort)
+                        bound = Part(Word((x,), self._outside(x), 0, "conclusion"), (number,), True)
                         yield Lemma(tuple(v.sort for v in own), (there, bound))
 
     def _unbounded(self, variables: Iterable[Var], premise: Term) -> Iterator[Var]:
-        """Yield the counters among some variables that a premise does not take from the state."""
+        """Yield the integers among some variables that a premise does not take from the state."""
         while isinstance(premise, Quantified) and premise.kind == "exists":
             premise = premise.body
         taken: set[Term] = set()
@@ -392,12 +416,10 @@ class Abstraction:
                 taken.update(atom.arguments)
             elif isinstance(atom, Equal) and Apply in (type(atom.left), type(atom.right)):
                 taken.update((atom.left, atom.right))
-        return (v for v in variables if v.sort in self.counters and v not in taken)
+        return (v for v in variables if self._is_bounded(v.sort) and v not in taken)
 
     def _bounds(self, variables: Iterable[Var], premise: Term) -> Iterator[Term]:
-        for variable in self._unbounded(variables, premise):
-            order = self.counters[variable.sort]
-            yield negation(Apply(order.less, (variable, Apply(order.zero, ()))))
+        return (negation(self._outside(v)) for v in self._unbounded(variables, premise))
 
     def _word(self, word: Word) -> Word:
         names = Names(v.name for v in (*word.formals, *bound_variables(word.term)))
@@ -405,7 +427,7 @@ class Abstraction:
         return structs.replace(word, formals=formals, term=self._back(word.term, names))
 
     def _concrete_sort(self, sort: Sort) -> Sort:
-        return INT if sort in self.counters or sort == _ERASED.sort else sort
+        return INT if self._is_bounded(sort) or sort == _ERASED.sort else sort
 
     def _back(self, term: Term, names: Names) -> Term:
         match term:
@@ -419,6 +441,8 @@ class Abstraction:
                     premise = body.left if isinstance(body, Implies) else negation(body)
                     body = implication(conjunction(self._bounds(variables, premise)), body)
                 return quantified(kind, bound, self._back(body, names))
+            case Element(sort=sort) if sort in self.enums:
+                return Number(self.enums[sort][term])
             case Equal(left=left) if left.sort == _ERASED.sort:
                 return TRUE
             case Apply(symbol=symbol, arguments=arguments):
@@ -586,7 +610,8 @@ class _Translation:
         if term.sort != INT or (is_place(term) and self._sort(term) == sort):
             return self._formula(term)
         base, constant = offset(term) or (term, 0)
-        if base is None and (constant <= self._whole.least[sort] + 1 or self._owner == ""):
+        is_member = sort in self._whole.enums or self._owner == ""
+        if base is None and (is_member or constant <= self._whole.least[sort] + 1):
             return self._whole.literal(constant, sort)
         if base is not None and abs(constant) == 1 and self._whole.is_whole:
             return self._neighbour(term, self._value(base, sort), constant)
@@ -645,12 +670,14 @@ class _Translation:
                 return rebuild(term, self._formula)
 
     def _comparison(self, atom: AtMost | Equal) -> Term | None:
-        """Return `a + k <= b` or `a + k = b` in terms of a counter, where that is exact."""
+        """Return `a + k <= b` or `a + k = b` over a counter or an enum, where that is exact."""
         sides = compared(atom)
         if sides is None:
             return None
         left, gap, right = sides
         sort, *others = {self._sort(side) for side in (left, right) if side is not None}
+        if (members := self._whole.enums.get(sort)) and not others:
+            return self._by_cases(atom, sides, members)
         counter = self._whole.counters.get(sort)
         if counter is None or others:
             return None
@@ -665,6 +692,23 @@ class _Translation:
             1: below,
             2: conjunction((below, negation(_next(counter, a, b)))),
         }.get(gap)
+
+    def _by_cases(
+        self,
+        atom: AtMost | Equal,
+        sides: tuple[Term | None, int, Term | None],
+        members: Mapping[Element, int],
+    ) -> Term:
+        """Return a comparison as the choice among the members of an enum that satisfy it."""
+        (left, gap, right), holds = sides, eq if isinstance(atom, Equal) else le
+        if left is not None and right is not None and holds is eq and not gap:
+            return equal(self._formula(left), self._formula(right))
+        cases = (
+            {TRUE: 0} if s is None else {equal(self._formula(s), m): n for m, n in members.items()}
+            for s in (left, right)
+        )
+        pairs = product(*(one.items() for one in cases))
+        return disjunction(conjunction((a, b)) for (a, x), (b, y) in pairs if holds(x + gap, y))
 
 
 def _row_shapes(model: Model) -> dict[Symbol, Flat]:

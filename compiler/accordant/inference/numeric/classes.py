@@ -73,13 +73,15 @@ def assignment(atom: Term, targets: Iterable[Var]) -> tuple[Var, Term] | None:
 class Classes:
     """The classes of integer places: columns of symbols, and variables of actions or properties.
 
-    `whole`: claims join classes too, and a class may also be decreased by one.
+    `whole`: claims join classes too, and a class may also be decreased by one. It then has the
+    `values` of each class that holds nothing but literals.
     """
 
     def __init__(self, model: Model, *, whole: bool = False) -> None:
         self._lowest = -1 if whole else 0
         self._parents: dict[Hashable, Hashable] = {}
         self._computed: list[Hashable] = []
+        self._moved: list[Hashable] = []
         self._literals: list[tuple[Hashable, int]] = []
         self._owner, self._targets = "", frozenset[Var]()
         for signature in (*model.messages, *model.requests, *model.outputs):
@@ -105,7 +107,11 @@ class Classes:
             self._visit(claim.formula)
         self.erased = {*map(self.find, self._computed)}
         self.least: dict[Hashable, int] = {}
+        self.values: dict[Hashable, set[int]] = {}
+        moved = {*self.erased, *map(self.find, self._moved)}
         for place, value in self._literals:
+            if whole and self.find(place) not in moved:
+                self.values.setdefault(self.find(place), set()).add(value)
             self.least[self.find(place)] = min(value, self.least.get(self.find(place), 0))
 
     def find(self, place: Hashable) -> Hashable:
@@ -150,6 +156,7 @@ class Classes:
         elif constant < self._lowest:
             self._computed.append(target)
         else:
+            self._moved += [target] * bool(constant)
             self._join(self._place(base), target)
 
     def _visit(self, term: Term) -> None:
