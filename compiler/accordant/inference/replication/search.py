@@ -157,6 +157,7 @@ class LogSelection(Selection[Candidate]):
         reach = Reach.NORMAL if layer == COMMITMENT else Reach.NARROW
         known = [c for c in needed if c == claim or (isinstance(c, Candidate) and c.layer <= layer)]
         yield known, _direct(_QUICK, reach)
+        was_cut_short = self._session.steps >= _QUICK
         others = [c for c in self._relevant(task.question) if c not in needed]
         own = [c for c in others if c.layer <= layer]
         light = [*known, *(c for c in own if c.is_light)]
@@ -184,6 +185,8 @@ class LogSelection(Selection[Candidate]):
         elif layer == COMMITMENT and len(known) < len(needed):
             yield [*needed, *own], _direct(_THOROUGH)
         yield light, _direct(_QUICK, Reach.WIDE)
+        if was_cut_short:  # further hypotheses only distract from a proof that is merely long
+            yield known, _direct(_THOROUGH, reach)
 
     def _is_drawn(self, claim: _Claim) -> bool:
         if not isinstance(claim, Candidate):
