@@ -76,7 +76,8 @@ _BESIDE_SECONDS = 1.5
 a bug to fix, after which they may be proved. Mere dependents of a failed claim get no time."""
 
 _SCENARIO_SHARE = 1 / 3
-"""Of the time that is left, so much may go into one scenario while a claim is not proved."""
+"""Of the time that is left, so much may go into one scenario while a claim is not proved, and
+into all liveness checks before inference."""
 
 FIRST_SCENARIO_SECONDS = 10.0
 """And at most so long if this is only the quick search before inference."""
@@ -175,7 +176,7 @@ class _Verification:
                 seconds = min(self.options.search_seconds, self.left)
                 if unproved:  # searches and inference come later, and need time too
                     seconds = min(seconds, self.left * _SCENARIO_SHARE)
-                    if self.options.claim_search_seconds < self.options.search_seconds:
+                    if self.options.before_inference:
                         seconds = min(seconds, FIRST_SCENARIO_SECONDS)
                 elif scenario is not self.model.scenarios[-1]:
                     seconds = min(seconds, self.left / 2)
@@ -220,8 +221,9 @@ class _Verification:
         findings = self._findings(results, covered)
         proved = all(isinstance(result.verdict, Proved) for result in results)
         instances = self.options.instances and (self.options.search or proved)
-        possibilities = tuple(self._possibilities()) if instances else ()
-        eventualities = tuple(self._eventualities(proved and covered is None)) if instances else ()
+        most, safe = self._liveness_seconds(properties), proved and covered is None
+        possibilities = tuple(self._possibilities(most)) if instances else ()
+        eventualities = tuple(self._eventualities(most, safe)) if instances else ()
         scenarios = self.scenarios if instances else ()
         for result in scenarios:
             self.on_verdict(result)
@@ -604,7 +606,16 @@ class _Verification:
             self.on_verdict(result)
         return tuple(found)
 
-    def _possibilities(self) -> Iterator[PossibilityResult]:
+    def _liveness_seconds(self, properties: Sequence[PropertyResult]) -> float:
+        """Return the most time for one liveness check: only a first look if inference follows."""
+        most = _POSSIBLE_SHARE * self.options.search_seconds
+        statuses = {result.status for result in properties} - {"proved"}
+        count = len(self.model.possibilities) + len(self.model.eventualities)
+        if self.options.before_inference and statuses == {"unknown"} and count:
+            return min(most, FIRST_SCENARIO_SECONDS, self.left * _SCENARIO_SHARE / count)
+        return most
+
+    def _possibilities(self, most: float) -> Iterator[PossibilityResult]:
         """Yield the verdict on what is to stay possible."""
         from accordant.modelcheck.liveness.possible import decide
 
@@ -612,7 +623,7 @@ class _Verification:
             if self.options.only and possibility.name not in self.options.only:
                 continue
             self.progress(0, 1, f"checking that {possibility.name} stays reachable")
-            seconds = min(_POSSIBLE_SHARE * self.options.search_seconds, self.left)
+            seconds = min(most, self.left)
             limits = self.options.liveness_states, dict(self.options.sizes)
             result = decide(self.model, possibility, seconds, self.options.cache, *limits)
             confirmed(self.model, result.verdict)
@@ -620,7 +631,7 @@ class _Verification:
             self.on_verdict(result)
             yield result
 
-    def _eventualities(self, safe: bool) -> Iterator[EventualityResult]:
+    def _eventualities(self, most: float, safe: bool) -> Iterator[EventualityResult]:
         """Yield the verdicts on liveness. Its proofs may use the other claims if these are `safe`.
 
         A proved claim is model checked too only if the options name an instance.
@@ -631,12 +642,11 @@ class _Verification:
             if self.options.only and eventuality.name not in self.options.only:
                 continue
             self.progress(0, 1, f"checking liveness of {eventuality.name}")
-            seconds = min(_POSSIBLE_SHARE * self.options.search_seconds, self.left)
             limits = self.options.liveness_states, dict(self.options.sizes)
             proof = self._liveness_proof(eventuality, safe) if eventuality.proof else None
             result = EventualityResult(eventuality, Possible(()), proof)
             if result.status != "proved" or self.options.sizes:
-                seconds = min(seconds, self.left)
+                seconds = min(most, self.left)
                 checked = decide(self.model, eventuality, seconds, self.options.cache, *limits)
                 result = structs.replace(checked, proof=proof)
                 confirmed(self.model, result.verdict)

@@ -223,16 +223,16 @@ def _verify_with_found(
     claimed = wanted or any(action.assertions for action in one.model.actions)
     if not (claimed and selects_all(one.model, options.only)):
         return verify(one.model, options, progress, on_verdict)
-    known = remembered(one, options.cache) if seconds >= _LEAST else ()
-    if known:
-        report = _verify_with(one, known, options, progress)
-        if _is_proved(report):
-            return _report_rest(report, on_verdict)
-    waiting = _Waiting(on_verdict)
-    quick = options
+    quick = options  # these differ only for a spec that is not proved
     if seconds >= _LEAST:
         quick = replace(options, claim_search_seconds=max(_LEAST, _FIRST_SEARCH / max(1, wanted)))
+        if known := remembered(one, options.cache):
+            report = _verify_with(one, known, quick, progress)
+            if _is_proved(report):
+                return _report_rest(report, on_verdict)
+    waiting = _Waiting(on_verdict)
     report = verify(one.model, quick, progress, waiting)
+    is_hurried = quick.before_inference and all(r.status != "refuted" for r in report.properties)
     facts = missing_facts_of(one, (), report, options)
     if facts and seconds >= _LEAST:
         complete = _verify_with(one, facts, replace(options, search=False), progress)
@@ -263,7 +263,7 @@ def _verify_with_found(
                 left = seconds if simplify else end.remaining
                 found = _attempts(one, options, search, progress, left, open_, simplify)
                 if found is not None and (found.complete or open_ <= {*found.proved}):
-                    complete = _verify_with(one, found.invariants, options, progress)
+                    complete = _verify_with(one, found.invariants, quick, progress)
                     if _is_proved(complete):
                         keep(one.model, found.invariants, options.cache)
                         return _report_rest(complete, on_verdict, waiting.reported)
@@ -277,9 +277,28 @@ def _verify_with_found(
                 progress(0, 1, "searching for a counterexample to the unproved properties")
                 search.wait(until.remaining)
             report = _with_answers(report, search.answers)
+    if unproved and is_hurried and report.status != "refuted":
+        report = _with_liveness_again(report, options, progress)
     if report.status == "refuted":
         inferred = Inferred(notes=postponed_notes(report) if seconds >= _LEAST else ())
     return _report_rest(structs.replace(report, inferred=inferred), on_verdict, waiting.reported)
+
+
+def _with_liveness_again(report: Report, options: VerifyOptions, progress: Progress) -> Report:
+    """Give the time that is left to the liveness claims that a first look has not decided."""
+    late = tuple(r.possibility.name for r in report.possibilities if r.status == "unknown")
+    late += tuple(r.eventuality.name for r in report.eventualities if r.status == "unknown")
+    if not late or time_left() < 2 * _LEAST:
+        return report
+    chosen = replace(options, only=late, timeout=time_left() - _LEAST, vacuity=False)
+    again = verify(report.model, chosen, progress)
+    possible = {result.possibility: result for result in again.possibilities}
+    due = {result.eventuality: result for result in again.eventualities}
+    return structs.replace(
+        report,
+        possibilities=tuple(possible.get(r.possibility, r) for r in report.possibilities),
+        eventualities=tuple(due.get(r.eventuality, r) for r in report.eventualities),
+    )
 
 
 def _with_scenarios_again(

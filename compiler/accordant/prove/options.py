@@ -56,3 +56,8 @@ class VerifyOptions:
     vacuity: bool = True
     endless: bool = False
     advisor: Advisor | None = None
+
+    @property
+    def before_inference(self) -> bool:
+        """Whether the searches are only a first look, since inference comes next."""
+        return self.claim_search_seconds < self.search_seconds
