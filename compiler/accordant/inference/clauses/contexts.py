@@ -10,7 +10,6 @@ from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from functools import cached_property
 from itertools import combinations, combinations_with_replacement, groupby, islice, product
-from operator import itemgetter
 from typing import NamedTuple, TypeAlias, TypeVar
 
 from accordant.finite.structure import Row, Structure, Value
@@ -20,6 +19,7 @@ from accordant.inference.clauses.units import Units
 from accordant.inference.numeric.frames import variable
 from accordant.inference.numeric.templates import Template, Templates, direction
 from accordant.inference.sampling.query import Query
+from accordant.inference.search.cti_solver import picker
 from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort, SetSort
 from accordant.model.term import (
     BOOL,
@@ -129,7 +129,7 @@ class Language:
             found = Record(tuple(v for v, keep in pairs if keep), formula, record.size)
             self._projections[record, kept] = found if self.templates.can_use(formula) else None
             if (rows := self.rows.get(record)) is not None:
-                columns = _getter([i for i, keep in enumerate(kept) if keep])
+                columns = picker([i for i, keep in enumerate(kept) if keep])
                 self._tests[found] = _by_state(lambda s: {*map(columns, rows(s))}.__contains__)
         return self._projections[record, kept]
 
@@ -203,12 +203,12 @@ class Context:
     @cached_property
     def _value_readers(self) -> list[tuple[Callable[..., Value], _Getter]]:
         function = self._language.function
-        return [(function(t.term, t.formals), _getter(at)) for t, at in self._stored.values()]
+        return [(function(t.term, t.formals), picker(at)) for t, at in self._stored.values()]
 
     @cached_property
     def _atom_readers(self) -> list[tuple[Callable[[Structure], _Test], list[_Getter]]]:
         return [
-            (self._language.test(template), [_getter(atom.places) for atom in run])
+            (self._language.test(template), [picker(atom.places) for atom in run])
             for template, run in groupby(self.atoms, lambda atom: atom.template)
         ]
 
@@ -353,10 +353,3 @@ def _by_state(compute: Callable[[Structure], _Result]) -> Callable[[Structure], 
         return known[id(state)][1]
 
     return remembered
-
-
-def _getter(places: Sequence[int]) -> _Getter:
-    """Return the function that picks some columns of a row."""
-    if len(places) > 1:
-        return itemgetter(*places)
-    return itemgetter(slice(places[0], places[0] + 1) if places else slice(0))

@@ -15,6 +15,7 @@ from itertools import islice, product
 from typing import Final, TypeAlias
 
 from accordant.inference.atoms.atom import occurrences
+from accordant.inference.logs.log import unfolded
 from accordant.inference.numeric.linear import coefficients, difference, written
 from accordant.inference.numeric.templates import Templates
 from accordant.model.clocks import rounded
@@ -133,7 +134,7 @@ class _Finder:
         for action in self._actions:
             for assertion in action.assertions:
                 violated = conjunction((action.enabling, negation(assertion.formula)))
-                self._seed(_inlined(action, violated), _contents(action), Use.CLAIMED)
+                self._seed(unfolded(action, violated), _contents(action), Use.CLAIMED)
             formulas: list[Term] = [TRUE]
             for update in action.updates:
                 if update.symbol.result == BOOL:
@@ -142,7 +143,7 @@ class _Finder:
                     formulas += (condition for condition, _ in branches(update.value, TRUE))
             for formula in dict.fromkeys(formulas):
                 whole = conjunction((action.enabling, formula))
-                self._seed(_inlined(action, whole), _contents(action), Use.TESTED)
+                self._seed(unfolded(action, whole), _contents(action), Use.TESTED)
         self._follow_all()
         return [*self._found.values()]
 
@@ -184,8 +185,8 @@ class _Finder:
             return rename(update.value, self._fresh, row)
 
         formula = transform(conjunction((Apply(marker, (window.node, window.end)), given)), before)
-        guard = (*self._opened(_inlined(action, action.enabling)), *_contents(action))
-        for case in self._cases(lift_conditionals(_inlined(action, formula)), True):
+        guard = (*self._opened(unfolded(action, action.enabling)), *_contents(action))
+        for case in self._cases(lift_conditionals(unfolded(action, formula)), True):
             mark, *_ = (one for one in case if isinstance(one, Apply) and one.symbol == marker)
             literals = tuple(one for one in case if one != mark)
             if mark.arguments[1] == window.end and {*conjuncts(given)} <= {*literals}:
@@ -317,13 +318,6 @@ class _Finder:
             case _:
                 literal = formula if truth else negation(formula)
                 return [] if literal == FALSE else [conjuncts(literal)]
-
-
-def _inlined(action: Action, term: Term) -> Term:
-    """Return a term without the action's shared integers and conditions."""
-    for variable, value in reversed(action.definitions_in(term).items()):
-        term = instantiate(term, {variable: value})
-    return term
 
 
 def _contents(action: Action) -> _Case:

@@ -113,8 +113,8 @@ class Steps:
         variables = tuple(dict.fromkeys(part.row))
         sign, table = 1 if part.truth else -1, self._word(part.word, self.ground)
         if variables != part.row:
-            first = _picker([part.row.index(variable) for variable in variables])
-            again = _picker([part.row.index(variable) for variable in part.row])
+            first = picker([part.row.index(variable) for variable in variables])
+            again = picker([part.row.index(variable) for variable in part.row])
             table = {first(row): x for row, x in table.items() if again(row) == row}
         return variables, {row: sign * x for row, x in table.items() if sign * x != FALSE_LITERAL}
 
@@ -125,9 +125,9 @@ class Steps:
         while factors:
             factors.sort(key=lambda f: (len({*f[0]} - {*bound}), len(f[1])), reverse=True)
             variables, table = factors.pop()
-            old = _picker([k for k, v in enumerate(variables) if v in bound])
-            new = _picker([k for k, v in enumerate(variables) if v not in bound])
-            known = _picker([bound.index(v) for v in old(variables)])
+            old = picker([k for k, v in enumerate(variables) if v in bound])
+            new = picker([k for k, v in enumerate(variables) if v not in bound])
+            known = picker([bound.index(v) for v in old(variables)])
             bound += new(variables)
             index: dict[Row, list[tuple[Row, Row]]] = {}
             for row, x in table.items():
@@ -366,7 +366,7 @@ class Steps:
         return self._solver.model
 
 
-def _picker(places: Sequence[int]) -> Callable[[Row], Row]:
+def picker(places: Sequence[int]) -> Callable[[Row], Row]:
     """Return what takes some places out of a row."""
     if len(places) > 1:
         return itemgetter(*places)
