@@ -11,9 +11,10 @@ from accordant.frontend import compile_file
 from accordant.inference.counterexample_sources import General
 from accordant.inference.declaration import Declaration
 from accordant.inference.search.loop import Search
+from accordant.model.system import Possibility
 from accordant.pipeline.claims import VerifyOptions
 from accordant.pipeline.lemmas import keep, remembered, verify_with_found
-from accordant.verdict import Proved
+from accordant.verdict import PossibilityResult, Proved, Unknown
 
 from tests.command.running import run
 from tests.inference.specimens import GREEDY, REGISTRATION, written
@@ -78,3 +79,25 @@ safety asked: forall a: Applicant, h: Handle: h in a.handles implies requested R
     assert report.status == "not inductive"
     failing = {r.obligation.name for r in report.obligations if not isinstance(r.verdict, Proved)}
     assert failing == {"asked"}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("is_inferred", [True, False])
+def test_liveness_gets_only_a_first_look_before_inference(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_inferred: bool
+) -> None:
+    given: list[float] = []
+
+    def decide(model: object, claim: Possibility, seconds: float, *_: object) -> PossibilityResult:
+        given.append(seconds)
+        return PossibilityResult(claim, Unknown(f"look {len(given)}"))
+
+    monkeypatch.setattr("accordant.modelcheck.liveness.possible.decide", decide)
+    if not is_inferred:
+        monkeypatch.setattr("accordant.pipeline.lemmas._attempts", lambda *_: None)
+    text = f"{REGISTRATION}\npossible served: exists a: Applicant: a.handles != {{}}\n"
+    one, options = compile_file(written(tmp_path, text)), VerifyOptions(timeout=3000.0)
+    report = verify_with_found(one, options, lambda done, total, text: None, 300.0)
+    assert given == [10.0, 120.0]
+    assert [result.verdict for result in report.possibilities] == [Unknown("look 2")]
+    assert all(result.status == "proved" for result in report.properties) == is_inferred
