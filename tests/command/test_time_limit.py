@@ -116,8 +116,8 @@ def test_an_interrupted_verification_is_unknown(spec, monkeypatch, capsys, tmp_p
         ("build", "frontend.lower"),
         ("infer", "frontend.lower"),
         ("infer", "inference.counterexample_sources.vocabulary"),
-        ("explore", "modelcheck.explicit.exhaustive.begin"),
-        ("explore", "modelcheck.explicit.exhaustive.NativeVisit"),
+        ("explore", "modelcheck.explicit.searched.begin"),
+        ("explore", "modelcheck.explicit.searched.NativeVisit"),
     ],
 )
 def test_other_phases_obey_the_limit(spec, monkeypatch, command, phase):
