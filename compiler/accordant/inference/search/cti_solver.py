@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from itertools import chain, combinations, product
 from operator import itemgetter
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 from accordant.deadline import Deadline
 from accordant.finite.structure import Structure
@@ -366,7 +366,7 @@ class Steps:
         return self._solver.model
 
 
-def picker(places: Sequence[int]) -> Callable[[Row], Row]:
+def picker(places: Sequence[int]) -> Callable[[tuple[Any, ...]], tuple[Any, ...]]:
     """Return what takes some places out of a row."""
     if len(places) > 1:
         return itemgetter(*places)
