@@ -253,6 +253,21 @@ def test_a_proof_that_compares_two_thresholds_keeps_its_arithmetic():
     assert verify(rewritten(THRESHOLDS).model, CHECK).status == "proved"
 
 
+@pytest.mark.ci
+def test_lemmas_that_need_only_facts_about_counted_quorums_carry_back():
+    text = (ROOT / "tests/inference/witnesses/hybrid_broadcast.accord").read_text()
+    faults = "arbitrary + symmetric"
+    enough = f"+ {faults} + omitting + crashing >="
+    counted = rewritten(
+        text,
+        (f"quorum Relay of Node: size > {faults}\n", ""),
+        (f"quorum Enough of Node: size {enough} total\n", ""),
+        ("echoes includes Relay", f"size(echoes) > {faults}"),
+        ("echoes includes Enough", f"size(echoes) {enough} size(Node)"),
+    )
+    assert is_proved(counted)
+
+
 RAFTS = {
     "statistic": (
         ("    votes: set Server\n", "    votes: set Server\n    elections: int\n"),

@@ -15,6 +15,7 @@ from dataclasses import replace
 from msgspec import structs
 
 from accordant.diagnostics import Span
+from accordant.model.membership import mentioned
 from accordant.model.system import Action, Axiom, Model
 from accordant.model.term import (
     BOOL,
@@ -38,9 +39,12 @@ def work_of(
 ) -> Obligations:
     """Return all that is to be shown of a model; see `obligations`, and `counted` for that flag."""
     switched = _switched(model)
-    # A proof whose properties speak of no quorum needs its sizes as numbers.
+    # A proof whose properties speak of no quorum needs its sizes as numbers, unless it has facts
+    # about quorums that no handler uses: those can only be meant for the sizes.
     members = {quorum.member for quorum in model.quorums}
     mixed = any(not members.isdisjoint(symbols_of(p.formula)) for p in model.properties)
+    stated = {s for fact in model.facts if fact.formula for s in symbols_of(fact.formula)}
+    mixed = mixed or bool((members & stated).difference(*map(symbols_of, mentioned(model))))
     encoded = relationalise(with_quorum_tests(switched) if counted and mixed else switched)
     work = obligations(switched, encoded, facts, lemmas=lemmas)
     if switched is model:
