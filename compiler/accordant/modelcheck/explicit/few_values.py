@@ -139,7 +139,7 @@ class _Uses:
                 )
         for place, term in classes.operands:
             computed += slots(place, term)
-        joined, first = [], dict[Hashable, Slot]()
+        joined, first = list[tuple[Slot, Slot]](), dict[Hashable, Slot]()
         for action in model.actions:  # a later handler gets the values that an earlier one refuses
             for column, variable in enumerate(event_inputs(action)):
                 slot = (action.name, variable)
