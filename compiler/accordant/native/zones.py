@@ -9,8 +9,8 @@ The search then covers each execution, with any lengths of ticks and any first r
 - at each tick, stored readings refer to no more instants than the instance has ticks;
 - each clock keeps one rate, the least or the greatest;
 - no comparison depends on the rounding of clocks to milliseconds;
-- no readings of two clocks are equal, and a variable is looked up in a set, option or message only
-  where it is the same triple as a stored reading or differs from it.
+- no readings of two clocks are equal, nor two with different offsets where whole options or sets
+  are compared, or a variable is looked up in one or in a message.
 
 It also has executions that are not real, so a violation counts only once it has real times.
 """

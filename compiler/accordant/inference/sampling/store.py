@@ -1,7 +1,7 @@
 """The samples of one model, which all sources of lemmas share.
 
 Each source draws the batches that suit it, and takes its guesses from these alone: a search is
-easily led astray by states that were chosen for another. Before it leans on a lemma, it asks the
+easily led astray by states that were chosen for another. Before it uses a lemma, it asks the
 store. So what one source has reached refutes the lemmas of all.
 """
 
