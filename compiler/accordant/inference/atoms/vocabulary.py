@@ -256,7 +256,8 @@ def _of_function(declaration: DeclaredSort, atom: Apply) -> Iterator[Word]:
 
     def word(term: Term, more: int, kind: Kind, denied: int) -> Word:
         kind = kind if atom.symbol.mutable else "rigid"
-        return Word((*formals, value), term, cost + more, kind, denied)
+        named = (*formals, value) if value in free_variables(term) else formals
+        return Word(named, term, cost + more, kind, denied)
 
     match declaration:
         case EnumSort():
