@@ -234,7 +234,7 @@ class Context:
 
     def _comparisons(self) -> Iterator[Atom]:
         for (i, one), (j, other) in combinations(enumerate(self.terms), 2):
-            kind = None if one.sort == BOOL else self._model.sort(one.sort.name)
+            kind = None if one.sort in (BOOL, INT) else self._model.sort(one.sort.name)
             if self._types[i] != self._types[j] or isinstance(kind, SetSort):
                 continue
             x, y = Var("x0", one.sort), Var("x1", one.sort)
