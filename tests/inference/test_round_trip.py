@@ -6,12 +6,15 @@ from random import Random
 import pytest
 from accordant.diagnostics import Source
 from accordant.finite.evaluate import evaluate
+from accordant.finite.structure import Structure
 from accordant.frontend import compile_source
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.printing.declare import declarations
+from accordant.inference.printing.formulas import Phrases, name_variables
 from accordant.inference.printing.grouping import meanings
 from accordant.inference.quorum_facts import missing_facts
+from accordant.model.tags import paddings
 from accordant.model.term import conjunction
 from accordant.pipeline.lemmas import extended
 
@@ -34,6 +37,15 @@ def lemma_groups(model):
     return [meaning.lemmas for meaning in meanings(lemmas)]
 
 
+def padded(model, state):
+    """Return a state without the rows that are no values: `none` with a content, say."""
+    relations = dict(state.relations)
+    for symbol, columns, holds in paddings(model):
+        rows = ((row, dict(zip(columns, row, strict=True))) for row in relations[symbol])
+        relations[symbol] = frozenset(row for row, named in rows if evaluate(holds, state, named))
+    return Structure(state.carriers, relations, state.functions)
+
+
 def round_trip(text):
     one = compile_source(Source("random.accord", text))
     groups, printed = lemma_groups(one.model), []
@@ -45,7 +57,7 @@ def round_trip(text):
     formulas = {property_.name: property_.formula for property_ in model.properties}
     random = Random(0)
     starts = list(small_starts(model, random, 6))
-    states = [*starts, *(any_state(model, start, random) for start in starts * 3)]
+    states = [*starts, *(padded(model, any_state(model, start, random)) for start in starts * 3)]
     for lemmas, declaration in zip(groups, printed, strict=True):
         meant, read = conjunction(lemma.formula for lemma in lemmas), formulas[declaration.name]
         for state in states:
@@ -105,3 +117,24 @@ role Node:
 safety done: forall n: Node: n is correct and output Done at n implies n.started
 """
     )
+
+
+RECORDS = """protocol Records
+counter Round
+opaque Value
+record Vote(round: Round, value: option Value)
+request Go(vote: Vote)
+message Have(vote: Vote, pair: (bool, Round))
+role Node:
+    kept: option Vote
+    on request Go(vote): broadcast Have(vote, (true, vote.round)) to Node
+    on Have(vote, _): kept := some vote
+"""
+
+
+@pytest.mark.ci
+def test_a_part_of_a_record_in_a_message_is_left_open():
+    model = compile_source(Source("records.accord", RECORDS)).model
+    said = {Phrases(model).say(w.term, name_variables(w.formals, ())) for w in vocabulary(model)}
+    assert {"sent Have(Vote(r, _), _)", "sent Have(_, (true, _))"} <= said
+    round_trip(RECORDS)

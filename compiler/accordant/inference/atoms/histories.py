@@ -7,13 +7,15 @@ or none. A word that leaves these open speaks of several relations, and saves as
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
-from itertools import combinations, islice, product
+from itertools import chain, combinations, islice, product
 from typing import TypeAlias
+
+from msgspec import structs
 
 from accordant.inference.atoms.atom import FORMALS, PART, SENDER, Word, rows, variables
 from accordant.inference.shapes import cases_of, has_variant
 from accordant.model.forms import instantiate
-from accordant.model.layout import History, SignatureLayout
+from accordant.model.layout import FieldLayout, History, Product, SignatureLayout
 from accordant.model.system import Model
 from accordant.model.term import BOOL, FALSE, TRUE, Apply, Sort, Term, Var, disjunction, exists
 
@@ -40,6 +42,7 @@ def of_records(model: Model) -> Iterator[Word]:
 
 def of_signature(model: Model, signature: SignatureLayout) -> Iterator[Word]:
     """Yield the atoms for one message, request or output."""
+    signature = _flattened(signature)
     columns = {history: places(signature, history) for history in signature.histories}
     nested = {i for i, field in enumerate(signature.fields, 2) if has_variant(field.shape)}
     for said in selections(2 + len(signature.fields)):
@@ -54,6 +57,19 @@ def of_signature(model: Model, signature: SignatureLayout) -> Iterator[Word]:
         for (kept, _), atoms in alike.items():
             cost = PART + kept.count(()) + _OUTPUT * (signature in model.outputs)
             yield from projected(model, atoms, sum(kept, ()), cost)
+
+
+def _flattened(signature: SignatureLayout) -> SignatureLayout:
+    """Return a signature with the parts of each record or tuple as fields. The columns stay."""
+
+    def fields(field: FieldLayout) -> Iterator[FieldLayout]:
+        if isinstance(field.shape, Product) and not field.optional:
+            for part in field.shape.parts:
+                yield from fields(FieldLayout(field.name, part, False))
+        else:
+            yield field
+
+    return structs.replace(signature, fields=tuple(chain(*map(fields, signature.fields))))
 
 
 def _kept(

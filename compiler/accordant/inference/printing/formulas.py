@@ -7,7 +7,6 @@ there are none, and such a formula is no good for a lemma that people are to rea
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import TypeAlias, assert_never
 
@@ -167,7 +166,9 @@ class Phrases:
                         f"{row[1]} {'=' if yes else '!='} {row[0]}.next"
                     )
                 if declaration.owner is not None:
-                    self._values[declaration.owner] = lambda row: f"{row[0]}.owner"
+                    self._values[declaration.owner] = lambda row: (
+                        UNWRITTEN if row[0] == "zero" else f"{row[0]}.owner"  # of unknown type
+                    )
             case RoleSort(the=Symbol() as the):
                 self._values[the] = lambda row: declaration.sort.name
             case SetSort(member=member) | QuorumSort(member=member):
@@ -548,8 +549,6 @@ class Phrases:
         row = [texts.pop() if len(texts) == 1 else ANY for texts in said]
         if len(rows) < len(cases) or {*rows} != {*meant(signature, history, row)}:
             return None
-        if any(text != ANY and re.search(rf"\b{ANY}\b", text) for text in row):
-            return None
         sender, receiver, *fields = row
         plain = {ANY} if self._has_several_channels(signature) else {ANY, *self._singles}
         text = f"{kind} {signature.name}" + (f"({', '.join(fields)})" if fields else "")
@@ -585,10 +584,9 @@ class Phrases:
     def _field_text(self, shape: Flat, some: bool, columns: Sequence[Term], names: Names) -> str:
         if not columns:
             return "none"
-        if all(isinstance(column, Var) and names[column] == ANY for column in columns):
-            text = ANY
-        else:
-            text = self._whole.text(shape, [self._value(column, names) for column in columns])
+        hidden = {column for column in columns if isinstance(column, Var) and names[column] == ANY}
+        texts = [None if column in hidden else self._value(column, names) for column in columns]
+        text = self._whole.text(shape, texts, lambda part: ANY)
         return _some(text) if some else text
 
     def _record(
