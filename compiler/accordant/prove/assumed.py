@@ -45,8 +45,8 @@ def work_of(
     mixed = any(not members.isdisjoint(symbols_of(p.formula)) for p in model.properties)
     stated = {s for fact in model.facts if fact.formula for s in symbols_of(fact.formula)}
     mixed = mixed or bool((members & stated).difference(*map(symbols_of, mentioned(model))))
-    encoded = relationalise(with_quorum_tests(switched) if counted and mixed else switched)
-    work = obligations(switched, encoded, facts, lemmas=lemmas)
+    read = with_quorum_tests(switched) if counted and mixed else switched
+    work = obligations(switched, relationalise(read), facts, lemmas=lemmas, read=read)
     if switched is model:
         return work
     originals = {action.name: action for action in model.actions}

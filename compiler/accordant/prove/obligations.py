@@ -143,13 +143,19 @@ class Obligations:
 
 
 def obligations(
-    model: Model, encoded: Model, facts: Iterable[Axiom] = (), *, lemmas: bool = True
+    model: Model,
+    encoded: Model,
+    facts: Iterable[Axiom] = (),
+    *,
+    lemmas: bool = True,
+    read: Model | None = None,
 ) -> Obligations:
     """Return everything to be shown so that all properties of `encoded` are inductive.
 
     `encoded` is `model` after `relationalise` (or `model` itself); the obligations name the
     actions of `model`. `facts` are the quorum facts that were proved. With `lemmas`, an action's
-    assertions are given to what it has to show besides them.
+    assertions are given to what it has to show besides them. `read` is what was encoded, if that
+    is not `model` but an equivalent one; see `counted`.
     """
     enums = members(encoded)
     given = [one for a in (*encoded.axioms, *facts) for one in with_known_bases(encoded, a)]
@@ -189,7 +195,7 @@ def obligations(
         *(after for before, after in graphs if before != after),
     )
     work = Obligations(encoded, axioms, properties, tuple(tasks), tuple(untouched), total, enums)
-    return _with_sources(model, work) if model.sorts_of(ListSort) else work
+    return _with_sources(read or model, work) if model.sorts_of(ListSort) else work
 
 
 def _with_sources(model: Model, work: Obligations) -> Obligations:
