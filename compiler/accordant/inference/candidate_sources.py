@@ -20,7 +20,7 @@ from accordant.inference.counterexample_sources import General
 from accordant.inference.declaration import Declaration
 from accordant.inference.ledger import Claimed, L
 from accordant.inference.lemma import Lemma
-from accordant.inference.logs.lists import appended_lists
+from accordant.inference.logs.lists import ListLog, appended_lists
 from accordant.inference.logs.shape import recognise
 from accordant.inference.logs.walks import Executions
 from accordant.inference.numeric.frames import Samples
@@ -212,10 +212,17 @@ class Replicated(_Selecting[Candidate]):
     explains, credit = False, SCHEMA_CREDIT
 
     def _search(self) -> str:
-        problem, model, seed = self.problem, self.model, self.options.seed
-        if (log := recognise(model, appended_lists, seed)) is None:
+        seed = self.options.seed
+        if (log := recognise(self.model, appended_lists, seed)) is None:
             return "no candidate invariants make the claims inductive"
-        f = Records(model, log)
+        reason = self._attempt(log, seed)
+        if reason and not self.problem.samples.broken:
+            # A candidate needs a sample to which it applies, and some explorations stay shallow.
+            reason = self._attempt(log, seed + 1)
+        return reason
+
+    def _attempt(self, log: ListLog, seed: int) -> str:
+        problem, model, f = self.problem, self.model, Records(self.model, log)
         walks = Executions(f.model, problem.scope, (log.epoch,), seed)
         states = walks.explore(situation(model, log), self.deadline)
         random.Random(seed).shuffle(states)

@@ -21,20 +21,38 @@ from accordant.finite.ranges import computed_sorts
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import extend, initial_structure, machine
+from accordant.finite.sweeps import ghosts
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.query import Query
 from accordant.inference.sampling.sets import set_content
 from accordant.inference.shapes import cases_of, has_variant
+from accordant.model.forms import replace
 from accordant.model.sorts import IntegerSort, ListSort, OpaqueSort, SetSort
-from accordant.model.system import Action, Crashed, Forged, Model, Requested, Ticked, TimedOut
+from accordant.model.system import (
+    Action,
+    Crashed,
+    Forged,
+    Model,
+    Requested,
+    Ticked,
+    TimedOut,
+    Update,
+)
 from accordant.model.term import (
+    FALSE,
     INT,
+    TRUE,
+    Apply,
+    Ite,
+    Or,
     Quantified,
     Sort,
+    Symbol,
     Term,
     Var,
     conjunction,
     conjuncts,
+    disjunction,
     free_variables,
     subterms,
 )
@@ -87,9 +105,12 @@ class Walks:
     ) -> None:
         self._sent_sets = {action.name: [*_sent_sets(model, action)] for action in model.actions}
         self.broken: set[str] = set()
+        hidden = ghosts(model)
+        actions = tuple(_with_effect(action, hidden) for action in model.actions)
         if any(self._sent_sets.values()):
-            actions = (_with_any_sets(model, action) for action in model.actions)
-            model = structs.replace(model, actions=tuple(actions))
+            actions = tuple(_with_any_sets(model, action) for action in actions)
+        if actions != model.actions:
+            model = structs.replace(model, actions=actions)
         self.model, self._machine, self._literals = model, machine(model), literals
         self._chance = random.Random(seed)
         self._inputs = {a.name: _inputs(a, computed_sorts(model)) for a in model.actions}
@@ -285,6 +306,28 @@ def _needed_sets(model: Model, formula: Term) -> list[Quantified]:
     sorts = {declaration.sort for declaration in model.sorts_of(SetSort)}
     binders = (part for part in subterms(formula) if isinstance(part, Quantified))
     return [one for one in binders if one.kind == "exists" and one.variables[0].sort in sorts]
+
+
+def _with_effect(action: Action, hidden: Collection[Symbol]) -> Action:
+    """Return an action that is disabled where no `if` is taken, as if its handler had a `when`.
+
+    Otherwise a walk would choose most of its messages and nodes for steps that do nothing.
+    """
+
+    def needs(update: Update) -> Term:
+        same = Apply(update.symbol, update.formals)
+        match update.value:
+            case Ite(condition=test, otherwise=old) | Or(operands=(old, test)) if old == same:
+                known = (p for p in conjuncts(test) if free_variables(p).isdisjoint(update.formals))
+                return conjunction(known)
+            case _:
+                return TRUE
+
+    taken = disjunction(needs(update) for update in action.updates if update.symbol not in hidden)
+    if action.assertions or taken in (TRUE, FALSE):
+        return action
+    guard = replace(action.guard, dict.fromkeys(conjuncts(taken), TRUE))  # a `pick` under the `if`
+    return structs.replace(action, guard=conjunction((guard, taken)))
 
 
 def _with_any_sets(model: Model, action: Action) -> Action:
