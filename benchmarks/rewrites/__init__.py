@@ -43,6 +43,7 @@ REWRITES = {
         Rewrite(numbers.int_to_counter, "equivalent"),
         Rewrite(numbers.ordered_to_counter, "same"),
         Rewrite(numbers.counter_to_ordered, "same"),
+        Rewrite(numbers.opaque_to_int, "equivalent"),
         Rewrite(states.states_to_enum, "same"),
         Rewrite(states.states_to_int, "equivalent"),
         Rewrite(states.variable_to_states, "same"),

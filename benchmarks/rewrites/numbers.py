@@ -1,4 +1,4 @@
-"""Rewrites among `int`, `counter` and `ordered`."""
+"""Rewrites among `int`, `counter`, `ordered` and `opaque`."""
 
 from __future__ import annotations
 
@@ -72,6 +72,17 @@ def counter_to_ordered(spec: Editor) -> None:
         spec.put(counter, "ordered {}", counter.name)
 
     spec.each(every(tree.CounterDeclaration, spec.tree), convert, "it has no counter")
+
+
+def opaque_to_int(spec: Editor) -> None:
+    """Replace opaque types by integers."""
+
+    def convert(opaque: tree.OpaqueDeclaration) -> None:
+        spec.put(opaque, "")
+        for use in _uses(spec, opaque.name.text):
+            spec.put(use, "int")
+
+    spec.each(every(tree.OpaqueDeclaration, spec.tree), convert, "it has no opaque type")
 
 
 def _uses(spec: Editor, name: str) -> list[tree.NamedType]:

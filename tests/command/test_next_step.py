@@ -99,12 +99,19 @@ def test_the_end_of_inference_is_announced_while_the_search_goes_on(
 
 @pytest.mark.ci
 @pytest.mark.parametrize("command", ["verify", "infer"])
-def test_lemmas_that_do_not_carry_over_give_the_original_a_turn(command, tmp_path, monkeypatch):
+@pytest.mark.parametrize(
+    "lemma",
+    [SECOND, Declaration("unguarded", "invariant unguarded: forall i: int: i >= 0\n")],
+    ids=["too weak", "no spec can state it"],
+)
+def test_lemmas_that_do_not_carry_over_give_the_original_a_turn(
+    command, lemma, tmp_path, monkeypatch
+):
     (spec := tmp_path / "spec.accord").write_text(RELAY)
 
     def find(model, options, *rest):
         if options.simplify:
-            return Found((SECOND,), True, simplified=True)
+            return Found((lemma,), True, simplified=True)
         return real(model, options, *rest)
 
     real = portfolio.find

@@ -16,6 +16,8 @@ SPEC = Source(
 counter Round
 counter Rank
 ordered Level
+opaque Note
+message Unsent(note: Note)
 record Seen(round: Round, granted: bool)
 quorum Majority of Voter: 2 * size > total
 request Stand

@@ -10,7 +10,9 @@ from accordant.model.slicing import Slice, weakened
 from accordant.model.validate import validate
 from accordant.pipeline.claims import verify
 from accordant.pipeline.lemmas import extended
+from accordant.prove.assumed import work_of
 from accordant.prove.counted import with_quorum_tests
+from accordant.prove.obligations import has_sums
 
 from tests.compiling import ROOT
 from tests.inference.patiently import CHECK, infer
@@ -307,3 +309,50 @@ def test_a_rewritten_raft_is_proved(name):
 @pytest.mark.slow
 def test_a_search_that_is_lost_gives_the_bounded_one_a_turn():
     assert is_proved(rewritten((ROOT / "tests/inference/etcd_election.accord").read_text()))
+
+
+REGISTER = """protocol Register
+request Write(value: int)
+message Copy(value: int)
+role Writer single:
+    durable value: int = -1
+    on request Write(new) when value = -1 and new != 0:
+        value := new
+        broadcast Copy(new) to Reader
+role Reader:
+    durable value: int
+    on Copy(new) when new != -1: value := new
+safety copied: forall r: Reader: r.value != 0 implies r.value = Writer.value
+"""
+
+
+def test_integers_that_are_only_tested_for_equality_are_opaque():
+    simple = next(simplifications(rewritten(REGISTER).model))
+    assert [sorted(literals) for literals in simple.counters.opaques.values()] == [[-1, 0]]
+    assert not validate(simple.model)
+    ordered = rewritten(REGISTER, ("new != 0", "new > 0")).model
+    assert not any(one.counters and one.counters.opaques for one in simplifications(ordered))
+
+
+@pytest.mark.ci
+def test_lemmas_about_an_opaque_integer_name_its_literals(monkeypatch):
+    monkeypatch.setattr("accordant.inference.find.Mined.is_wanted", False)
+    monkeypatch.setattr("accordant.inference.find.Clauses.is_wanted", False)
+    assert is_proved(rewritten(REGISTER))
+
+
+def test_the_prover_reads_sizes_as_quorums_in_a_spec_with_lists():
+    one = rewritten(
+        ELECTION,
+        ("votes includes Majority", "2 * size(votes) > size(Node)"),
+        ("    leads: bool\n", "    leads: bool\n    won: list Term\n"),
+        ("leads := true\n", "leads := true\n            won += term\n"),
+        (
+            "safety",
+            "safety elected: forall n: Node: n.leads implies n.votes includes Majority\nsafety",
+        ),
+    )
+    questions = [task.question for task in work_of(one.model, (), counted=True).tasks]
+    values = [update.value for question in questions if question for update in question.updates]
+    assert values
+    assert not any(map(has_sums, values))

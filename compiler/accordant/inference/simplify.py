@@ -22,10 +22,10 @@ from accordant.inference.declaration import Declaration
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.logs.shape import find_log
 from accordant.inference.numeric.abstraction import Abstraction
+from accordant.inference.numeric.guards import guarded
 from accordant.inference.numeric.support import finitely_supported, is_guarded
 from accordant.inference.printing.implications import plainly
 from accordant.inference.printing.spec_names import spec_words
-from accordant.inference.printing.values import Unsayable
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.walks import Walks
 from accordant.model.history import with_history
@@ -56,9 +56,22 @@ class Simplified:
     is_promising: bool
     waits: bool = False
 
-    def lemma(self, lemma: Lemma) -> Lemma:
-        """Return a lemma as one about the original. Raises `Unsayable`."""
-        return self._widened(lemma if self.counters is None else self.counters.carried(lemma))
+    def lemmas(self, lemma: Lemma) -> list[Lemma]:
+        """Return lemmas about the original that together say the same. Raises `Unsayable`."""
+        if (counters := self.counters) is None:
+            return [self._widened(lemma)]
+        if self.can_state(plain := self._widened(counters.carried(lemma))):
+            return [plain]
+        cases = guarded(lemma, self.model, counters.counters, counters.opaques)
+        return [self._widened(counters.carried(case)) for case in cases]
+
+    def can_state(self, lemma: Lemma) -> bool:
+        """Whether a lemma that was carried back guards its integers. New histories are finite."""
+        formula = plainly(lemma).formula
+        histories = symbols_of(formula).difference(self.original.symbols)
+        return not self.counters or is_guarded(
+            formula, finitely_supported(self.original) | histories
+        )
 
     def _widened(self, lemma: Lemma) -> Lemma:
         def word(old: Word) -> Word:
@@ -88,15 +101,6 @@ class Simplified:
         lemmas = map(self._widened, found)
         return [lemma for lemma in lemmas if infinite.isdisjoint(symbols_of(lemma.formula))]
 
-    def check(self, model: Model, lemmas: Iterable[Lemma]) -> None:
-        """Raise `Unsayable` if a lemma of the original with histories has an unguarded integer."""
-        supported = finitely_supported(self.original) | (
-            {*model.symbols} - {*self.original.symbols}
-        )
-        for lemma in lemmas if self.counters is not None else ():
-            if not is_guarded(plainly(lemma).formula, supported):
-                raise Unsayable("all integers")
-
 
 def simplifications(model: Model) -> Iterator[Simplified]:
     """Yield simpler models: with weaker links and no clocks, then with those of the spec."""
@@ -114,13 +118,12 @@ def simplifications(model: Model) -> Iterator[Simplified]:
             counters = _counters(sliced.model)
             if counters is not None:
                 simple = counters.whole()
-                waits = not counters.is_exact and find_log(simple) is None
+                waits = bool(counters.classes.erased) and find_log(simple) is None
                 yield Simplified(original, quorums, sliced, counters, simple, True, waits)
             sliced = Slice(start, fields=False)  # the searches for integers print their own lemmas
         if counted is not model or set(sliced.model.symbols) != set(model.symbols):
             is_other = counted is not model or _obstacles(sliced.model) != _obstacles(model)
-            waits = counted is not model and find_log(sliced.model) is None
-            yield Simplified(original, quorums, sliced, None, sliced.model, is_other, waits)
+            yield Simplified(original, quorums, sliced, None, sliced.model, is_other)
 
 
 def _obstacles(model: Model) -> tuple[object, ...]:

@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from itertools import islice
+from itertools import chain, islice, product
 
 from msgspec import structs
 
@@ -17,7 +17,7 @@ from accordant.inference.ledger import Ledger
 from accordant.inference.lemma import Lemma
 from accordant.inference.logs.schema import Schema
 from accordant.inference.printing.declare import declarations
-from accordant.inference.printing.formulas import Phrases
+from accordant.inference.printing.formulas import Phrases, Unsayable
 from accordant.inference.printing.histories import history_declaration
 from accordant.inference.quorum_facts import QuorumFact, missing_facts
 from accordant.inference.sampling.store import Store
@@ -131,7 +131,7 @@ class Problem:
 class Source(ABC):
     """One way to find lemmas. After `run`, `reason` says why there is no proof, or is empty."""
 
-    credit = 0.0
+    credit, patience = 0.0, float("inf")
     explains = True
     """Whether its `failure` is preferred to that of a source which has proved as much."""
 
@@ -236,15 +236,20 @@ class Source(ABC):
             for symbol in used:
                 own = symbol.name, *bodies[symbol.name], histories.comments[symbol]
                 said.append(history_declaration(Phrases(model), *own))
-        back = {lemma: simple.lemma(lemma) for lemma in lemmas}
-        simple.check(model, (back[lemma] for lemma in lemmas if lemma not in implied))
-        users = {
-            back[lemma]: [(back[c] if isinstance(c, Lemma) else c, action) for c, action in uses]
-            for lemma, uses in supports.items()
-        }
+        back = {lemma: simple.lemmas(lemma) for lemma in lemmas}
+        if not all(
+            simple.can_state(one) for old in lemmas if old not in implied for one in back[old]
+        ):
+            raise Unsayable("all integers")
+        users: dict[Lemma, list[tuple[Lemma | str, str]]] = {}
+        for lemma, uses in supports.items():
+            for user, action in uses:
+                cases: Sequence[Lemma | str] = back[user] if isinstance(user, Lemma) else [user]
+                for one, case in product(back[lemma], cases):
+                    users.setdefault(one, []).append((case, action))
         first = {lemma: uses[0] for lemma, uses in users.items()}
-        implied = {back[lemma]: name for lemma, name in implied.items() if lemma in back}
-        every = [*dict.fromkeys(back.values())]
+        implied = {one: name for lemma, name in implied.items() for one in back.get(lemma, ())}
+        every = [*dict.fromkeys(chain(*back.values()))]
         found = declarations(model, every, self.problem.taken, first, users, said, implied)
         # The bounds stay apart and have no hints, so that every proof may use them.
         taken = self.problem.taken.union(declaration.name for declaration in found)

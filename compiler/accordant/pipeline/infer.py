@@ -26,7 +26,14 @@ from accordant.options.kinds import PathLike, path_of
 from accordant.options.settings import InferSettings
 from accordant.pipeline.calls import Call, Extras, Warnings, processes
 from accordant.pipeline.claims import VerifyOptions, verify
-from accordant.pipeline.lemmas import attempt_with, extended, keep, remembered, unfinished
+from accordant.pipeline.lemmas import (
+    attempt_with,
+    compiling,
+    extended,
+    keep,
+    remembered,
+    unfinished,
+)
 from accordant.pipeline.liveness_inference import infer_proofs, with_proofs
 from accordant.pipeline.spec_file import replace_text
 from accordant.verdict import FactProved, Report
@@ -57,6 +64,7 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
                     end.remaining, settings.seed, jobs, proofs, name=name, simplify=simplify
                 )
                 found = find_with_rivals(one.model, options, jobs - 1, partial(call.advance, 0, 1))
+                found = compiling(one, found)
             if found.complete and (why := _objection(extended(one, found.invariants), again)):
                 found = Found(found.invariants, False, why, simplified=found.simplified)
             if found.complete or not found.simplified or end.remaining <= 0:

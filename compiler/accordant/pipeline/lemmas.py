@@ -121,6 +121,16 @@ def extended(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
     return Compiled(one.source, one.protocol, model, one.warnings)
 
 
+def compiling(one: Compiled, found: Found) -> Found:
+    """Return a result, or a failure if it is of a simplified model and the spec cannot state it."""
+    try:
+        if found.simplified:
+            extended(one, found.invariants)
+    except SpecError:
+        return replace(found, invariants=(), complete=False, reason="the lemmas do not carry over")
+    return found
+
+
 def _claim_names(declarations: Sequence[Declaration]) -> tuple[str, ...]:
     """Return the names that the properties and facts of declarations have in the model."""
     return tuple(invariant_name(d.name) if d.is_auxiliary else d.name for d in declarations)
@@ -262,6 +272,7 @@ def _verify_with_found(
             for simplify in () if report.status == "refuted" else (True, False):
                 left = seconds if simplify else end.remaining
                 found = _attempts(one, options, search, progress, left, open_, simplify)
+                found = found and compiling(one, found)
                 if found is not None and (found.complete or open_ <= {*found.proved}):
                     complete = _verify_with(one, found.invariants, quick, progress)
                     if _is_proved(complete):

@@ -1,9 +1,9 @@
 """A model without integers, in which the ordinary search finds the lemmas that need no arithmetic.
 
 A class of integers (see `classes`) whose values are only copied, compared and increased by literals
-becomes a counter, or an enum if it holds only literals. Any other class becomes a sort with one
-value, and a condition on it becomes a free choice of the step. This is a heuristic: lemmas are
-translated back, and proved over integers.
+becomes a counter, or an enum if it holds only literals, or an opaque type. Any other class becomes
+a sort with one value, and a condition on it becomes a free choice of the step. This is a heuristic:
+lemmas are translated back, and proved over integers.
 """
 
 from __future__ import annotations
@@ -11,13 +11,12 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
-from itertools import islice, product
+from itertools import combinations, islice, product
 from operator import eq, le
 from typing import Any, TypeVar, assert_never
 
 from msgspec import Struct, structs
 
-from accordant.finite.integers import inputs
 from accordant.inference.atoms.atom import Word, in_turn
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.numeric.classes import (
@@ -28,6 +27,7 @@ from accordant.inference.numeric.classes import (
     is_place,
     offset,
 )
+from accordant.inference.numeric.guards import taken_from_state
 from accordant.inference.printing.values import Unsayable
 from accordant.inference.shapes import argument_shapes, cases_of
 from accordant.model.forms import Names, lift_conditionals, numbered, quantified, rebuild, rename
@@ -44,11 +44,19 @@ from accordant.model.layout import (
     StoredProduct,
     StoredSet,
     StoredVariant,
+    VariableLayout,
     Variant,
     leaves,
     symbols_in,
 )
-from accordant.model.sorts import DeclaredSort, EnumSort, IntegerSort, OrderedSort, SetSort
+from accordant.model.sorts import (
+    DeclaredSort,
+    EnumSort,
+    IntegerSort,
+    OpaqueSort,
+    OrderedSort,
+    SetSort,
+)
 from accordant.model.substitute import bound_variables
 from accordant.model.system import (
     Action,
@@ -122,6 +130,8 @@ class Abstraction:
         self.counters: dict[Sort, OrderedSort] = {}
         self.enums: dict[Sort, dict[Element, int]] = {}
         """The members of each enum, and the literals that they stand for."""
+        self.opaques: dict[Sort, dict[int, Symbol]] = {}
+        """The constants of each opaque type, by the literals that they stand for."""
         self.least: dict[Sort, int] = {}
         self.ones: dict[Sort, Symbol] = {}
         self.symbols = {s: self._symbol(s) for s in model.symbols if s.kind != "parameter"}
@@ -135,6 +145,9 @@ class Abstraction:
         root = self.classes.find(place)
         if root in self.classes.erased:
             return _ERASED.sort
+        if root not in self._sorts and root in self.classes.opaque:
+            sort = self._sorts[root] = Sort(f"integer {len(self._sorts)}")
+            self.opaques[sort] = {}
         if root not in self._sorts and root in self.classes.values:
             sort = self._sorts[root] = Sort(f"integer {len(self._sorts)}")
             values = sorted(self.classes.values[root])
@@ -169,7 +182,15 @@ class Abstraction:
 
         It keeps the assertions with the names `asserted`, if they do not depend on arithmetic.
         """
-        model = self._model
+        model = structs.replace(
+            self._model,
+            roles=tuple(map(self._role, self._model.roles)),
+            messages=tuple(map(self._signature, self._model.messages)),
+            requests=tuple(map(self._signature, self._model.requests)),
+            outputs=tuple(map(self._signature, self._model.outputs)),
+        )
+        ghosts = self._role(model.ghosts)
+        declared = [self._declaration(d) for d in model.sorts if not isinstance(d, IntegerSort)]
         axioms = [
             structs.replace(axiom, formula=formula)
             for axiom in model.axioms
@@ -182,17 +203,26 @@ class Abstraction:
                 self.counters[sort], Apply(self.counters[sort].zero, ()), Apply(one, ())
             )
             axioms.append(Axiom(f"{sort}: one", follows, "assumption"))
+        literals = [symbol for own in self.opaques.values() for symbol in own.values()]
+        for a, b in (
+            pair for pair in combinations(literals, 2) if pair[0].result == pair[1].result
+        ):
+            differ = negation(Equal(Apply(a, ()), Apply(b, ())))
+            axioms.append(Axiom(f"{a.name} is not {b.name}", differ, "assumption"))
+        named = (VariableLayout(symbol.name, "const", StoredLeaf(symbol)) for symbol in literals)
         return structs.replace(
             model,
             sorts=(
                 EnumSort(_ERASED.sort, (_ERASED.name,)),
+                *map(OpaqueSort, self.opaques),
                 *self.counters.values(),
                 *(EnumSort(s, tuple(m.name for m in own)) for s, own in self.enums.items()),
-                *(self._declaration(d) for d in model.sorts if not isinstance(d, IntegerSort)),
+                *declared,
             ),
             symbols=(
                 *(symbol for counter in self.counters.values() for symbol in counter.symbols),
                 *self.ones.values(),
+                *literals,
                 *self.symbols.values(),
             ),
             axioms=tuple(axioms),
@@ -202,11 +232,7 @@ class Abstraction:
                 for a in self._actions
             ),
             properties=tuple(Property("invariant", f"goal {i}", f) for i, f in enumerate(goals)),
-            roles=tuple(map(self._role, model.roles)),
-            ghosts=self._role(model.ghosts),
-            messages=tuple(map(self._signature, model.messages)),
-            requests=tuple(map(self._signature, model.requests)),
-            outputs=tuple(map(self._signature, model.outputs)),
+            ghosts=structs.replace(ghosts, variables=(*ghosts.variables, *named)),
             timers=(),
             links=_mapped(model.links, self.symbols),
             clocks=None,
@@ -224,22 +250,15 @@ class Abstraction:
 
     @property
     def keeps_claims(self) -> bool:
-        """Whether all claims are translated, and counters and enums hold only what steps make."""
+        """Whether all claims are translated, and no constant is a counter, which has a bound."""
         model, asserted = self._model, sum(len(action.assertions) for action in self._actions)
-        given = [self.sort((a.name, v)) for a in model.actions for v in inputs(a)]
-        given += (
-            x for s in self.symbols.values() if not s.mutable for x in (*s.arguments, s.result)
-        )
+        constants = (s for s in self.symbols.values() if not s.mutable and s.kind != "member")
+        given = (sort for symbol in constants for sort in (*symbol.arguments, symbol.result))
         return (
             len(self._claims) == len(model.properties)
             and asserted == sum(len(action.assertions) for action in model.actions)
             and not any(map(self._is_bounded, given))
         )
-
-    @property
-    def is_exact(self) -> bool:
-        """Whether all integers have become enums."""
-        return not (self.counters or self.classes.erased)
 
     def _is_bounded(self, sort: Sort) -> bool:
         return sort in self.counters or sort in self.enums
@@ -327,7 +346,10 @@ class Abstraction:
         )
 
     def literal(self, value: int, sort: Sort) -> Term:
-        """Return a member of an enum, or the least value of a counter or the one after it."""
+        """Return a member of an enum, a constant, or a counter's least value or the next one."""
+        if sort in self.opaques:
+            constant = Symbol(f"{sort}: {value}", (), sort, False)
+            return Apply(self.opaques[sort].setdefault(value, constant), ())
         if members := self.enums.get(sort):
             return min(members, key=lambda member: abs(members[member] - value))
         if sort not in self.counters:
@@ -359,7 +381,7 @@ class Abstraction:
         """Yield what counters and enums take for granted: no variable is outside its sort."""
         for symbol in self.symbols.values():
             if symbol.kind == "variable" and self._is_bounded(symbol.result):
-                row = tuple(Var(f"x{i}", sort) for i, sort in enumerate(symbol.arguments))
+                row = _formals(symbol.arguments)
                 part = Part(
                     Word(row, self._outside(Apply(symbol, row)), 0), (*range(len(row)),), True
                 )
@@ -389,33 +411,35 @@ class Abstraction:
         return own, self.back(conjunction((*bounds, body)))
 
     def all_bounds(self, histories: Iterable[Symbol]) -> Iterator[Lemma]:
-        """Yield that no variable, and no column of a relation, is outside its sort."""
+        """Yield that no variable, column of a relation or element of a set is outside its sort."""
         yield from self.lower_bounds()
-        shapes = _row_shapes(self.whole())
+        whole = self.whole()
+        shapes, members = _row_shapes(whole), {d.sort: d.member for d in whole.sorts_of(SetSort)}
         for symbol in (*self.symbols.values(), *histories):
-            every = tuple(Var(f"x{i}", sort) for i, sort in enumerate(symbol.arguments))
+            every = _formals(symbol.arguments)
             rows = cases_of(shapes[symbol], every) if symbol in shapes else (every,)
             for row in rows if symbol.mutable and symbol.result == BOOL else ():
                 own, atom = in_turn(every, Apply(symbol, tuple(row)))
-                formals = tuple(Var(f"x{i}", v.sort) for i, v in enumerate(own))
-                there = Part(Word(formals, atom, 0, "atom"), tuple(range(len(own))), True)
-                for number, sort in enumerate(v.sort for v in own):
-                    if self._is_bounded(sort):
-                        x = Var("x0", sort)
-                        bound = Part(Word((x,), self._outside(x), 0, "conclusion"), (number,), True)
-                        yield Lemma(tuple(v.sort for v in own), (there, bound))
+                sorts = tuple(v.sort for v in own)
+                there = Part(Word(_formals(sorts), atom, 0, "atom"), tuple(range(len(own))), True)
+                yield from self._within(sorts, 0, there)
+                for place, member in ((i, members[s]) for i, s in enumerate(sorts) if s in members):
+                    more, inner = (*sorts, *member.arguments[:-1]), _formals(member.arguments)
+                    word = Word(inner, Apply(member, inner), 0, "member")
+                    inside = Part(word, (*range(len(sorts), len(more)), place), True)
+                    yield from self._within(more, len(sorts), there, inside)
+
+    def _within(self, sorts: tuple[Sort, ...], first: int, *premises: Part) -> Iterator[Lemma]:
+        """Yield that the variables from the `first` on are within their sorts."""
+        for number, sort in enumerate(sorts):
+            if number >= first and self._is_bounded(sort):
+                x = Var("x0", sort)
+                bound = Part(Word((x,), self._outside(x), 0, "conclusion"), (number,), True)
+                yield Lemma(sorts, (*premises, bound))
 
     def _unbounded(self, variables: Iterable[Var], premise: Term) -> Iterator[Var]:
         """Yield the integers among some variables that a premise does not take from the state."""
-        while isinstance(premise, Quantified) and premise.kind == "exists":
-            premise = premise.body
-        taken: set[Term] = set()
-        for part in conjuncts(premise):
-            atom = part.body if isinstance(part, Quantified) and part.kind == "exists" else part
-            if isinstance(atom, Apply) and atom.symbol.mutable:
-                taken.update(atom.arguments)
-            elif isinstance(atom, Equal) and Apply in (type(atom.left), type(atom.right)):
-                taken.update((atom.left, atom.right))
+        taken = taken_from_state(premise)
         return (v for v in variables if self._is_bounded(v.sort) and v not in taken)
 
     def _bounds(self, variables: Iterable[Var], premise: Term) -> Iterator[Term]:
@@ -427,7 +451,7 @@ class Abstraction:
         return structs.replace(word, formals=formals, term=self._back(word.term, names))
 
     def _concrete_sort(self, sort: Sort) -> Sort:
-        return INT if self._is_bounded(sort) or sort == _ERASED.sort else sort
+        return INT if sort in (*self._sorts.values(), _ERASED.sort) else sort
 
     def _back(self, term: Term, names: Names) -> Term:
         match term:
@@ -455,6 +479,8 @@ class Abstraction:
                 if symbol.mutable:  # a history that the search has added
                     sorts = tuple(map(self._concrete_sort, symbol.arguments))
                     return Apply(structs.replace(symbol, arguments=sorts), tuple(row))
+                if (own := self.opaques.get(symbol.result)) is not None:
+                    return Number(next(value for value in own if own[value] == symbol))
                 if symbol.kind == "less":
                     return negation(at_most(row[1], row[0]))
                 if row:
@@ -610,7 +636,7 @@ class _Translation:
         if term.sort != INT or (is_place(term) and self._sort(term) == sort):
             return self._formula(term)
         base, constant = offset(term) or (term, 0)
-        is_member = sort in self._whole.enums or self._owner == ""
+        is_member = sort not in self._whole.counters or self._owner == ""
         if base is None and (is_member or constant <= self._whole.least[sort] + 1):
             return self._whole.literal(constant, sort)
         if base is not None and abs(constant) == 1 and self._whole.is_whole:
@@ -670,7 +696,7 @@ class _Translation:
                 return rebuild(term, self._formula)
 
     def _comparison(self, atom: AtMost | Equal) -> Term | None:
-        """Return `a + k <= b` or `a + k = b` over a counter or an enum, where that is exact."""
+        """Return `a + k <= b` or `a + k = b` without integers, where that is exact."""
         sides = compared(atom)
         if sides is None:
             return None
@@ -678,6 +704,11 @@ class _Translation:
         sort, *others = {self._sort(side) for side in (left, right) if side is not None}
         if (members := self._whole.enums.get(sort)) and not others:
             return self._by_cases(atom, sides, members)
+        if sort in self._whole.opaques and not others:
+            one = self._whole.literal(gap, sort) if left is None else self._formula(left)
+            return equal(
+                one, self._whole.literal(-gap, sort) if right is None else self._formula(right)
+            )
         counter = self._whole.counters.get(sort)
         if counter is None or others:
             return None
@@ -709,6 +740,10 @@ class _Translation:
         )
         pairs = product(*(one.items() for one in cases))
         return disjunction(conjunction((a, b)) for (a, x), (b, y) in pairs if holds(x + gap, y))
+
+
+def _formals(sorts: Iterable[Sort]) -> tuple[Var, ...]:
+    return tuple(Var(f"x{i}", sort) for i, sort in enumerate(sorts))
 
 
 def _row_shapes(model: Model) -> dict[Symbol, Flat]:

@@ -5,9 +5,10 @@ Two places are in one class if a value is copied from one to the other, or compa
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable, Iterable, Iterator
 from itertools import pairwise
 
+from accordant.finite.integers import inputs
 from accordant.inference.numeric.linear import coefficients, difference
 from accordant.model.layout import (
     Stored,
@@ -70,11 +71,20 @@ def assignment(atom: Term, targets: Iterable[Var]) -> tuple[Var, Term] | None:
     return None
 
 
+def _given(model: Model) -> Iterator[Hashable]:
+    """Yield the places of inputs and constants."""
+    yield from ((action.name, v) for action in model.actions for v in inputs(action))
+    for symbol in model.symbols:
+        if not symbol.mutable and symbol.kind != "member":
+            yield from ((symbol, place) for place in range(RESULT, len(symbol.arguments)))
+
+
 class Classes:
     """The classes of integer places: columns of symbols, and variables of actions or properties.
 
     `whole`: claims join classes too, and a class may also be decreased by one. It then has the
-    `values` of each class that holds nothing but literals.
+    `values` of each class that holds nothing but literals, and the `opaque` classes, whose values
+    come from outside and are only tested for equality.
     """
 
     def __init__(self, model: Model, *, whole: bool = False) -> None:
@@ -82,6 +92,7 @@ class Classes:
         self._parents: dict[Hashable, Hashable] = {}
         self._computed: list[Hashable] = []
         self._moved: list[Hashable] = []
+        self._ordered: list[Hashable] = []
         self._literals: list[tuple[Hashable, int]] = []
         self._owner, self._targets = "", frozenset[Var]()
         for signature in (*model.messages, *model.requests, *model.outputs):
@@ -109,8 +120,10 @@ class Classes:
         self.least: dict[Hashable, int] = {}
         self.values: dict[Hashable, set[int]] = {}
         moved = {*self.erased, *map(self.find, self._moved)}
+        given = {*map(self.find, _given(model))} if whole else set()
+        self.opaque = given - moved - {*map(self.find, self._ordered)}
         for place, value in self._literals:
-            if whole and self.find(place) not in moved:
+            if whole and self.find(place) not in moved | given:
                 self.values.setdefault(self.find(place), set()).add(value)
             self.least[self.find(place)] = min(value, self.least.get(self.find(place), 0))
 
@@ -172,6 +185,7 @@ class Classes:
                 self._flow(assigned[1], (self._owner, assigned[0]))
             elif (sides := compared(term)) is not None:
                 first, *others = (self._place(t) for t in sides[::2] if t is not None)
+                self._ordered += [first] * (isinstance(term, AtMost) or bool(others and sides[1]))
                 for other in others:
                     self._join(first, other)
         else:

@@ -16,6 +16,7 @@ from accordant.model.term import (
     Apply,
     AtMost,
     Equal,
+    Ite,
     Not,
     Operation,
     Or,
@@ -25,7 +26,9 @@ from accordant.model.term import (
     Term,
     Var,
     children,
+    conjunction,
     free_variables,
+    negation,
 )
 
 
@@ -35,9 +38,9 @@ def enumerable(model: Model) -> frozenset[Sort]:
 
 
 def finitely_supported(model: Model) -> frozenset[Symbol]:
-    """Return the symbols that differ from `false` or 0 at finitely many rows in every state."""
+    """Return the symbols that differ from `false` or zero at finitely many rows in every state."""
     few = enumerable(model)
-    found = {update.symbol for update in model.initial if update.value in (FALSE, ZERO)}
+    found = {u.symbol for u in model.initial if u.value == FALSE or _is_zero(u.value)}
     found.update(declaration.member for declaration in model.sorts_of(SetSort))
     ghosts = {
         variable.name
@@ -49,7 +52,7 @@ def finitely_supported(model: Model) -> frozenset[Symbol]:
         for update in action.updates:  # only a ghost can be assigned an infinite set
             if update.symbol.declared in ghosts and update.symbol.result == BOOL:
                 free = frozenset(v for v in update.formals if v.sort not in few)
-                if _unrestricted(_normal(update.value, True), free, found):
+                if any(_unrestricted(_normal(x, True), free, found) for x in _cases(update.value)):
                     found.discard(update.symbol)
     return frozenset((*found, *(s for s in model.symbols if few.issuperset(s.arguments))))
 
@@ -63,6 +66,18 @@ def is_guarded(
         if free and _unrestricted(_normal(formula.body, formula.kind == "exists"), free, supported):
             return False
     return all(is_guarded(child, supported, computed) for child in children(formula))
+
+
+def _is_zero(term: Term) -> bool:
+    return term == ZERO or (isinstance(term, Apply) and term.symbol.kind == "zero")
+
+
+def _cases(formula: Term) -> list[Term]:
+    """Return formulas whose disjunction is a conditional; its normal form is a conjunction."""
+    if not isinstance(formula, Ite):
+        return [formula]
+    branches = (formula.condition, formula.then), (negation(formula.condition), formula.otherwise)
+    return [conjunction((test, case)) for test, value in branches for case in _cases(value)]
 
 
 def _normal(formula: Term, positive: bool) -> Term:
@@ -89,6 +104,8 @@ def _unrestricted(
     match formula:
         case Apply(symbol=symbol, arguments=arguments) if symbol in supported:
             return free.difference(arguments)
+        case Not(operand=Equal(left=Apply() as entry, right=zero)) if _is_zero(zero):
+            return free.difference(entry.arguments if entry.symbol in supported else ())
         case Equal(left=left, right=right):
             pairs = ((left, right), (right, left))
             return free.difference(a for a, b in pairs if free.isdisjoint(free_variables(b)))
