@@ -32,6 +32,9 @@ from accordant.model.system import Assertion, Model, Property
 _UNLIKELY = 10.0
 """The unlikely sources together get as much work as the likely ones, and at least this."""
 
+_TAGGED = 20.0
+"""The work within which the general search proves a spec with tagged sets, if it does at all."""
+
 
 def find(
     model: Model,
@@ -84,6 +87,9 @@ def _sources(
         if simple.is_promising:
             likely[simple.waits : simple.waits] = own
         unlikely += others if simple.is_promising else own + others
+
+    if [*map(type, likely[:2])] == [General, Clauses]:
+        likely[0].patience = _TAGGED
 
     def has_share() -> bool:
         return sum(s.work for s in unlikely) < max(_UNLIKELY, sum(s.work for s in likely))

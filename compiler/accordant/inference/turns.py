@@ -28,11 +28,13 @@ _TURN = 1.0
 class Search(Protocol):
     """Something to `run` while it `is_wanted`. It learns how much `work` it has done.
 
-    While it is the first, so much of that as its `credit` does not count against its share.
+    While it is the first, so much of that as its `credit` does not count against its share. Once it
+    has done more than its `patience`, it is the second.
     """
 
     work: float
     credit: float
+    patience: float
 
     @property
     def is_wanted(self) -> bool:
@@ -58,6 +60,8 @@ def in_turns(searches: Sequence[_Search]) -> Generator[_Search, None, None]:
     live = {search: _Coroutine(search.run) for search in searches}
     try:
         while wanted := [search for search in live if search.is_wanted]:
+            if wanted[0].work > wanted[0].patience:
+                wanted[:2] = reversed(wanted[:2])
             used = max(0.0, wanted[0].work - wanted[0].credit), *(one.work for one in wanted[1:])
             costs = [(work + _HEAD_START) * _SHARE**rank for rank, work in enumerate(used)]
             search = wanted[costs.index(min(costs))]
