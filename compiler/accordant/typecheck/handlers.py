@@ -253,12 +253,12 @@ class _HandlerCheck:
             return None
         elif len(senders) > 1:
             who = "sender" if node.sender is None else node.sender.text
+            likely = next(name for name in senders if name != self.role.name.text)
             self.symbols.diagnostics.error(
                 Code.AMBIGUOUS_SENDER,
                 f"`{message.name}` is sent by {listing(senders)}",
                 node.span,
-                f"specify the sender's role: `from {who}: {senders[0]}`, and write a handler for "
-                "each",
+                f"specify the sender's role: `from {who}: {likely}`, and write a handler for each",
                 label,
             )
             return None
