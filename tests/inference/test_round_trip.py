@@ -138,3 +138,32 @@ def test_a_part_of_a_record_in_a_message_is_left_open():
     said = {Phrases(model).say(w.term, name_variables(w.formals, ())) for w in vocabulary(model)}
     assert {"sent Have(Vote(r, _), _)", "sent Have(_, (true, _))"} <= said
     round_trip(RECORDS)
+
+
+@pytest.mark.ci
+def test_the_parts_of_a_tuple_are_named_by_patterns():
+    round_trip(
+        """protocol Tuples
+counter Round
+message Have(round: Round)
+role Node:
+    last: (bool, (Round, set Node))
+    on start: broadcast Have(zero) to Node
+    on Have(r) from n: last := (true, (r, {n}))
+"""
+    )
+
+
+@pytest.mark.ci
+def test_a_repeated_message_leaves_only_whole_fields_open():
+    round_trip(
+        """protocol Moves
+opaque Key
+record Item(key: Key, urgent: bool)
+request Go(item: Item)
+message Move(item: Item) at most once
+role Node single never crashes:
+    on request Go(item): send Move(item) to Node
+    on Move(_): pass
+"""
+    )

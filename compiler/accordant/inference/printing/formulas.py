@@ -7,7 +7,9 @@ there are none, and such a formula is no good for a lemma that people are to rea
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from itertools import count
 from typing import TypeAlias, assert_never
 
 from accordant.finite.ranges import collection_sorts
@@ -102,6 +104,9 @@ QUANTIFIER, IFF, IMPLIES, OR, AND, NOT, COMPARISON, VALUE = range(8)
 _LITERALS = 10**18
 """The language has no literal of this size."""
 
+_COMPONENT = re.compile("\1(?P<whole>[^\1]*?)\2(?P<pattern>.*?)\3")
+"""Stands for a part of a tuple, until the formula around it has given that a name."""
+
 
 class Phrases:
     """Says formulas of one model."""
@@ -109,6 +114,7 @@ class Phrases:
     def __init__(self, model: Model) -> None:
         self.model = model
         self.reserved = declared_names(model)
+        self._parts = (name for i in count(1) if (name := f"part{i}") not in self.reserved)
         self._whole = Values(model, lambda term: self._value(term, {}))
         self._tags, self._collections = tag_sorts(model), collection_sorts(model)
         self._atoms: dict[Symbol, _Atom] = deadline_atoms(model, self._whole)
@@ -228,8 +234,11 @@ class Phrases:
 
                 self._stored(value, entry, further)
             case StoredProduct(parts=parts, names=names):
-                for part, name in zip(parts, names, strict=False):  # a tuple's parts have none
-                    self._stored(part, _field(place, name), columns)
+                for number, part in enumerate(parts):
+                    own = (
+                        _field(place, names[number]) if names else _component(place, number, parts)
+                    )
+                    self._stored(part, own, columns)
             case StoredVariant(symbols=symbols, shape=shape):
                 for position, symbol in enumerate(symbols):
                     self._values[symbol] = _projection(place, shape, position)
@@ -255,7 +264,23 @@ class Phrases:
         return declared(variables, names, self._whole.sort_text)
 
     def _formula(self, term: Term, names: Names, yes: bool) -> tuple[str, int]:
-        """Return the text of a formula, or of its opposite."""
+        """Return the text of a formula, or of its opposite. Patterns name the parts of tuples."""
+        text, held = self._unnamed(term, names, yes)
+        tests = []
+        while part := _COMPONENT.search(text):
+            name = next(self._parts)
+            pattern = part["pattern"].replace("?", name)
+            tests.append(f"{part['whole']} is ({pattern})")
+            text = text.replace(part[0], name)
+        if tests and isinstance(term, Quantified) and self._records(term, names) is None:
+            raise Unsayable("a part of a tuple")  # it may depend on the bound variables
+        return (
+            (" and ".join((*tests, text if held >= AND else f"({text})")), AND)
+            if tests
+            else (text, held)
+        )
+
+    def _unnamed(self, term: Term, names: Names, yes: bool) -> tuple[str, int]:
         query = self._links.query(term)
         recorded = self._records(term, names) if query is None else self._pending.say(query, names)
         if recorded is not None:
@@ -487,7 +512,9 @@ class Phrases:
         where = "" if condition == TRUE else f" where {self.say(condition, inner)}"
         if counts and len(variables) == 1:
             return f"size({{{self.declared(variables, inner)}{where}}})"
-        return f"sum({self._value(summand, inner)} for {self.declared(variables, inner)}{where})"
+        if _COMPONENT.search(value := self._value(summand, inner)):
+            raise Unsayable("a part of a tuple")
+        return f"sum({value} for {self.declared(variables, inner)}{where})"
 
     def _binding(self, variables: Sequence[Var], names: Names) -> Names:
         """Return `names` with unused names for further variables."""
@@ -528,8 +555,11 @@ class Phrases:
         text = self._atoms[atom.symbol]([self._value(a, given) for a in atom.arguments], True)
         return f"{text.rsplit(' = some ', 1)[0]} {'!=' if yes else '='} none"
 
-    def _records(self, term: Term, names: Names) -> str | None:
-        """Return `sent M(a, _)` for a formula that says so of each relation which may have that."""
+    def _records(self, term: Term, names: Names, nested: bool = True) -> str | None:
+        """Return `sent M(a, _)` for a formula that says so of each relation which may have that.
+
+        `nested`: whether `_` may stand for a part of a field.
+        """
         rows: dict[History, list[str]] = {}
         cases = term.operands if isinstance(term, Or) else (term,)
         for case in cases:
@@ -548,6 +578,8 @@ class Phrases:
             return None
         row = [texts.pop() if len(texts) == 1 else ANY for texts in said]
         if len(rows) < len(cases) or {*rows} != {*meant(signature, history, row)}:
+            return None
+        if not nested and any(text != ANY and re.search(rf"\b{ANY}\b", text) for text in row):
             return None
         sender, receiver, *fields = row
         plain = {ANY} if self._has_several_channels(signature) else {ANY, *self._singles}
@@ -677,6 +709,13 @@ def _constant(name: str) -> Callable[[Sequence[str]], str]:
 
 def _field(place: Callable[[Sequence[str]], str], name: str) -> Callable[[Sequence[str]], str]:
     return lambda row: f"{place(row)}.{name}"
+
+
+def _component(
+    place: Callable[[Sequence[str]], str], number: int, parts: Sequence[Stored]
+) -> Callable[[Sequence[str]], str]:
+    pattern = ", ".join("?" if i == number else ANY for i in range(len(parts)))
+    return lambda row: f"\1{place(row)}\2{pattern}\3"
 
 
 def _projection(

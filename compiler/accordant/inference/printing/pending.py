@@ -18,7 +18,7 @@ class PendingPhrases:
 
     links: Links
     reserved: Collection[str]
-    record: Callable[[Term, Names], str | None]
+    record: Callable[[Term, Names, bool], str | None]
     formula: Callable[[Term, Names], str]
     value: Callable[[Term, Names], str]
 
@@ -26,13 +26,13 @@ class PendingPhrases:
         """Return the text of a query. Raises `Unsayable` if it has none."""
         if query.kind == "sum":
             return self._sum(query.first, names)
-        first = self._pattern(query.first, names)
+        first = self._pattern(query.first, names, nested=query.kind != "twice")
         if query.kind == "ahead":
             return f"{first} before {self._pattern(query.second, names)}"
         return first if query.kind == "some" else f"{self._function('repeated')}({first})"
 
-    def _pattern(self, patterns: tuple[Pattern, ...], names: Names) -> str:
-        text = self.record(self.links.written(patterns), names)
+    def _pattern(self, patterns: tuple[Pattern, ...], names: Names, nested: bool = True) -> str:
+        text = self.record(self.links.written(patterns), names, nested)
         if text is None:
             raise Unsayable("a pattern")
         return text
