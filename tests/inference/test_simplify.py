@@ -341,6 +341,34 @@ def test_lemmas_about_an_opaque_integer_name_its_literals(monkeypatch):
     assert is_proved(rewritten(REGISTER))
 
 
+@pytest.mark.ci
+def test_a_size_that_equals_a_majority_implies_a_quorum(monkeypatch):
+    monkeypatch.setattr("accordant.inference.find.Mined.is_wanted", False)
+    monkeypatch.setattr("accordant.inference.find.Clauses.is_wanted", False)
+    assert is_proved(rewritten(ELECTION, *counted("size(votes) = total Node // 2 + 1")))
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("claim", "holds"),
+    [
+        ("n.leads implies n.votes includes Majority", True),
+        ("n.votes includes Majority and n.counted implies n.leads", False),
+    ],
+)
+def test_a_size_that_equals_a_majority_is_not_any_quorum(claim, holds):
+    tally = "counted := true\n        leads := size(votes) = total Node // 2 + 1"
+    model = rewritten(
+        ELECTION,
+        ("    leads: bool\n", "    leads: bool\n    counted: bool\n"),
+        ("leads := false\n", "leads := false\n        counted := false\n"),
+        ("if votes includes Majority:\n            leads := true", tally),
+        (ELECTION.splitlines()[-1], f"safety claim: forall n: Node: {claim}"),
+    ).model
+    assert with_quorum_tests(model) is not model
+    assert (verify(model, CHECK).status == "proved") == holds
+
+
 def test_the_prover_reads_sizes_as_quorums_in_a_spec_with_lists():
     one = rewritten(
         ELECTION,

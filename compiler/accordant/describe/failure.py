@@ -11,6 +11,7 @@ from dataclasses import dataclass
 
 from accordant.describe.graph import Node, needed_by, proof_graph, results_of
 from accordant.model.system import Model
+from accordant.prove.obligations import uses_sums
 from accordant.verdict import NotReached, ObligationResult, Refuted, Report, Unknown
 
 _LONGER, _LEAST_SECONDS = 4, 300
@@ -124,6 +125,10 @@ def _next(report: Report, chosen: ObligationResult | None) -> tuple[str, ...]:
         advice = "The obligation may lack an invariant, or be too hard: then split the claim, or"
         advice += " `assert` a lemma in the handler."
         return f"{advice} This shows where the solver spends its time:", *alone, "--profile"
+    if not chosen.verdict.counterexample.real and uses_sums(report.model):
+        advice = "The prover does not relate a count to a quorum. Keep the nodes in a set, and test"
+        advice += " `SET includes QUORUM`. If the spec does that, it lacks a `fact` about quorums."
+        return f"{advice} Then run:", *alone
     if not chosen.verdict.counterexample.real:
         advice = "The proof needs a `fact` about these quorums. No invariant is missing: no small"
         advice += " state like this has quorums that meet the thresholds. Add the fact, then run:"

@@ -34,7 +34,7 @@ from accordant.model.sorts import QuorumSort
 from accordant.model.system import Boolean, Comparison, Condition, Model, QuorumLayout
 from accordant.model.term import BOOL, INT, Sort, Symbol, Term, Var, symbols_of
 from accordant.model.text import show_condition
-from accordant.prove.counted import is_quorum, size_tests, with_quorum_tests
+from accordant.prove.counted import implied, is_quorum, size_tests, with_quorum_tests
 
 _WALKS = 12
 """The random executions in which no counter may go below its least value."""
@@ -158,7 +158,7 @@ def _with_quorums(model: Model) -> tuple[Model, tuple[Declaration, ...]]:
         taken = spec_words(model)
         sort = Sort(next(name for name in names if name not in taken))
         member = Symbol(f"{sort}.member", (role, sort), BOOL, False, kind="member")
-        for threshold in (condition, _opposite(condition)):
+        for threshold in (condition, _opposite(condition), *implied(condition)):
             if any(q.of == role and is_quorum(model, q, threshold) for q in model.quorums):
                 break
             quorum = QuorumLayout(sort, role, member, threshold)

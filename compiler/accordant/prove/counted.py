@@ -7,11 +7,17 @@ Why it is sound. The elements of the quorum's sort are the sets whose sizes meet
 set that meets it includes one, namely itself. A set that includes one meets it, since the threshold
 is monotone. That, and that the sort is not empty, are proved here first. So each formula keeps its
 value in every state.
+
+A handler may also test `size(votes) = total Server // 2 + 1`, which only implies that there is a
+quorum. That becomes the test for one and a new Boolean parameter of the action. With the old test's
+value for that parameter, each formula again keeps its value, so the action only gains steps.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
+from itertools import product
+from typing import Literal, TypeAlias
 
 from msgspec.structs import replace
 
@@ -21,6 +27,7 @@ from accordant.model.membership import mentioned
 from accordant.model.sorts import IntegerSort, RoleSort
 from accordant.model.system import Action, Boolean, Comparison, Condition, Model, QuorumLayout
 from accordant.model.term import (
+    BOOL,
     ONE,
     ZERO,
     Apply,
@@ -28,17 +35,25 @@ from accordant.model.term import (
     AtMost,
     Equal,
     Ite,
+    Join,
     Number,
+    Quantified,
+    Sort,
     Sum,
     Term,
     Var,
+    conjunction,
     exists,
     forall,
+    free_variables,
     implication,
     negation,
     subterms,
 )
 from accordant.verdict import FactProved
+
+_Reading: TypeAlias = Literal["same", "opposite", "stronger"]
+"""What a comparison is to the test for a quorum."""
 
 
 def size_test(model: Model, atom: Term) -> tuple[Var, Term, Condition] | None:
@@ -100,46 +115,73 @@ def is_quorum(model: Model, quorum: QuorumLayout, threshold: Condition) -> bool:
         return False
 
 
+def implied(condition: Condition) -> tuple[Condition, ...]:
+    """Return the bounds that follow from an equation of a size with totals or parameters."""
+    if not isinstance(condition, Comparison) or condition.operator != "=":
+        return ()
+    left, right = condition.left, condition.right
+    if isinstance(left, system.Number) or isinstance(right, system.Number):
+        return ()
+    return Comparison("<=", left, right), Comparison("<=", right, left)
+
+
 def with_quorum_tests(model: Model) -> Model:
     """Return the model with tests for quorums in place of all its sums; itself if some are left.
 
     A proof that has other sums may need these as numbers too.
     """
     tests = {(node.sort, c) for node, _, c in size_tests(model)} if model.quorums else ()
-    readings = {
-        (role, condition): (quorum, holds)
-        for role, condition in tests
-        for quorum in reversed(model.quorums)
-        for holds in (True, False)
-        if quorum.of == role
-        and is_quorum(model, quorum, condition if holds else Boolean("not", (condition,)))
-    }
+    readings: dict[tuple[Sort, Condition], tuple[QuorumLayout, _Reading]] = {}
+    for (role, condition), quorum in product(tests, model.quorums):
+        ways: list[tuple[Condition, _Reading]] = [(condition, "same")]
+        ways += [(Boolean("not", (condition,)), "opposite")]
+        ways += ((bound, "stronger") for bound in implied(condition))
+        for threshold, way in ways if quorum.of == role else ():
+            if (role, condition) not in readings and is_quorum(model, quorum, threshold):
+                readings[role, condition] = quorum, way
 
-    def read(term: Term) -> Term:
+    def read(term: Term, guesses: dict[Term, Var], known: Set[Var] | None = None) -> Term:
         test = size_test(model, term)
         if test is None or (test[0].sort, test[2]) not in readings:
-            return rebuild(term, read)
+            if isinstance(term, Quantified | Sum | Join) and known is not None:
+                known = known - {*term.variables}
+            return rebuild(term, lambda child: read(child, guesses, known))
         node, inside, condition = test
-        quorum, holds = readings[node.sort, condition]
+        quorum, way = readings[node.sort, condition]
         chosen = Var(f"quorum of {node.name}", quorum.sort)  # no identifier, so it captures nothing
         every = forall((node,), implication(Apply(quorum.member, (node, chosen)), inside))
-        return exists((chosen,), every) if holds else negation(exists((chosen,), every))
+        some = exists((chosen,), every)
+        if way != "stronger":
+            return some if way == "same" else negation(some)
+        if known is None or not free_variables(term) <= known:
+            return term  # one parameter cannot stand for several values
+        return conjunction(
+            (some, guesses.setdefault(term, Var(f"equal size {len(guesses)}", BOOL)))
+        )
 
     def step(action: Action) -> Action:
-        return replace(
+        guesses: dict[Term, Var] = {}
+
+        def own(term: Term, *bound: Var) -> Term:
+            return read(term, guesses, {*action.parameters}.difference(bound))
+
+        found = replace(
             action,
-            guard=read(action.guard),
-            assumption=read(action.assumption),
-            sets=read(action.sets),
-            above=read(action.above),
-            contents=tuple(replace(c, formula=read(c.formula)) for c in action.contents),
-            updates=tuple(replace(u, value=read(u.value)) for u in action.updates),
-            assertions=tuple(replace(a, formula=read(a.formula)) for a in action.assertions),
+            guard=own(action.guard),
+            assumption=own(action.assumption),
+            sets=own(action.sets),
+            above=own(action.above),
+            contents=tuple(
+                replace(c, formula=own(c.formula, *c.variables)) for c in action.contents
+            ),
+            updates=tuple(replace(u, value=own(u.value, *u.formals)) for u in action.updates),
+            assertions=tuple(replace(a, formula=own(a.formula)) for a in action.assertions),
         )
+        return replace(found, parameters=(*action.parameters, *guesses.values()))
 
     if not readings:
         return model
-    properties = tuple(replace(p, formula=read(p.formula)) for p in model.properties)
+    properties = tuple(replace(p, formula=read(p.formula, {})) for p in model.properties)
     found = replace(model, actions=tuple(map(step, model.actions)), properties=properties)
     left = (part for formula in mentioned(found) for part in subterms(formula))
     return model if any(isinstance(part, Sum) for part in left) else found
