@@ -218,7 +218,12 @@ class Replicated(_Selecting[Candidate]):
         reason = self._attempt(log, seed)
         if reason and not self.problem.samples.broken:
             # A candidate needs a sample to which it applies, and some explorations stay shallow.
-            reason = self._attempt(log, seed + 1)
+            first = self.selection
+            try:
+                reason = self._attempt(log, seed + 1)
+            except OutOfTime:
+                self.selection = first
+                raise
         return reason
 
     def _attempt(self, log: ListLog, seed: int) -> str:

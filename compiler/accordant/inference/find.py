@@ -64,6 +64,9 @@ def _find(model: Model, options: Options, progress: Callable[[str], None]) -> Fo
                 return Found(said, True, simplified=simple is not None, work=meter().done - start)
     exhausted = all(s.is_exhausted or not s.is_wanted for s in sources) and deadline.remaining > 0
     found = _failure([source for source in sources if source.problem.simple is None])
+    if deadline.remaining <= 0 and any(s.is_wanted and not s.is_exhausted for s in sources):
+        settled = any(source.problem.settled_by and not source.problem.simple for source in sources)
+        found = found if settled else replace(found, reason="time ran out")
     return replace(found, exhausted=exhausted, work=meter().done - start)
 
 
