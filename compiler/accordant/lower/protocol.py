@@ -23,7 +23,7 @@ from typing import assert_never
 
 from msgspec.structs import replace
 
-from accordant.diagnostics import SpecError
+from accordant.diagnostics import Span, SpecError
 from accordant.lower.axioms import sort_axioms
 from accordant.lower.clock_terms import firing
 from accordant.lower.clocks import with_clocks
@@ -117,6 +117,7 @@ def lower(protocol: checked.Protocol) -> Model:
             actions.extend(forgeries(storage, protocol, role))
     model = Model(
         name=protocol.name,
+        imports=tuple(Span(source, 1, 1, 1, 1) for source in protocol.imports),
         sorts=storage.sorts,
         symbols=storage.symbols,
         axioms=(

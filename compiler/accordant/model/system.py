@@ -542,6 +542,7 @@ class Model(Struct, frozen=True):
     clocks: ClockLayout | None = None
     linearizabilities: tuple[Linearizability, ...] = ()
     on_demand: tuple[tuple[str, Span], ...] = ()  # the claims that are left out
+    imports: tuple[Span, ...] = ()  # the beginning of each imported file
 
     @property
     def assumed(self) -> tuple[Span, ...]:

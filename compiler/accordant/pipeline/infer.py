@@ -72,14 +72,18 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
         if found.complete:
             keep(one.model, found.invariants, proofs)
         failed = None if found.complete else _failed(one, found, again, call)
+        if failed is not None:  # what the search says of its own success is no verdict
+            proved = {r.property.name for r in failed.properties if r.status == "proved"}
+            safety = (p.name for p in one.model.properties if p.kind == "safety")
+            found = dataclasses.replace(found, proved=tuple(n for n in safety if n in proved))
         advance = partial(call.advance, 0, 1)
         seeded = dataclasses.replace(again, seed=settings.seed)
         liveness = [*infer_proofs(one, found.invariants, seeded, advance)] if found.complete else []
     document = structs.replace(inference(one, found, failed), proofs=liveness)
     call.report(document, Extras(warnings=Warnings.of(one.warnings)))
     if settings.write and (found.invariants or any(proof.text for proof in liveness)):
-        proved = with_proofs(one, liveness) if liveness else one
-        after = _placed(proved, found.invariants) if found.invariants else proved.source.text
+        whole = with_proofs(one, liveness) if liveness else one
+        after = _placed(whole, found.invariants) if found.invariants else whole.source.text
         compile_source(Source(one.source.path, after))  # never write what does not compile
         replace_text(one.source, after)
     return document
@@ -88,12 +92,7 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
 def _failed(one: Compiled, found: Found, options: VerifyOptions, call: Call) -> Report:
     """Return the report on a spec with invariants that do not suffice."""
     attempt = attempt_with(one, found, options, call.advance)
-    properties = tuple(
-        structs.replace(result, status="proved") if result.property.name in found.proved else result
-        for result in attempt.properties
-    )
-    inferred = unfinished(one, found, attempt, options)
-    return structs.replace(attempt, properties=properties, inferred=inferred)
+    return structs.replace(attempt, inferred=unfinished(one, found, attempt, options))
 
 
 def _objection(one: Compiled, options: VerifyOptions) -> str | None:
@@ -111,7 +110,8 @@ def _objection(one: Compiled, options: VerifyOptions) -> str | None:
 def _placed(one: Compiled, invariants: Sequence[Declaration]) -> str:
     """Return the spec's text with invariants after the last of its properties."""
     lines = one.source.text.rstrip("\n").split("\n")
-    last = max((p.span.end_line for p in one.model.properties if p.span is not None), default=0)
+    spans = (p.span for p in one.model.properties if p.span is not None)
+    last = max((span.end_line for span in spans if span.source.path == one.source.path), default=0)
     at = last or len(lines)
     while at < len(lines) and (not lines[at].strip() or lines[at][0].isspace()):
         at += 1

@@ -101,8 +101,7 @@ def extended(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
     """
     _check_single(invariants)
     auxiliary = [declaration.name for declaration in invariants if declaration.is_auxiliary]
-    texts = (source.text for source in (one.source, *one.protocol.imports))
-    if auxiliary and (clashes := spec_words(one.model, *texts) & {*auxiliary}):
+    if auxiliary and (clashes := spec_words(one.model, one.source.text) & {*auxiliary}):
         raise ValueError(f"the spec already uses the name {min(clashes)}")
     text = f"{one.source.text.rstrip()}\n\n{text_of(invariants)}"
     more = compile_source(Source(one.source.path, text), one.protocol.imports)
@@ -122,12 +121,13 @@ def extended(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
 
 
 def compiling(one: Compiled, found: Found) -> Found:
-    """Return a result, or a failure if it is of a simplified model and the spec cannot state it."""
+    """Return a result, or a failure if the spec does not compile with its declarations."""
     try:
-        if found.simplified:
+        if found.invariants:
             extended(one, found.invariants)
-    except SpecError:
-        return replace(found, invariants=(), complete=False, reason="the lemmas do not carry over")
+    except (SpecError, ValueError):
+        reason = "the spec cannot state the lemmas that were found"
+        return replace(found, invariants=(), complete=False, reason=reason, proved=(), nearly=())
     return found
 
 

@@ -74,6 +74,8 @@ class Session:
         """Yield that a formula holds initially, and after each action that may change it."""
         encoded, said = self._encode(formula)
         task = self._initial.task(Obligation("initial", "", None), self._initial.after(encoded))
+        # A step can have the same formulas, and a proof of that may use hypotheses.
+        task = replace(task, digest=f"{task.digest} initially")
         yield self._asking(task, Question(None, self.model.initial, formula))
         for action, step in zip(self.model.actions, self._steps, strict=True):
             if not said.symbols.isdisjoint(step.updates):
