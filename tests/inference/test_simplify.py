@@ -171,7 +171,8 @@ def test_links_stay_if_a_claim_speaks_of_them():
         ("not size(votes) + 0 <= total Node // 2", True),
         ("2 * size(votes) >= total Node", False),
         ("3 * size(votes) > 2 * total Node", False),
-        ("size(votes) = total Node // 2 + 1", False),
+        ("size(votes) = total Node // 2 + 1", True),
+        ("size(votes) = total Node // 2", False),
     ],
 )
 def test_only_a_comparison_that_agrees_with_a_quorum_is_read_as_one(test, is_read):

@@ -117,7 +117,7 @@ def lower(protocol: checked.Protocol) -> Model:
             actions.extend(forgeries(storage, protocol, role))
     model = Model(
         name=protocol.name,
-        imports=tuple(Span(source, 1, 1, 1, 1) for source in protocol.imports),
+        imports=system.Imports(tuple(Span(source, 1, 1, 1, 1) for source in protocol.imports)),
         sorts=storage.sorts,
         symbols=storage.symbols,
         axioms=(

@@ -509,6 +509,14 @@ class Linearizability(Placed, frozen=True):
 # --- the whole -------------------------------------------------------------------------------
 
 
+class Imports(Placed, frozen=True):
+    """The beginnings of the imported `files`, whose names inferred text must avoid."""
+
+    beside: ClassVar[tuple[str, ...]] = ("files",)
+
+    files: tuple[Span, ...] = ()
+
+
 class Model(Struct, frozen=True):
     """A protocol as a transition system.
 
@@ -542,7 +550,7 @@ class Model(Struct, frozen=True):
     clocks: ClockLayout | None = None
     linearizabilities: tuple[Linearizability, ...] = ()
     on_demand: tuple[tuple[str, Span], ...] = ()  # the claims that are left out
-    imports: tuple[Span, ...] = ()  # the beginning of each imported file
+    imports: Imports = Imports()
 
     @property
     def assumed(self) -> tuple[Span, ...]:

@@ -12,7 +12,8 @@ _REMARK = re.compile(r'""".*?"""|#[^\n]*', re.DOTALL)
 
 def _code(model: Model, *texts: str) -> str:
     """Return the text of a spec and its imports, without comments and docstrings."""
-    spans = (*(p.span for p in model.properties), *(a.span for a in model.actions), *model.imports)
+    spans = [*(p.span for p in model.properties), *(action.span for action in model.actions)]
+    spans += model.imports.files
     every = dict.fromkeys((*texts, *(span.source.text for span in spans if span is not None)))
     return "\n".join(_REMARK.sub(" ", text) for text in every)
 
