@@ -155,7 +155,7 @@ def obligations(
     `encoded` is `model` after `relationalise` (or `model` itself); the obligations name the
     actions of `model`. `facts` are the quorum facts that were proved. With `lemmas`, an action's
     assertions are given to what it has to show besides them. `read` is what was encoded, if that
-    is not `model` but an equivalent one; see `counted`.
+    is not `model` but one with all its steps; see `counted`.
     """
     enums = members(encoded)
     given = [one for a in (*encoded.axioms, *facts) for one in with_known_bases(encoded, a)]
