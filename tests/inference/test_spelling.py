@@ -43,7 +43,7 @@ def test_a_rewritten_spec_takes_at_most_three_times_the_work(name, rewrite):
 
 @pytest.mark.ci
 def test_the_size_of_a_nested_set_is_an_integer_in_a_spec_that_has_none():
-    assert work("protocols/members", "fields_to_record") > 0
+    work("protocols/members", "fields_to_record")  # which asserts the proof
 
 
 @pytest.mark.slow

@@ -33,7 +33,7 @@ _UNLIKELY = 10.0
 """The unlikely sources together get as much work as the likely ones, and at least this."""
 
 _TAGGED = 20.0
-"""The work within which the general search proves a spec with tagged sets, if it does at all."""
+"""The work after which the general search yields to the one for clauses; it rarely wins later."""
 
 
 def find(

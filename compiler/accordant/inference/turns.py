@@ -28,8 +28,8 @@ _TURN = 1.0
 class Search(Protocol):
     """Something to `run` while it `is_wanted`. It learns how much `work` it has done.
 
-    While it is the first, so much of that as its `credit` does not count against its share. Once it
-    has done more than its `patience`, it is the second.
+    The first search's `credit` is work that does not count against its share. Once its work exceeds
+    its `patience`, it changes places with the second.
     """
 
     work: float
