@@ -5,12 +5,13 @@ from __future__ import annotations
 import gc
 import os
 from contextlib import suppress
-from fnmatch import fnmatchcase
 from importlib import import_module
 from pathlib import Path
 from typing import Any
 
 import pytest
+
+pytest_plugins = ["tests.stages"]
 
 os.environ.pop("GITHUB_ACTIONS", None)  # commands say more in a job of GitHub's
 
@@ -32,31 +33,6 @@ def pytest_collection(session: pytest.Session) -> None:
     for name in names[int(number) :: int(os.environ["PYTEST_XDIST_WORKER_COUNT"])]:
         with suppress(Exception, pytest.skip.Exception):  # told when it is imported again
             import_module(".".join(name.with_suffix("").parts))
-
-
-@pytest.hookimpl(tryfirst=True)  # before `-m` selects
-def pytest_collection_modifyitems(config: pytest.Config, items: list[Any]) -> None:
-    """Mark as `ci` the cases of a test that its `default_cases` do not name, unless `slow`."""
-    unused: dict[tuple[str, str], bool] = {}
-    for item in items:
-        slow = (pattern for one in item.iter_markers("slow_cases") for pattern in one.args)
-        if any(fnmatchcase(item.callspec.id, pattern) for pattern in slow):
-            item.add_marker(pytest.mark.slow)
-        if item.get_closest_marker("slow"):
-            item.own_markers = [one for one in item.own_markers if one.name != "ci"]
-            continue
-        if (marker := item.get_closest_marker("default_cases")) is None:
-            continue
-        matching = [pattern for pattern in marker.args if fnmatchcase(item.callspec.id, pattern)]
-        if not matching:
-            item.add_marker(pytest.mark.ci)
-        for pattern in marker.args:
-            key = item.nodeid.partition("[")[0], pattern
-            unused[key] = unused.get(key, True) and pattern not in matching
-    stale = [key for key, never in unused.items() if never]
-    partial = config.getoption("lf", False) or any("[" in argument for argument in config.args)
-    if stale and not partial:
-        raise pytest.UsageError(f"these default_cases match no case: {stale}")
 
 
 def pytest_collection_finish() -> None:

@@ -1,29 +1,40 @@
-"""cvc5 confirms the obligations of the bundled specs and of their upgrades."""
+"""Each bundled spec is built: proved, checked by cvc5, validated, and equal to its committed module.
+
+`.ci/run` does this first, with an empty cache. Later tests find the proofs there.
+"""
+
+import shutil
 
 import accordant
 import pytest
 
-from tests.compiling import ROOT
+from tests.compiling import ROOT, compile_spec
 
-SPECS = sorted((ROOT / "specs").glob("*.accord"))
-LARGE = {"logless_reconfiguration", "multi_paxos", "primary_backup", "raft"}
-LARGE |= {"three_phase_commit", "viewstamped_replication"}
-"""These take minutes, so `.ci/run` runs them beside its last checks."""
+NAMES = sorted(path.stem for path in (ROOT / "specs").glob("*.accord"))
 
 
-def case(spec):
-    mark = pytest.mark.slow if spec.stem in LARGE else pytest.mark.ci
-    return pytest.param(spec, id=spec.stem, marks=mark)
-
-
-@pytest.mark.parametrize("spec", [*map(case, SPECS)])
-def test_every_obligation_is_confirmed(spec, proofs, tmp_path):
-    built = accordant.build(spec, output=tmp_path, timeout=1800, jobs=1, cache=proofs)
+@pytest.mark.build
+@pytest.mark.parametrize("name", NAMES)
+def test_the_committed_module_is_what_build_writes(name, proofs, tmp_path):
+    specs = shutil.copytree(ROOT / "specs", tmp_path / "specs")  # the header has the spec's path
+    output = tmp_path / "generated"
+    built = accordant.build(
+        specs / f"{name}.accord", output=output, timeout=1800, jobs=1, cache=proofs
+    )
     checker = built.data["check"]["checker"]
     assert (checker["solver"], checker["undecided"]) == ("cvc5", [])
     assert checker["confirmed"] == checker["obligations"] > 0
 
+    assert [check for check in built.checks if check.status != "validated"] == []
+    actions = compile_spec(f"specs/{name}.accord").model.actions
+    handlers = {(a.role, a.handler) for a in actions if not a.skips and a.handler.startswith("on_")}
+    assert handlers
+    assert handlers <= {(check.role, check.name) for check in built.checks}
 
-def test_the_committed_modules_say_so():
-    texts = {s.stem: (ROOT / "generated" / f"{s.stem}.py").read_text("utf-8") for s in SPECS}
-    assert [name for name, text in texts.items() if "\nProof checked: yes." not in text] == []
+    committed = (ROOT / "generated" / f"{name}.py").read_text("utf-8")
+    assert "\nProof checked: yes." in committed
+    assert (output / f"{name}.py").read_text("utf-8") == committed, "run `accordant build`"
+
+
+def test_each_module_has_a_spec():
+    assert sorted(path.stem for path in (ROOT / "generated").glob("[!_]*.py")) == NAMES

@@ -4,7 +4,7 @@ Each command runs by itself in a copy of the repository and must succeed. That i
 that is added to a page. The tables below list the commands that need something more. A synopsis or
 a mention of `accordant` that lacks its arguments is only parsed, in command/test_documentation.py.
 
-Benchmarks and installations are marked `slow`; `.ci/manual` runs them.
+Benchmarks and installations are marked `slow`, and run at their smallest size.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ import os
 import re
 import shlex
 import shutil
+import sys
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path
@@ -86,6 +87,16 @@ ELSEWHERE = {
 }
 """Commands that need files or a running cluster, and the test that has them."""
 
+PROJECT = """\
+actionlint .github/workflows/*.yml
+accordant library --copy paxos --to .
+accordant verify lock.accord paxos.accord
+accordant build --output built paxos.accord
+accordant simulate built/paxos.py --seeds 20
+pytest -q
+"""
+"""The main commands in a new project. Its tests include a cluster of processes."""
+
 
 def commands_in(text: str, *, indented: bool = True) -> list[str]:
     """Return the commands outside the fenced blocks of a page. An indented block is one script."""
@@ -138,23 +149,10 @@ def clone(directory: Path) -> Path:
 
 
 @pytest.fixture
-def shell(tmp_path: Path) -> Iterator[Shell]:
-    """A shell in a copy of the repository, with the tests' own Python and an empty cache."""
+def shell(tmp_path: Path, proofs: Path) -> Iterator[Shell]:
+    """A shell in a copy of the repository, with the tests' own Python and their shared cache."""
     with shell_in(clone(tmp_path)) as opened:
-        opened.environment["ACCORDANT_CACHE"] = str(tmp_path / "cache")
-        yield opened
-
-
-@pytest.fixture(scope="module")
-def installed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
-    """A shell in which the README's first command has run, and its environment is active."""
-    directory = tmp_path_factory.mktemp("installed")
-    with shell_in(clone(directory)) as opened:
-        del opened.environment["PYTHONPATH"]
-        opened.environment["ACCORDANT_CACHE"] = str(directory / "cache")
-        assert "no violation" in opened.run(block("README.md", "sh", "pip install -q . "))
-        programs = opened.directory / ".venv" / "bin"
-        opened.environment["PATH"] = f"{programs}{os.pathsep}{os.environ['PATH']}"
+        opened.environment["ACCORDANT_CACHE"] = str(proofs)
         yield opened
 
 
@@ -188,7 +186,9 @@ def test_the_tables_are_current() -> None:
         for command in sorted(OTHERS)
     ],
 )
-def test_a_command_succeeds(command: str, shell: Shell) -> None:
+def test_a_command_succeeds(command: str, shell: Shell, tmp_path: Path) -> None:
+    if command.startswith("accordant cache"):
+        shell.environment["ACCORDANT_CACHE"] = str(tmp_path / "cache")
     shell.run(as_run(command))
 
 
@@ -198,23 +198,30 @@ def test_the_snapshot_benchmark_reads_a_snapshot_that_is_one_value(shell: Shell)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("command", sorted(PIP))
-def test_a_pip_command_succeeds(command: str, installed: Shell) -> None:
-    installed.run(f"{as_run(command)}\npip check")
+@needs("actionlint")
+def test_a_new_user_on_the_newest_python(shell: Shell, tmp_path: Path) -> None:
+    """One installation, by the README's first command, serves all that the manual says of one."""
+    python = Path(os.environ.get("NEWEST_PYTHON", sys.executable)).resolve()
+    programs = (shell.directory / ".venv/bin", python.parent, os.environ["PATH"])
+    shell.environment["PATH"] = os.pathsep.join(map(str, programs))
+    shell.environment["ACCORDANT_CACHE"] = str(tmp_path / "cache")
+    del shell.environment["PYTHONPATH"]
+    printed = shell.run(block("README.md", "sh", "pip install -q . "))
+    assert "proved: Paxos" in printed
+    assert "no violation" in printed
+    assert shell.run("python --version") == shell.run(f"{shlex.quote(str(python))} --version")
 
-
-@pytest.mark.slow
-def test_the_workflow_installs_what_init_requires(installed: Shell) -> None:
-    (command,) = re.findall(r"run: (pip .*)", block("docs/tools.md", "yaml", "run: pip"))
-    installed.run(f"mkdir ../project\ncd ../project\naccordant init\n{command}")
-
-
-@pytest.mark.slow
-def test_the_cluster_of_the_readme_survives_a_kill(installed: Shell) -> None:
-    cluster = installed.start(block("README.md", "sh", "cluster up"), "up: ")
-    installed.run(block("README.md", "sh", "cluster kill"))
-    assert installed.run("accordant cluster status --json").count('"process": "up"') == 3
+    cluster = shell.start(block("README.md", "sh", "cluster up"), "up: ")
+    shell.run(block("README.md", "sh", "cluster kill"))
+    assert shell.run("accordant cluster status --json").count('"process": "up"') == 3
     cluster.stop()
+
+    (workflow,) = re.findall(r"run: (pip .*)", block("docs/tools.md", "yaml", "run: pip"))
+    shell.run(f"mkdir ../project\ncd ../project\naccordant init\n{workflow}\n{PROJECT}")
+    shell.run("pip install -q hypothesis")
+    shell.run("pytest -q tests/prove/test_triggers.py")  # lifetimes of Z3's objects
+    for command in sorted(PIP):
+        shell.run(f"{as_run(command)}\npip check")
 
 
 @pytest.mark.slow

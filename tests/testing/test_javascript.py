@@ -1,7 +1,4 @@
-"""The JavaScript participant passes, and each seeded bug in it is found, shrunk and replayed.
-
-`.ci/manual` installs Node.js and runs the slow tests, which fail without it.
-"""
+"""The JavaScript participant passes, and each seeded bug in it is found, shrunk and replayed."""
 
 import shlex
 import shutil
@@ -48,7 +45,7 @@ BUGS = {
 
 
 @pytest.mark.ci
-@pytest.mark.skipif(not shutil.which("node"), reason="needs Node.js; .ci/manual never skips it")
+@pytest.mark.skipif(not shutil.which("node"), reason="needs Node.js")
 @pytest.mark.usefixtures("no_scenarios")
 def test_one_participant_passes():
     play = {"p1": ["node", SOURCE]}

@@ -1,4 +1,4 @@
-"""The bundled modules validate, their mutants do not, and the validator stands alone."""
+"""Mutants of the bundled modules do not validate, and the validator stands alone."""
 
 from __future__ import annotations
 
@@ -6,28 +6,10 @@ import subprocess
 import sys
 
 import pytest
-from accordant.validation.validator import validate
 
 from benchmarks.mutant_replay import replay
 from benchmarks.validation_mutants import OPERATORS, judge, judge_quickly, mutants
-from tests.compiling import ROOT, compile_spec
-
-CHEAP = ("paxos", "two_phase_commit", "vector_clocks")
-NAMES = sorted(path.stem for path in (ROOT / "specs").glob("*.accord"))
-
-
-@pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=() if name in CHEAP else pytest.mark.ci) for name in NAMES]
-)
-def test_a_bundled_module_validates(name):
-    compiled = compile_spec(f"specs/{name}.accord")
-    text = (ROOT / "generated" / f"{name}.py").read_text(encoding="utf-8")
-    checks = validate(text, compiled.protocol, compiled.model).checks
-    assert [check for check in checks if check.status != "validated"] == []
-    handlers = {(a.role, a.handler) for a in compiled.model.actions if not a.skips}
-    handlers = {(role, name) for role, name in handlers if name.startswith("on_")}
-    assert handlers
-    assert handlers <= {(check.role, check.name) for check in checks}
+from tests.compiling import ROOT
 
 
 def test_the_validator_imports_nothing_of_the_emitter():

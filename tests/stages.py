@@ -1,0 +1,142 @@
+"""The stage of `.ci/run` in which each test runs, and the table of durations that sizes the shards.
+
+A test without a marker belongs to `tests`, the README's command. The markers `build` and `ci` put
+it into `build` and `guards`, which also run for every commit. The tests marked `slow` are divided
+among the shards. Only a test marked `soak` is in no stage; it names the test that it repeats.
+"""
+
+from __future__ import annotations
+
+import os
+from collections import Counter
+from fnmatch import fnmatchcase
+from pathlib import Path
+
+import pytest
+
+SHARDS = ("shard-1", "shard-2", "shard-3", "shard-4")
+STAGES = ("build", "tests", "guards", *SHARDS)
+
+TABLE = Path(__file__).with_name("durations.tsv")
+HEADER = "# Seconds per test, from 1 s up. Refresh with: ACCORDANT_RECORD_DURATIONS=1 .ci/slow\n"
+UNLISTED = 0.3
+"""The seconds assumed for a test that the table lacks."""
+LONG = 20
+"""A test that takes so many seconds starts early, so that no process ends long after the others."""
+
+COLLECTED = pytest.StashKey[dict[pytest.Item, str | None]]()
+"""Every collected test, selected or not, with its stage."""
+
+
+def durations(table: Path = TABLE) -> dict[str, float]:
+    rows = (line.split("\t", 1) for line in table.read_text("utf-8").splitlines()[1:])
+    return {test: float(seconds) for seconds, test in rows}
+
+
+def assign(markers: dict[str, set[str]], seconds: dict[str, float]) -> dict[str, str]:
+    """Return each test's stage. Slow tests go, longest first, to the shard that has least."""
+    stages, filled = {}, dict.fromkeys(SHARDS, 0.0)
+    for test in sorted(markers, key=lambda test: (-seconds.get(test, UNLISTED), test)):
+        if "soak" in markers[test]:
+            continue
+        if "build" in markers[test]:
+            stages[test] = "build"
+        elif "slow" in markers[test]:
+            stages[test] = min(filled, key=filled.__getitem__)
+            filled[stages[test]] += seconds.get(test, UNLISTED)
+        else:
+            stages[test] = "guards" if "ci" in markers[test] else "tests"
+    return stages
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--stage", choices=STAGES, help="run the tests of one stage of .ci/run")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if config.getoption("stage"):
+        config.option.markexpr = ""
+    # A run that a test starts neither records nor inherits this.
+    if os.environ.pop("ACCORDANT_RECORD_DURATIONS", None):
+        config.pluginmanager.register(Recorder())
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]):
+    _mark_cases(config, items)  # before `-m` selects
+    seconds = durations()
+    markers = {item.nodeid: {one.name for one in item.iter_markers()} for item in items}
+    assigned = assign(markers, seconds)
+    stages = config.stash[COLLECTED] = {item: assigned.get(item.nodeid) for item in items}
+    if stage := config.getoption("stage"):
+        config.hook.pytest_deselected(items=[i for i in items if stages[i] != stage])
+        items[:] = [item for item in items if stages[item] == stage]
+    yield
+    if hasattr(config, "workerinput"):
+        items[:] = long_first(items, seconds, config.workerinput["workercount"])
+
+
+def _mark_cases(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Turn `default_cases`, `ci_cases` and `slow_cases` into a marker on each case."""
+    used = Counter()
+    for item in items:
+        named = {}
+        for kind in ("default_cases", "ci_cases", "slow_cases"):
+            for pattern in (pattern for one in item.iter_markers(kind) for pattern in one.args):
+                matches = fnmatchcase(item.callspec.id, pattern)
+                used[item.nodeid.partition("[")[0], pattern] += matches
+                named[kind] = named.get(kind, False) or matches
+        if named.get("default_cases"):
+            continue
+        if named.get("slow_cases") or not named.get("ci_cases", True):
+            item.add_marker(pytest.mark.slow)
+        elif named.keys() - {"slow_cases"}:
+            item.add_marker(pytest.mark.ci)
+    stale = [key for key, count in used.items() if not count]
+    partial = config.getoption("lf", False) or any("[" in argument for argument in config.args)
+    if stale and not partial:
+        raise pytest.UsageError(f"these patterns match no case: {stale}")
+
+
+def long_first(items: list, seconds: dict[str, float], workers: int) -> list:
+    """Put the long tests at the start of the equal blocks that xdist first hands out."""
+    long = [item for item in items if seconds.get(item.nodeid, 0) >= LONG]
+    rest = [item for item in items if seconds.get(item.nodeid, 0) < LONG]
+    long.sort(key=lambda item: -seconds[item.nodeid])
+    ordered = []
+    for worker in range(workers):
+        own = long[worker::workers]
+        count = max((len(items) - len(ordered)) // (workers - worker) - len(own), 0)
+        ordered += own + rest[:count]
+        del rest[:count]
+    return ordered + rest
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport():
+    """In CI, a test that would be skipped fails: everything that tests need is installed there."""
+    report = yield
+    if report.skipped and os.environ.get("ACCORDANT_NO_SKIPS"):
+        report.outcome, report.longrepr = "failed", f"not run: {report.longrepr}"
+    return report
+
+
+class Recorder:
+    """Updates the rows of the tests that ran, and drops those of tests that were deleted."""
+
+    def __init__(self, table: Path = TABLE) -> None:
+        self.table, self.measured = table, Counter()
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        self.measured[report.nodeid] += report.duration
+
+    def pytest_sessionfinish(self) -> None:
+        rows = sorted({**durations(self.table), **self.measured}.items())
+        kept = (f"{took:.0f}\t{test}\n" for test, took in rows if took >= 1 and _defined(test))
+        self.table.write_text(HEADER + "".join(kept), "utf-8")
+
+
+def _defined(test: str) -> bool:
+    path, *_, name = test.partition("[")[0].split("::")
+    file = TABLE.parents[1] / path
+    return file.exists() and name in file.read_text("utf-8")
