@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from accordant.pytest_plugin.fixtures import Runner
 from accordant_runtime.cluster import Driver, NodeDown
+from accordant_runtime.cluster.simulated import SimulatedCluster
 from accordant_runtime.simulation.faults import Latency
 
 from tests.host.modules import GENERATED
@@ -28,9 +29,9 @@ async def _leader(cluster: Driver) -> tuple[str, dict[str, Any]]:
 
 
 async def _go_on(cluster: Driver) -> None:
-    """Have the nodes that are up apply a command; fails if none does within three seconds."""
+    """Have the nodes that are up apply a command; on the simulator, within three seconds."""
     module: Any = cluster.module
-    for _ in range(60):
+    for _ in range(60 if isinstance(cluster, SimulatedCluster) else 1200):
         for node in cluster.members:
             with suppress(NodeDown):
                 await cluster.request(node, module.Submit("go on"))
@@ -47,8 +48,9 @@ def test_who_was_cut_off_does_not_depose_the_leader(accordant: Runner) -> None:
         leader, before = await _leader(cluster)
         other = next(node for node in cluster.members if node != leader)
         await cluster.partition([[other]])
-        await cluster.sleep(1.5)  # several times as long as it waits before it would stand
-        assert (await cluster.variables(other))["leads"] is None
+        while (await cluster.variables(other))["leads"] is not None:
+            await cluster.sleep(0.05)
+        await cluster.sleep(1)  # it may try several times to become a candidate
         await cluster.heal()
         again, after = await _leader(cluster)
         assert (again, after["term"]) == (leader, before["term"])

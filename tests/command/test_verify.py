@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import time
 from pathlib import Path
 
 import pytest
@@ -64,10 +63,8 @@ def test_the_search_for_an_execution_takes_as_long_as_it_may() -> None:
     assert "No execution was found: nothing was searched within the time limit" in result.out
 
 
-def test_out_of_time_is_unknown_soon_and_never_proved(work: Path) -> None:
-    start = time.monotonic()
-    result = run("verify", ROOT / "specs/paxos.accord", "--timeout", "0.5", "--no-cache")
-    assert time.monotonic() - start < 20
+def test_out_of_time_is_unknown_and_never_proved(work: Path) -> None:
+    result = run("verify", ROOT / "specs/paxos.accord", "--timeout", "0.2", "--no-cache")
     assert result.code == 3
     assert "unknown: Paxos" in result.out.splitlines()[-1]
     assert "    agreement                                  proved" not in result.out

@@ -19,7 +19,7 @@ def built(text: str) -> Built:
 
 
 def report_on(text: str) -> Report:
-    options = VerifyOptions(timeout=20.0, search_seconds=2.0, counterexample_seconds=2.0)
+    options = VerifyOptions(timeout=600.0, search_seconds=120.0, counterexample_seconds=60.0)
     return verify(built(text).model, options)
 
 

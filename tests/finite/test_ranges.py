@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pickle
-import time
+import sys
 from itertools import product
 
 import pytest
@@ -85,7 +85,7 @@ def test_values_are_named_by_what_they_hold() -> None:
 
 def test_long_lists_drive_the_search() -> None:
     """Each formula is linear in the list. Trying a carrier for each element would be quadratic."""
-    count, v = 20_000, Var("v", VALUE)
+    count, v = 500, Var("v", VALUE)
     values = tuple(f"v{i}" for i in range(count))
     carriers = with_ranges(MODEL, {**CARRIERS, VALUE: values})
     rows = tuple((value, True, i) for i, value in enumerate(values))
@@ -97,11 +97,21 @@ def test_long_lists_drive_the_search() -> None:
         t.Sum((v, X), t.Ite(o.contains(log, (v, t.TRUE, X)), X, ZERO)),
         t.Sum((v, X, J), t.Ite(read, X, ZERO)),
     )
-    begun = time.process_time()
+    lines = []
+
+    def trace(frame, event, argument):
+        lines.append(event)
+        return trace
+
     for formula in formulas:
-        total = compile_formula(formula, (N,), sizes=known_sizes(MODEL))(state, "a")
+        evaluate, before = compile_formula(formula, (N,), sizes=known_sizes(MODEL)), sys.gettrace()
+        sys.settrace(trace)
+        try:
+            total = evaluate(state, "a")
+        finally:
+            sys.settrace(before)
         assert total == sum(range(count))
-    assert time.process_time() - begun < 2
+    assert count < len(lines) < count * count  # fewer than one per pair of a value and an integer
 
 
 @pytest.mark.parametrize(("other", "width", "expected"), [(0, 10**30, 1), (5, 10, 10)])

@@ -49,5 +49,5 @@ def test_little_is_no_sleep_and_adds_up(monkeypatch: pytest.MonkeyPatch) -> None
 def test_time_passes() -> None:
     before = elapsed(), time.monotonic()
     time.sleep(0.002)
-    assert elapsed() - before[0] >= 0.002
-    assert elapsed() - before[0] >= time.monotonic() - before[1] - 0.01
+    inner = time.monotonic() - before[1]
+    assert elapsed() - before[0] >= 0.99 * inner > 0

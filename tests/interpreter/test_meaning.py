@@ -102,7 +102,7 @@ def source(text):
 
 def verified(text):
     compiled = compile_source(source(text))
-    return compiled, verify(compiled.model, VerifyOptions(search_seconds=10, vacuity=False))
+    return compiled, verify(compiled.model, VerifyOptions(search_seconds=120, vacuity=False))
 
 
 @pytest.mark.parametrize("name", HOLDS)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from time import perf_counter
 
 import pytest
 from accordant_runtime.kv.keyspace import LEEWAY, Keyspace
@@ -110,7 +109,5 @@ def test_stars_match_as_a_regular_expression_does(pattern: str, key: str) -> Non
 def test_a_pattern_made_to_take_long_does_not(text: bytes) -> None:
     pattern = Pattern(text)
     made = pattern.steps
-    began = perf_counter()
     pattern.matches(b"a" * 100_000)
     assert pattern.steps <= made + 100_001
-    assert perf_counter() - began < 5

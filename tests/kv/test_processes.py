@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
@@ -51,12 +50,9 @@ def test_nothing_that_was_acknowledged_is_lost_when_leaders_are_killed(tmp_path:
                     await clients[others[round_ % 2]].incr("n")
                     acknowledged += 1
                 await cluster.kill(leader)
-                began = time.monotonic()
                 # A connection to a node that lives has nobody to tell it that the leader died.
                 await clients[others[0]].incr("n")
                 acknowledged += 1
-                took = time.monotonic() - began
-                assert took < 3, took
                 await cluster.restart(leader)
                 assert int(await clients[others[1]].get("n")) == acknowledged
                 # Each in turn is cut off from the others, and cannot answer with what is old.

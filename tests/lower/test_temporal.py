@@ -148,7 +148,8 @@ role Node single:
         round := higher
 safety room: exists r: Round: r > Node.round and r > old(Node.round)
 """
-    assert accordant.explore(written(tmp_path, text), time=1).violated is None
+    result = accordant.explore(written(tmp_path, text), size="Round=3")
+    assert (result.violated, result.data["ending"]) == (None, "done")
 
 
 def test_a_check_at_the_end_of_a_run_sees_an_earlier_step(tmp_path: Path) -> None:

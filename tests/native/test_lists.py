@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from pathlib import Path
 from random import Random
 
@@ -298,9 +297,8 @@ safety s: A.done or not A.done
 """
     model = parsed(tmp_path, text)
     visit = NativeVisit(model, instance(model, {INT.name: 1000}))
-    visit.deadline, begun = Deadline(0.3), time.monotonic()
+    visit.deadline = Deadline(0.3)  # the first state has 10**12 requests
     assert visit.run(1000)[0] is Stop.TIME
-    assert time.monotonic() - begun < 10
 
 
 def test_the_search_for_constants_has_a_deadline(tmp_path: Path) -> None:

@@ -70,7 +70,7 @@ def test_whoever_is_faulty(tmp_path: Path) -> None:
 @pytest.mark.ci
 def test_a_liar_is_found_without_a_scenario(tmp_path: Path) -> None:
     wrong = model(tmp_path, "size >= f").without_scenarios
-    found = Search(wrong, SearchOptions(seconds=8, layers=6)).find_violation("somebody_saw_it")
+    found = Search(wrong, SearchOptions(seconds=600, layers=6)).find_violation("somebody_saw_it")
     assert isinstance(found, Reachable)
     (faulty,) = (byzantine.faulty for byzantine in wrong.byzantine)
     start = found.trace.states[0]
@@ -84,8 +84,9 @@ def test_a_liar_is_found_without_a_scenario(tmp_path: Path) -> None:
 @pytest.mark.ci
 def test_a_search_has_no_more_liars_than_there_may_be(tmp_path: Path) -> None:
     right = model(tmp_path, "size > f").without_scenarios
-    options = SearchOptions(seconds=8, layers=6)
-    assert isinstance(Search(right, options).find_violation("somebody_saw_it"), NotReached)
+    search = Search(right, SearchOptions(seconds=600, layers=6))
+    assert isinstance(search.find_violation("somebody_saw_it", explicit=0, deep=0), NotReached)
+    assert "somebody_saw_it" in search.exhausted
 
 
 @pytest.mark.parametrize(

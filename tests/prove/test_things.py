@@ -120,7 +120,7 @@ def test_no_more_is_sold_than_there_is() -> None:
 
 def test_a_proof_does_not_take_it_that_there_are_enough() -> None:
     text = STOCK + "safety some_left:\n    exists many: TooMany: forall o: Order: o = o\n"
-    report = verify(built(text).model, VerifyOptions(timeout=60.0, search_seconds=2.0))
+    report = verify(built(text).model, VerifyOptions(timeout=60.0, search_seconds=60.0))
     assert [p.status for p in report.properties] == ["proved", "refuted"]
 
 

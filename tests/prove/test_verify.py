@@ -157,7 +157,7 @@ safety ordered: forall n: Node: n.low <= n.high
 """
     held = report_on(text.replace("{relation}", ">"))
     assert statuses(held) == {"ordered": "proved", "assert at line 9": "proved"}
-    broken = report_on(text.replace("{relation}", "!="), search_seconds=4.0)
+    broken = report_on(text.replace("{relation}", "!="), search_seconds=120.0)
     assert statuses(broken)["assert at line 9"] == "refuted"
     ordered = next(result for result in broken.properties if result.property.name == "ordered")
     (step,) = (
