@@ -35,6 +35,10 @@ def _fits(model: SequentialModel, order: Sequence[Operation], state: Hashable) -
         if any(
             later.responded is not None and later.responded < operation.invoked
             for later in order[n:]
+        ) or any(
+            later.client == operation.client and later.responded == operation.invoked
+            for later in order[n + 1 :]
+            if (later.invoked, later.responded) != (operation.invoked, operation.responded)
         ):
             return False
         state, result = model.step(state, operation.name, operation.arguments)

@@ -4,18 +4,23 @@ A history is linearizable if each of its parts is (Herlihy and Wing, Linearizabi
 correctness condition for concurrent objects, 1990), so parts are searched apart from each
 other. They are worked on in turns: a hard one does not keep an easy one, which may be the
 illegal one, waiting.
+
+That theorem needs precedence to follow from times alone, and a client's order at equal times does
+not. So the parts' orders are checked to fit together, and parts that do not are searched as one.
 """
 
 from __future__ import annotations
 
 from collections import deque
 from collections.abc import Hashable, Mapping, Sequence
-from dataclasses import dataclass
-from typing import Literal, TypeAlias, Union
+from dataclasses import dataclass, replace
+from graphlib import CycleError, TopologicalSorter
+from itertools import pairwise
+from typing import Literal, TypeAlias, Union, cast
 
 from accordant_runtime.history.model import SequentialModel
 from accordant_runtime.history.operation import Operation
-from accordant_runtime.history.ordering import Search
+from accordant_runtime.history.ordering import Search, ties
 from accordant_runtime.history.window import Window, smallest
 
 
@@ -80,7 +85,71 @@ def check(
     model: SequentialModel, operations: Sequence[Operation], bounds: Bounds | None = None
 ) -> Verdict:
     """Decide a history, given in any order; raise ModelError if the model can't take it."""
-    bounds = bounds or Bounds()
+    bounds, joint = bounds or Bounds(), _Joint(model)
+    verdict = _check_parts(model, operations, bounds)
+    while isinstance(verdict, Linearizable) and (cycle := _cycle(operations, verdict)):
+        joint.merge([operations[index] for index in cycle])
+        rest = _check_parts(joint, operations, replace(bounds, steps=bounds.steps - verdict.steps))
+        verdict = replace(rest, steps=verdict.steps + rest.steps)
+    return verdict
+
+
+def _cycle(operations: Sequence[Operation], verdict: Linearizable) -> list[int]:
+    """Return operations that the parts' orders and the clients' own put in a cycle, if any.
+
+    Give each operation the latest invocation up to it in its part's order. That time never falls
+    along these orders, and rises from a response to a later invocation, so no cycle has that step.
+    """
+    if not (earlier := ties(operations)):
+        return []
+    graph = TopologicalSorter(earlier)
+    for order in verdict.orders.values():
+        for before, after in pairwise(order):
+            graph.add(after, before)
+    try:
+        graph.prepare()
+    except CycleError as error:
+        return list(error.args[1])
+    return []
+
+
+class _States(frozenset[tuple[Hashable, Hashable]]):
+    """The states of those parts that are not in the initial one."""
+
+    def __repr__(self) -> str:
+        return f"{{{', '.join(sorted(f'{part!r}: {state!r}' for part, state in self))}}}"
+
+
+class _Joint:
+    """A model with some parts merged. A merged part is the tuple of its parts."""
+
+    def __init__(self, model: SequentialModel) -> None:
+        self.initial, self.reads = _States(), model.reads
+        self._model = model
+        self._merged: dict[Hashable, tuple[Hashable, ...]] = {}
+
+    def merge(self, operations: Sequence[Operation]) -> None:
+        own = (self._model.part(one.name, one.arguments) for one in operations)
+        merged = dict.fromkeys(other for part in own for other in self._merged.get(part, (part,)))
+        self._merged |= dict.fromkeys(merged, tuple(merged))
+
+    def part(self, name: str, arguments: tuple[object, ...]) -> Hashable:
+        part = self._model.part(name, arguments)
+        return self._merged.get(part, part)
+
+    def step(
+        self, state: Hashable, name: str, arguments: tuple[object, ...]
+    ) -> tuple[Hashable, object]:
+        states, part = dict(cast(_States, state)), self._model.part(name, arguments)
+        after, result = self._model.step(states.pop(part, self._model.initial), name, arguments)
+        if after != self._model.initial:
+            states[part] = after
+        return _States(states.items()), result
+
+
+def _check_parts(
+    model: SequentialModel, operations: Sequence[Operation], bounds: Bounds
+) -> Verdict:
     indices = parts(model, operations)
     turns = deque(
         (part, Search(model, [operations[i] for i in own])) for part, own in indices.items()

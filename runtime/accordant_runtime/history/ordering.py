@@ -6,7 +6,8 @@ then gives the result that the client saw. Lowe's memoisation (Testing for linea
 a configuration, that is, which operations are placed and in which state that left the model,
 is looked into once, however it was reached.
 
-An operation without a response may be placed anywhere after its invocation, or not at all.
+An operation also waits for its `ties`: those that its client completed at the instant of its
+invocation. One without a response may be placed anywhere after its invocation, or not at all.
 Four things keep the search small, and none of them loses an order:
 
 - A read that gives the right result now is placed at once and nothing else is tried. It changes
@@ -55,6 +56,23 @@ Move: TypeAlias = tuple[tuple[int, ...], Configuration]
 """Operations to place next, by index in the history, and what that leads to."""
 
 
+def ties(operations: Sequence[Operation]) -> dict[int, list[int]]:
+    """Return, by index, the operations that directly precede one although their times touch."""
+    completed: dict[tuple[str, int], list[int]] = {}
+    for index, one in enumerate(operations):
+        if one.responded is not None and one.responded != one.invoked:
+            completed.setdefault((one.client, one.responded), []).append(index)
+    found = {}
+    for instantaneous in (True, False):
+        for index, one in enumerate(operations):
+            if (one.responded == one.invoked) == instantaneous:
+                if earlier := completed.get((one.client, one.invoked)):
+                    found[index] = earlier
+                if instantaneous:
+                    completed[one.client, one.invoked] = [index]
+    return found
+
+
 class Search:
     """A search that can be worked on in turns.
 
@@ -94,6 +112,8 @@ class Search:
         self._ends = [end for i in by_time if (end := operations[i].responded) is not None]
         self._reads = [name in model.reads for name in self._names]
         self._open = [operations[i] for i in self._pending]
+        position = {index: n for n, index in enumerate(self._responded)}
+        self._ties = {i: [position[j] for j in own] for i, own in ties(operations).items()}
         if starts is None:
             starts = (Start(model.initial),)
         self._roots: list[Move] = [((), self._root(start)) for start in starts]
@@ -197,6 +217,11 @@ class Search:
         """Yield the moves from a configuration, and None where the quota is used up."""
         first, mask, used, state = configuration
         reads, others, horizon = self._next(first, mask)
+        if self._ties:
+            reads, others = (
+                [i for i in own if self._is_ready(self._responded[i], first, mask)]
+                for own in (reads, others)
+            )
         read = self._fitting(reads, state)
         if read is not None:
             yield (self._responded[read],), (*_placed(first, mask, read), used, state)
@@ -204,6 +229,10 @@ class Search:
         yield from self._changes(configuration, others, ())
         if self._open:
             yield from self._with_pending(configuration, reads, others, horizon)
+
+    def _is_ready(self, index: int, first: int, mask: int) -> bool:
+        """Whether the ties of an operation are placed. Once they are, they stay so."""
+        return all(n < first or mask >> (n - first) & 1 for n in self._ties.get(index, ()))
 
     def _next(self, first: int, mask: int) -> tuple[list[int], list[int], float]:
         """Return the reads and the others that can be placed next, and the first response."""
@@ -249,6 +278,7 @@ class Search:
             (index, 1 << n, operation)
             for n, (index, operation) in enumerate(zip(self._pending, self._open, strict=True))
             if operation.invoked <= horizon and not used >> n & 1
+            if not self._ties or self._is_ready(index, first, mask)
         ]
         known: dict[Hashable, list[int]] = {state: [used]}
         level: list[tuple[tuple[int, ...], int, Hashable]] = [((), used, state)]
