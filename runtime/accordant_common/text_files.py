@@ -75,6 +75,15 @@ _STRING_OR_SPACE: Final = re.compile(
 )
 
 
+def printable(text: str) -> str:
+    """Return text for one line of a report: line breaks and control codes become escapes."""
+    return (
+        text
+        if text.isprintable()
+        else "".join(c if c.isprintable() else ascii(c)[1:-1] for c in text)
+    )
+
+
 def _with_plain_ends(text: str) -> str:
     return text.replace("\r\n", "\n").replace("\r", "\n")
 

@@ -11,6 +11,7 @@ import pytest
 from accordant_runtime import write_history
 from accordant_runtime.history import edn
 from accordant_runtime.history.operation import Operation
+from accordant_runtime.history.values import shown
 
 from tests.command.running import ROOT, run
 from tests.manual import block, session
@@ -224,14 +225,13 @@ def test_a_refusal_is_not_read_as_a_success(result):
 
 
 def test_edn():
-    text = r'{:a [1N -2.5 nil "x\n;" \] #_ 3], :b/c #{2 1}, 4 #object[a.B$c 0x1f], :d (true)} ; e'
-    value = {
-        "a": [1, -2.5, None, "x\n;", "\\]"],
-        "b/c": [1, 2],
-        "4": ["a.B$c", "0x1f"],
-        "d": [True],
-    }
-    assert list(edn.elements(text)) == [(0, value)]
+    text = r'{:a [1N -2.5 nil "x\n;" \] #_ 3], :b/c #{2 1}, "4" #object[a.B$c], :d (true)} ; e'
+    ((at, value),) = edn.elements(text)
+    assert (at, shown(value)) == (
+        0,
+        r'{"4": #object [#symbol "a.B$c"], :a: [1, -2.5, null, "x\n;", #char "]"], '
+        ":b/c: #{1, 2}, :d: [true]}",
+    )
 
 
 def test_a_violation_is_drawn_and_located():
@@ -249,8 +249,8 @@ def test_the_manual():
     page = "docs/existing-code.md#client-histories"
     Path("stale.jsonl").write_text(block(page, "jsonl", "invoke"))
     Path("queue.accord").write_text(block(page, "accord", "object"))
-    ((command, shown),) = session(block(page, "console", "check-history"))
+    ((command, expected),) = session(block(page, "console", "check-history"))
     printed = run(*shlex.split(command)[1:]).out
-    assert re.sub(r"[\d.]+ s\n", "0.0 s\n", printed).splitlines() == shown
+    assert re.sub(r"[\d.]+ s\n", "0.0 s\n", printed).splitlines() == expected
     history = '0 enqueue 1 -> 1; 0 dequeue -> 1; 1 dequeue -> "empty"'
     assert check(history, spec="queue.accord").status == "linearizable"

@@ -31,7 +31,8 @@ class HistoryCheck(Document, frozen=True, kw_only=True, tag="check-history"):
     """The result of `check-history`; `protocol` is the model or object.
 
     Some `operations` have `failed` without an effect, or are `indeterminate`. A violation has a
-    `window`, whose drawing may be `saved`. An unknown result has a `reason`.
+    `window`, whose drawing may be `saved`. An unknown result has a `reason`. `notes` say what
+    the check left out or assumed.
     """
 
     operations: int
@@ -42,3 +43,4 @@ class HistoryCheck(Document, frozen=True, kw_only=True, tag="check-history"):
     reason: str | None
     window: Window | None
     saved: str | None
+    notes: list[str] = []

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 import time
 from collections.abc import Sequence
@@ -15,8 +14,9 @@ from accordant_runtime.history.check import Bounds, Illegal, Unknown, check
 from accordant_runtime.history.formats import History, read_any
 from accordant_runtime.history.model import ModelError
 from accordant_runtime.history.operation import HistoryError, Operation
+from accordant_runtime.history.values import DECODER
 
-from accordant.deadline import OutOfTime, limited
+from accordant.deadline import Deadline, OutOfTime, limited
 from accordant.document.histories import HistoryCheck, ShownOperation, Window
 from accordant.errors import UsageError
 from accordant.options.settings import HistorySettings
@@ -28,20 +28,27 @@ _DRAWING: Final = re.compile(rb"\A<svg .*no linearization explains these results
 
 def check_history(path: Path, settings: HistorySettings, call: Call) -> HistoryCheck:
     """Check the history in a file against a built-in model or a spec's object."""
-    began = time.monotonic()
+    began, deadline = time.monotonic(), Deadline(settings.timeout)
+    history, lines = History(path), []
     try:
-        history = read_any(path, settings.independent)
-        name, model = _model(history, settings)
+        name, model = _model(settings)
         call.begin(name)
-        lines = operations_of(history, model)
+        history = read_any(path, settings.independent, model.knows, deadline.check)
+        model.prepare(history.entries)
+        lines = operations_of(history, model, deadline.check)
         call.advance(0, None, f"ordering {len(lines):,} operations")
-        operations = [operation for operation, _ in lines]
-        left = max(settings.timeout - (time.monotonic() - began), 0)
+        operations, left = [operation for operation, _ in lines], max(deadline.remaining, 0)
         verdict = limited(left, lambda: _decide(model, operations, settings.search))
     except OutOfTime:
         verdict = "time"
     except (HistoryError, ModelError) as error:
         raise UsageError(str(error)) from None
+    except RecursionError:
+        raise UsageError(f"{path}: a value is nested too deeply") from None
+    if isinstance(verdict, Illegal) and history.cut is not None:
+        # The window is illegal by itself, so it stands unless it has the result in doubt.
+        needed = any(one.responded == history.cut for one in verdict.window.operations)
+        verdict = "cut" if needed else verdict
     window = _window(verdict, history, lines) if isinstance(verdict, Illegal) else None
     document = HistoryCheck(
         file=str(path),
@@ -51,31 +58,32 @@ def check_history(path: Path, settings: HistorySettings, call: Call) -> HistoryC
         operations=len(history.entries) + history.failed,
         failed=history.failed,
         indeterminate=sum(entry.responded is None for entry in history.entries),
-        keys=len({model.part(one.name, one.arguments) for one in operations} - {None}),
+        keys=len({model.part(one.name, one.arguments) for one, _ in lines} - {None}),
         seconds=time.monotonic() - began,
         reason=verdict if isinstance(verdict, str) else None,
         window=window,
         saved=None if window is None else _save(window.drawing, path, settings.save, call),
+        notes=history.notes,
     )
     call.report(document, Extras())
     return document
 
 
-def _model(history: History, settings: HistorySettings) -> tuple[str, Model]:
+def _model(settings: HistorySettings) -> tuple[str, Model]:
     if settings.spec is not None:
         from accordant.pipeline.sequential import object_model
 
-        return object_model(settings.spec, settings.object, history.entries)
+        return object_model(settings.spec, settings.object, ())
     assert settings.model is not None
     if settings.model == "store":
         return settings.model, Store()
     initial: list[Any] = []
     if settings.initial is not None:
         try:
-            initial.append(json.loads(settings.initial))
+            initial.append(DECODER.decode(settings.initial))
         except (ValueError, TypeError, RecursionError):
             raise UsageError("--initial takes JSON text, such as 0, null or '\"text\"'") from None
-    return settings.model, Cell(settings.model, any(e.key for e in history.entries), initial)
+    return settings.model, Cell(settings.model, False, initial)
 
 
 def _decide(model: Model, operations: Sequence[Operation], steps: int) -> Illegal | str | None:

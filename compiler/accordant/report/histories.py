@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from accordant_common.text_files import printable
+
 from accordant.document.common import Place
 from accordant.document.histories import HistoryCheck, Window
 from accordant.report.ci.outcome import Outcome, Result, clean
@@ -17,29 +19,39 @@ _REASONS: Final = {
     "vacuous": "every result is that of the initial state, so a service that ignores all updates "
     "would pass too",
     "search": "the search reached its limit; raise --search, or record fewer concurrent operations",
+    "cut": "only the last line is unexplained, and its value may be cut off; end it with a line "
+    "break if it is complete, or remove it",
     "time": "the time limit was reached; raise --timeout",
 }
 
 
 def history_lines(run: HistoryCheck) -> Iterator[str]:
     """Yield the report."""
+    yield from map(printable, _report_lines(run))
+
+
+def _report_lines(run: HistoryCheck) -> Iterator[str]:
     keys = f" on {plural(run.keys, 'key')}" if run.keys else ""
-    yield f"{run.file}: {plural(run.operations, 'operation')}{keys}, {run.seconds:.1f} s"
+    is_read = run.operations or run.reason != "time"
+    size = plural(run.operations, "operation") if is_read else "not read to its end"
+    yield f"{run.file}: {size}{keys}, {run.seconds:.1f} s"
     yield f"  model          {run.protocol}"
-    yield f"  failed         {run.failed:,}, which had no effect"
-    yield f"  indeterminate  {run.indeterminate:,}, which may have had one"
+    if is_read:
+        yield f"  failed         {run.failed:,}, which had no effect"
+        yield f"  indeterminate  {run.indeterminate:,}, which may have had one"
     yield _verdict(run)
     if run.window is not None:
-        yield from map(clean, _window_lines(run.window))
+        yield from _window_lines(run.window)
     if run.saved is not None:
         yield f"drawing: {run.saved}"
 
 
 def _verdict(run: HistoryCheck) -> str:
-    if run.window is None:
-        return run.status if run.reason is None else f"unknown: {_REASONS[run.reason]}"
-    key = "" if run.window.key is None else f" on the key {clean(run.window.key)}"
-    return f"not linearizable: no order explains these operations{key}"
+    text = run.status if run.reason is None else f"unknown: {_REASONS[run.reason]}"
+    if run.window is not None:
+        key = "" if run.window.key is None else f" on the key {run.window.key}"
+        text = f"not linearizable: no order explains these operations{key}"
+    return printable("; ".join([text, *run.notes]))
 
 
 def _window_lines(window: Window) -> Iterator[str]:
@@ -51,7 +63,7 @@ def _window_lines(window: Window) -> Iterator[str]:
     for one in window.operations[first : first + _SHOWN]:
         order = "none" if one.unexplained else str(one.order or "")
         lines = str(one.line) if one.end_line is None else f"{one.line}-{one.end_line}"
-        rows.append((order, lines, one.client, one.text))
+        rows.append((order, lines, printable(one.client), one.text))
     widths = [max(len(row[column]) for row in rows) for column in range(3)]
     for *cells, text in rows:
         yield "  " + "  ".join([*map(str.ljust, cells, widths), text])
@@ -68,7 +80,7 @@ def history_outcome(run: HistoryCheck) -> Outcome:
     if run.window is None:
         return Outcome(*about, seconds=run.seconds)
     wrong = (one.end_line or one.line for one in run.window.operations if one.unexplained)
-    line, details = min(wrong, default=1), "\n".join(_window_lines(run.window))
+    line, details = min(wrong, default=1), "\n".join(map(printable, _window_lines(run.window)))
     return Outcome(*about, Place(run.file, line, 1, line), details, seconds=run.seconds)
 
 

@@ -10,12 +10,13 @@ make a right history look wrong: its effect is seen, and nobody asked for it.)
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from accordant_common.errors import AccordantError
+from accordant_common.text_files import TextError, printable, read_text
 
 FORMAT = "accordant history"
 VERSION = 1
@@ -32,6 +33,9 @@ class Operation:
     Times are integers of one clock, in nanoseconds. `responded` is None where the outcome is
     unknown, and `result` then means nothing. Arguments and result are hashable: text, numbers,
     truth values, None, and tuples of these.
+
+    Equal times are concurrent, except that a client's response precedes its own invocation at that
+    time. Its operations within one instant are in the order in which they are listed.
     """
 
     client: str
@@ -83,39 +87,46 @@ def read(*paths: Path) -> list[Operation]:
 
 def _read(path: Path) -> list[Operation]:
     try:
-        return parse(path, path.read_text("utf-8"))
-    except (OSError, UnicodeDecodeError) as error:
+        return parse(path, read_text(path))
+    except (OSError, TextError) as error:
         raise HistoryError(f"{path}: {error}") from None
 
 
 def parse(path: Path, text: str) -> list[Operation]:
     """Return the operations in the text of a file, in its order; raise HistoryError."""
-    operations: list[Operation] = []
-    ended = False
-    for number, line in enumerate(text.splitlines(), 1):
+    return [decode(data) for _, data in records(path, text, json.loads)]
+
+
+def records(
+    path: Path, text: str, loads: Callable[[str], Any]
+) -> Iterator[tuple[int, dict[str, Any]]]:
+    """Yield the line and the valid JSON object of each operation; raise HistoryError."""
+    count, ended = 0, False
+    lines = (pair for pair in enumerate(text.split("\n"), 1) if pair[1].strip())
+    for index, (number, line) in enumerate(lines):
         try:
             if ended:
                 raise HistoryError("there is data after the end line")
-            data = json.loads(line)
+            data = loads(line)
             if not isinstance(data, dict):
                 raise HistoryError("not an object")
-            if number == 1:
+            if not index:
                 _check_header(data)
-            elif "end" in data:
-                if data["end"] != len(operations):
+            elif ended := "end" in data:
+                if data["end"] != count:
                     raise HistoryError(
-                        f"the end counts {data['end']} operations, but {len(operations)} are here"
+                        f"the end counts {data['end']} operations, but {count} are here"
                     )
-                ended = True
             else:
-                operations.append(decode(data))
-        except (HistoryError, json.JSONDecodeError, RecursionError) as error:
-            raise HistoryError(f"{path}:{number}: {error}") from None
+                decode(data)
+                count += 1
+                yield number, data
+        except (HistoryError, ValueError, RecursionError) as error:
+            raise HistoryError(printable(f"{path}:{number}: {error}")) from None
     if not ended:
         raise HistoryError(
             f"{path}: no end line: the recorder was not closed, so operations may be missing"
         )
-    return operations
 
 
 def _check_header(data: dict[str, Any]) -> None:

@@ -10,6 +10,8 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from html import escape
 
+from accordant_common.text_files import printable
+
 from accordant_runtime.history.operation import Operation
 from accordant_runtime.history.ordering import NEVER
 from accordant_runtime.history.window import Window
@@ -47,7 +49,7 @@ class _Bar:
 def text(operation: Operation) -> str:
     """Return an operation as one line: `set 'k' 'v' -> True`; `?` for an unknown result."""
     words = " ".join([operation.name, *(_value(argument) for argument in operation.arguments)])
-    return f"{words} → {'?' if operation.pending else _value(operation.result)}"
+    return printable(f"{words} → {'?' if operation.pending else _value(operation.result)}")
 
 
 def _value(value: object) -> str:
@@ -147,7 +149,7 @@ def _rows(shown: Sequence[Operation]) -> tuple[list[int], dict[int, str]]:
             ends[row : row + 1] = [NEVER if operation.responded is None else operation.responded]
             rows[n] = used + row
         for row in range(len(ends)):
-            lanes[used + row] = client if row == 0 else ""
+            lanes[used + row] = printable(client) if row == 0 else ""
         used += len(ends)
     return rows, lanes
 
@@ -198,7 +200,7 @@ def _y(row: int) -> float:
 
 
 def _text(x: float, y: float, words: str, kind: str = "") -> str:
-    return f'<text x="{x:.1f}" y="{y:.1f}" class="{kind}">{escape(words)}</text>'
+    return f'<text x="{x:.1f}" y="{y:.1f}" class="{kind}">{escape(printable(words))}</text>'
 
 
 def _heading(window: Window, part: object) -> list[str]:
@@ -248,7 +250,7 @@ def _bar(bar: _Bar, columns: Sequence[float], right: float) -> list[str]:
     end = right if bar.ends is None else columns[bar.ends]
     kind = f"{bar.kind} pending" if bar.operation.pending else bar.kind
     return [
-        f"<g><title>{escape(f'{bar.operation.client}: {words}')}</title>",
+        f"<g><title>{escape(printable(bar.operation.client))}: {escape(words)}</title>",
         f'<rect x="{x:.1f}" y="{y}" width="{end - x:.1f}" height="{BAR}" rx="4" class="{kind}"/>',
         _text(x + 6, y + BAR / 2 + 4, _short(words)) + "</g>",
     ]
