@@ -13,7 +13,7 @@ from accordant.report.html.document import Execution, Kind, Step, Tone
 from accordant.report.html.runs import ending_of, titled
 from accordant.testing.maelstrom import services
 from accordant.testing.maelstrom.run import Run
-from accordant.testing.maelstrom.workload import text_of
+from accordant.testing.maelstrom.workload import text_of, type_of
 
 _AFTER_UPDATE: Final = 6
 """How many of the messages that a node sends after an update are drawn."""
@@ -70,7 +70,7 @@ class _Steps:
                 event = self.steps[last].event.replace(": ", f", {to}: ", 1)
                 self.steps[last] = replace(self.steps[last], event=event)
             else:
-                self.add(at, Step(src, "other", f"sends to {to}: {_short(text)}", body["type"]))
+                self.add(at, Step(src, "other", f"sends to {to}: {_short(text)}", type_of(body)))
             cause = len(self.steps) - 1
             self._sending = cause, at, text, lost
         records = (*self.steps[cause].records, f"sent {text} to {to}")
@@ -83,7 +83,7 @@ class _Steps:
         node, sender, text = self._lane(dest), self._lane(src), text_of(body)
         kind: Kind = "request" if sender == _CLIENTS else "message"
         event = f"{_short(text)} ({note})" if note else _short(text)
-        step = Step(node, kind, event, body["type"], sender, self._sent.get(index))
+        step = Step(node, kind, event, type_of(body), sender, self._sent.get(index))
         self.add(at, replace(step, choices=(text,) * (text != _short(text))))
 
 

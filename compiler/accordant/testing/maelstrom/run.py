@@ -199,11 +199,14 @@ class Run:
         try:
             if client not in self._awaited:
                 raise CodecError("`dest` is no node, client or service")
+            if (on_reply := self._awaited[client]) is None:
+                return  # as in Maelstrom, a client that has its reply ignores all else
             if body.get("in_reply_to") != int(client[1:]):
                 raise CodecError("`in_reply_to` must be the `msg_id` of the request")
-            on_reply, self._awaited[client] = self._awaited[client], None
-            if on_reply is not None:  # only the first reply counts
-                on_reply(body)
+            if not isinstance(body.get("type"), str):
+                raise CodecError("a reply to a client needs a `type`")
+            self._awaited[client] = None
+            on_reply(body)
         except CodecError as error:
             raise Misbehaved("garbage", f"sent {json.dumps(envelope):.300}: {error}") from None
 

@@ -10,6 +10,7 @@ from itertools import count
 from typing import Final
 
 from accordant_runtime.codec import Json
+from accordant_runtime.history.values import shown
 
 NAMES: Final = ("lin-kv", "seq-kv", "lww-kv", "lin-tso")
 
@@ -23,7 +24,7 @@ class Services:
 
     def answer(self, service: str, body: Json) -> Json:
         """Carry out a request; return the body of the reply."""
-        key, values = (service, json.dumps(body.get("key"), sort_keys=True)), self._values
+        key, values = (service, shown(body.get("key"))), self._values
         match service == "lin-tso", body:
             case True, {"type": "ts"}:
                 return {"type": "ts_ok", "ts": next(self._timestamps)}
@@ -35,7 +36,7 @@ class Services:
             case False, {"type": "cas", "key": _, "from": old, "to": new} if (
                 key in values or body.get("create_if_not_exists")
             ):
-                if values.get(key, old) != old:
+                if shown(values.get(key, old)) != shown(old):
                     return _error(22, f"the value is {json.dumps(values[key])}")
                 values[key] = new
                 return {"type": "cas_ok"}

@@ -7,13 +7,15 @@ import math
 import re
 from collections.abc import Mapping, Sequence
 from random import Random
-from typing import Final
+from typing import Any, Final
 
+from accordant_common.text_files import printable
 from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.contract import Message, Module
 from accordant_runtime.history.model import ModelError
 from accordant_runtime.plain_json import PlainCodec, find_name, folded
 from accordant_runtime.random_values import Pool, drawer
+from accordant_runtime.types import ListShape, MapShape, SetShape, Shape
 
 from accordant.conformance.sequential import Sequential
 from accordant.testing.model_based.node import body_of
@@ -35,6 +37,14 @@ class _Numbers(Pool):
         return random.randint(-1000, 1000)
 
 
+class _Codec(PlainCodec):
+    """As in Maelstrom, `null` is an empty collection. Go writes it for a nil slice or map."""
+
+    def decode(self, shape: Shape, data: Json) -> Any:
+        empty = data is None and isinstance(shape, ListShape | SetShape | MapShape)
+        return super().decode(shape, [] if empty else data)
+
+
 class Workload:
     """The `requests` of a role whose nodes are called `nodes`; `model` is one of them, alone."""
 
@@ -42,7 +52,7 @@ class Workload:
         self, module: Module, model: Sequential, requests: Sequence[str], nodes: Sequence[str]
     ) -> None:
         self.model, self.nodes = model, nodes
-        self._module, self._codec = module, PlainCodec(module)
+        self._module, self._codec = module, _Codec(module)
         self._requests = [name for name in requests if folded(name) != "topology"]
         self.has_topology = len(self._requests) < len(requests)
         if not model.reads.intersection(self._requests):
@@ -93,7 +103,13 @@ class Workload:
         return self._codec.decode_fields(self._module.OUTPUTS[name], body)
 
 
+def type_of(body: Json) -> str:
+    """Return the type of a body. Between nodes it may be any value, or missing."""
+    return printable(str(body.get("type", "message")))
+
+
 def text_of(body: Json) -> str:
     """Return a body in short: `add delta=3`."""
-    fields = [key for key in body if key not in ("type", "msg_id", "in_reply_to")]
-    return " ".join([body["type"], *(f"{key}={json.dumps(body[key]):.300}" for key in fields)])
+    keys = [key for key in body if key not in ("type", "msg_id", "in_reply_to")]
+    fields = (f"{printable(key)}={json.dumps(body[key]):.300}" for key in keys)
+    return " ".join([type_of(body), *fields])

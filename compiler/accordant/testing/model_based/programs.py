@@ -101,7 +101,7 @@ class Process:
         if self._process is None:
             self._start()
         self._transfer(0)
-        while (envelope := self._next_line()) is not None:
+        while (envelope := self._next_line(typed=False)) is not None:
             yield envelope
 
     def kill(self) -> str:
@@ -155,13 +155,13 @@ class Process:
         if self._unread.strip() and b"\n" not in self._unread:
             raise Misbehaved("hangs", f"printed {_quoted(self._unread)} without a line break")
 
-    def _next_line(self) -> Json:
-        """Return the next envelope that has been read, or None."""
+    def _next_line(self, typed: bool = True) -> Json:
+        """Return the next envelope that has been read, or None. A `typed` body needs a `type`."""
         while (end := self._unread.find(b"\n")) >= 0:
             line = bytes(self._unread[:end])
             del self._unread[: end + 1]
             if line.strip():
-                return _parsed(line)
+                return _parsed(line, typed)
         if len(self._unread) > _LONGEST_LINE:
             raise Misbehaved("garbage", f"printed a line of more than {_LONGEST_LINE >> 20} MiB")
         return None
@@ -203,7 +203,7 @@ class Process:
         return f"exited with code {code}" if code >= 0 else f"was killed by signal {-code}"
 
 
-def _parsed(line: bytes) -> Json:
+def _parsed(line: bytes, typed: bool) -> Json:
     try:
         envelope = json.loads(line)
     except (ValueError, RecursionError):
@@ -214,6 +214,8 @@ def _parsed(line: bytes) -> Json:
     match envelope:
         case {"dest": str(), "body": {"type": str()}}:
             return envelope
+        case {"dest": str(), "body": dict() | None as body} if not typed:
+            return {**envelope, "body": body or {}}
     form = '{"src": …, "dest": …, "body": {"type": …}}'
     raise Misbehaved("garbage", f"printed {_quoted(line)}, which is not of the form {form}")
 
