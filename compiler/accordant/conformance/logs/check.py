@@ -12,12 +12,14 @@ from pathlib import Path
 from typing import Any, Final, Literal
 
 from accordant_common.errors import AccordantError
+from accordant_common.text_files import printable
 from accordant_runtime.contract import Module, NodeId, Role
 
 from accordant.conformance.logs.decide import Limits, Unexplained, decide, passes
 from accordant.conformance.logs.events import MISSING, Line, Vocabulary
 from accordant.conformance.logs.files import LogError, Reader, Source
 from accordant.conformance.logs.nodes import Decoder, Logged, Members, find_members, resolved
+from accordant.conformance.logs.rotation import is_oldest_first
 from accordant.conformance.logs.search import Search, path
 from accordant.conformance.logs.spool import Spool, Store
 from accordant.conformance.logs.system import Freedoms, Steps, System
@@ -183,6 +185,9 @@ def check_log(
     if found is not None and not system.impossible(found.line) and bounds != ["out of time"]:
         guessed = [r for r in system.nodes if r not in module.SINGLE and r not in options.nodes]
         advice += _advice(system, options, found.line, guessed, reader, retry)
+    warnings = _warnings(vocabulary, reader) + _file_warnings(reader, writers)
+    if found is not None:
+        warnings += _order_warning(reader, writers, found.line.node)
     return LogVerdict(
         "unknown" if bounds else "conforms" if found is None else "deviates",
         events,
@@ -193,7 +198,7 @@ def check_log(
         _hidden(system),
         [".".join(name) for name, shown in present.items() if not shown],
         dict(sorted(decision.trail.inferred.items())),
-        _warnings(vocabulary, reader) + _file_warnings(reader, writers),
+        [*map(printable, warnings)],
         search,
         decision.trail.lost,
         decision.trail.assumed,
@@ -233,6 +238,17 @@ def _file_warnings(reader: Reader, writers: Mapping[str, set[NodeId]]) -> list[s
                 "if this one is wrong, give the files by name, oldest first"
             )
     return found
+
+
+def _order_warning(reader: Reader, writers: Mapping[str, set[NodeId]], node: NodeId) -> list[str]:
+    """Return a doubt about the order of a node's files, unless their times confirm it."""
+    files = [file for file in reader.listing.files if node in writers.get(str(file.path), ())]
+    if len(files) < 2 or is_oldest_first(files):
+        return []
+    return [
+        f"the lines of {node} were read from {', '.join(str(file.path) for file in files)}, but "
+        "their times do not confirm that order; if it is wrong, give them by name, oldest first"
+    ]
 
 
 def _advice(
@@ -298,7 +314,8 @@ def _read(
     for name, source in reader.damaged.items():
         if vocabulary.named(name):  # skipping it could hide a deviation, or cause one
             raise LogError(
-                f"{source}: this `{name}` event is not valid JSON; "
+                f"{source}: this `{name}` event is not a complete JSON object on one line; if the "
+                "file is indented JSON, convert it with `jq -c '[.] | flatten[]'`; otherwise "
                 "repair or remove the line, or read the format with --map"
             )
     if not telling:
@@ -308,19 +325,16 @@ def _read(
             if unknown
             else '  a line should look like {"node": "n1", "event": "NAME", …}'
         )
-        raise LogError(
-            "\n".join(
-                [
-                    f"none of the log's {reader.total:,} lines is a message, request, output or "
-                    "timeout of the spec",
-                    *(f"  {warning}" for warning in _warnings(vocabulary, reader)),
-                    *(f"  left out {file}: {why}" for file, why in reader.listing.left_out.items()),
-                    found,
-                    f"  the spec has: {vocabulary.listing()}",
-                    "  to translate another format, use --map FILE.py:FUNCTION",
-                ]
-            )
-        )
+        report = [
+            f"none of the log's {reader.total:,} lines is a message, request, output or "
+            "timeout of the spec",
+            *(f"  {warning}" for warning in _warnings(vocabulary, reader)),
+            *(f"  left out {file}: {why}" for file, why in reader.listing.left_out.items()),
+            found,
+            f"  the spec has: {vocabulary.listing()}",
+            "  to translate another format, use --map FILE.py:FUNCTION",
+        ]
+        raise LogError("\n".join(map(printable, report)))
     return lines, list(kinds.values())
 
 

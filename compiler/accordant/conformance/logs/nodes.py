@@ -10,7 +10,7 @@ from typing import Any, Final
 from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.plain_json import PlainCodec
-from accordant_runtime.types import ClassShape, IntShape, NodeShape, Shape
+from accordant_runtime.types import ClassShape, IntShape, NodeShape, OpaqueShape, Shape
 
 from accordant.conformance.logs.events import MISSING, Event, Line, Vocabulary, ambiguous
 from accordant.conformance.logs.files import LogError, Source
@@ -35,6 +35,7 @@ class Decoder(PlainCodec):
         self.owners: dict[tuple[str, int], NodeId] = {}
         self.bare: dict[tuple[str, int], None] = {}
         self._source = Source("", 0, "")
+        self._is_bool: dict[tuple[str, object], bool] = {}
 
     def _owner_of(self, name: str, number: int) -> NodeId:
         self.bare[name, number] = None
@@ -47,6 +48,11 @@ class Decoder(PlainCodec):
             self.nodes.setdefault(value, (shape.roles, self._source))
         elif isinstance(shape, ClassShape) and shape.ordered:
             self.ordered.add(value)
+        elif isinstance(shape, OpaqueShape) and value in (0, 1):  # Python takes `true` for 1
+            is_bool = isinstance(value, bool)
+            if self._is_bool.setdefault((shape.name, value), is_bool) != is_bool:
+                both = f"{int(value)} and {str(bool(value)).lower()}"
+                raise CodecError(f"a {shape.name} cannot be both {both}; log them as strings")
         return value
 
     def fields(self, line: Line) -> tuple[Any, ...]:

@@ -6,28 +6,37 @@ import os
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 from itertools import pairwise
 from pathlib import Path
 from typing import Final
+
+from accordant.conformance.logs.unpack import BLOCK, decompressed
 
 _LOG: Final = ("log", "jsonl", "ndjson")
 _TEXT: Final = "|".join((*_LOG, "json", "txt", "out", "err"))
 _PACKED: Final = re.compile(r"\.(gz|bz2|xz|lzma|zstd?|lz4|lzo?|br|zip|z)$", re.I)
 _DATE: Final = r"(?P<date>(?:19|20)\d\d(?:[-._: TW]{0,2}\d+){0,8}?Z?|1\d{9}|1\d{12})"
-_STAMP: Final = rf"(?:[-._]{_DATE}|\.(?P<age>\d{{1,4}}))"
+_STAMP: Final = rf"(?:[-._]{{1,3}}{_DATE}|\.(?P<age>\d{{1,4}}))"
 _AFTER: Final = re.compile(
-    rf"(?P<stem>.+?)(?P<ext>\.(?:{_TEXT}))(?:[-._]?{_DATE}|\.(?P<age>\d{{1,4}}))(?:\.[a-z]+)?", re.I
+    rf"(?P<stem>.+?)(?P<ext>\.(?:{_TEXT}))(?:[-._]{{0,3}}{_DATE}|\.(?P<age>\d{{1,4}}))(?:\.[a-z]+)?",
+    re.I,
 )
 _BEFORE: Final = re.compile(rf"(?P<stem>.+?)\.?{_STAMP}\.?(?P<ext>{_TEXT})", re.I)
 _BARE: Final = re.compile(rf"(?P<stem>[^.]+?){_STAMP}(?P<ext>)", re.I)
+_TIME: Final = re.compile(
+    rb"(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d):(\d\d):(\d\d)(?:[.,](\d{1,9}))?"
+    rb'|"(?:ts|time|timestamp|timeMillis|epochSecond)"\s*:\s*(\d{1,20})(?:\.(\d{1,9}))?'
+)
 
 
 @dataclass(frozen=True)
 class LogFile:
     """A file, and the `log` that it was rotated from, which is its own name if it was not.
 
-    A rotated file has an `age` (`a.log.2` is older than `a.log.1`) or a `date`.
+    A rotated file has a number, which is its `age` unless Log4j wrote it, or a `date`.
     """
 
     path: Path
@@ -80,7 +89,7 @@ def listing(paths: Iterable[Path]) -> Listing:
     found.files = list(unique.values())
     found.left_out = {p: w for p, w in found.left_out.items() if os.path.realpath(p) not in unique}
     for group in _by_log(named.values()):
-        if len(group) > 1 and (right := sorted(group, key=_oldest_first)) != group:
+        if len(group) > 1 and (right := _by_age(group)) != group:
             found.warnings.append(
                 f"files are read in the order given, but {right[0].path} looks like the oldest "
                 f"part of {group[0].log.name}; give their directory to have them sorted"
@@ -109,27 +118,67 @@ def _in_directory(directory: Path, found: Listing) -> Iterator[LogFile]:
         yield from _ordered(list(kept.values()), found)
 
 
+def _by_age(group: list[LogFile]) -> list[LogFile]:
+    """Return the files of one log, oldest first."""
+    paths = [file.path for file in _ordered(group, Listing())]
+    return sorted(group, key=lambda file: paths.index(file.path))
+
+
 def _ordered(group: list[LogFile], found: Listing) -> list[LogFile]:
-    """Sort the files of one log. Where the names allow two orders, modification times decide."""
-    group.sort(key=_oldest_first)
+    """Sort the files of one log. Where the names allow two orders, the files' times decide."""
+    group = sorted(group, key=_oldest_first)
     numbered = [file for file in group if file.age is not None]
     dated = [file for file in group if file.date]
     live = group[len(numbered) + len(dated) :]
+    # `a.1.log` and `a.2.log` may as well be consecutive parts, or the logs of two nodes.
+    parts = numbered and not (dated or live or _AFTER.fullmatch(_plain(numbered[0].path).name))
+    # Logrotate gives the oldest file the highest number, and Log4j gives it the lowest.
+    usual, other = (numbered[::-1], numbered) if parts else (numbered, numbered[::-1])
+    # Copies get their modification times in any order, but all at once.
+    turned = len(numbered) > 1 and is_oldest_first(other, live, span=0 if parts else 1)
+    if parts or turned or (len(numbered) > 1 and is_oldest_first(other, live)):
+        found.unordered.append([file.path for file in numbered])
+    numbered = other if turned else usual
+    if parts:
+        return [replace(file, log=_plain(file.path)) for file in numbered]
     if numbered and dated:
         found.unordered.append([file.path for file in (*numbered, *dated)])
-        if _modified(dated[-1]) < _modified(numbered[-1]):
+        if is_oldest_first([dated[-1], numbered[-1]]):
             return [*dated, *numbered, *live]
-    elif numbered and not live and not _AFTER.fullmatch(_plain(numbered[0].path).name):
-        # `a.1.log` and `a.2.log` may as well be consecutive parts, or the logs of two nodes.
-        found.unordered.append([file.path for file in numbered])
-        falling = all(_modified(a) < _modified(b) for a, b in pairwise(numbered))
-        return [replace(f, log=_plain(f.path)) for f in (numbered if falling else numbered[::-1])]
-    for older, newer in pairwise([*numbered, *live[:1]]):
-        if (older.age or 0) > (newer.age or 0) + 1:
+        return [*numbered, *dated, *live]
+    for older, newer in pairwise([*numbered, *([] if turned else live[:1])]):
+        if abs((older.age or 0) - (newer.age or 0)) > 1:
             found.warnings.append(
                 f"a rotated file is missing between {older.path} and {newer.path}"
             )
-    return group
+    return [*numbered, *dated, *live]
+
+
+def is_oldest_first(files: list[LogFile], live: Sequence[LogFile] = (), span: float = 0) -> bool:
+    """Whether the times in the files' first lines rise, or else their modification times.
+
+    The latter count only if they cover a `span` of seconds, and no `live` file is older.
+    """
+    written = [time for file in files if (time := _first_time(file))]
+    if len(set(written)) == len(files):
+        return written == sorted(written)
+    times = [*map(_modified, files)]
+    rise = all(a < b for a, b in pairwise(times)) and times[-1] - times[0] >= span
+    return rise and all(_modified(file) >= times[-1] for file in live)
+
+
+def _first_time(file: LogFile) -> tuple[int, ...]:
+    """Return the first timestamp at the start of a file, as far as it can be read."""
+    with suppress(OSError, ValueError, EOFError):
+        if file.path.is_file():  # a pipe can be read only once
+            with file.path.open("rb") as source:
+                start = next(
+                    filter(None, decompressed(iter(partial(source.read, BLOCK), b""))), b""
+                )
+            if time := _TIME.search(start.replace(b"\0", b"")):  # UTF-16 has them
+                *whole, fraction = time.groups(b"")[:7] if time[1] else time.groups(b"")[7:]
+                return (*map(int, whole), int(fraction.ljust(9, b"0")))
+    return ()
 
 
 def _parsed(paths: Sequence[Path]) -> list[LogFile]:

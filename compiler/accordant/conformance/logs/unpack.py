@@ -21,7 +21,8 @@ def _zstd() -> Any:
         from compression import zstd
     else:
         from backports import zstd
-    return zstd.ZstdDecompressor()
+    window = zstd.DecompressionParameter.window_log_max  # `zstd --long` exceeds the default
+    return zstd.ZstdDecompressor(options={window: window.bounds()[1]})
 
 
 _FORMATS: Final[dict[str, tuple[bytes, Callable[[], Any] | None]]] = {
@@ -55,6 +56,8 @@ def decompressed(blocks: Iterator[bytes]) -> Iterator[bytes]:
             try:
                 part = stream.decompress(data, BLOCK)
             except Exception as error:  # each format has its own class
+                if re.search("memory|alloc|dictionary|unsupported", repr(error), re.I):
+                    raise ValueError(f"{name}: {error}; decompress the file first") from None
                 raise ValueError(f"damaged {name} data ({error})") from None
             yield part
             data = getattr(stream, "unconsumed_tail", b"")  # the others keep it themselves
