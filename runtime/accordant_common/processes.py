@@ -16,6 +16,7 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from pathlib import Path
 from types import TracebackType
 from typing import IO, Any, Final, Self
 
@@ -37,11 +38,41 @@ def python(module: str, *arguments: str) -> tuple[str, ...]:
 
     It takes our packages from where this process has them, even if others are installed.
     """
-    loaded = [sys.modules[name] for name in PACKAGES if name in sys.modules]
-    own = [os.path.dirname(folder) for package in loaded for folder in package.__path__]
     others = [os.path.abspath(path) for path in sys.path]
-    program = _START.format(own=list(dict.fromkeys(own)), others=others, module=module)
+    program = _START.format(own=_own_paths(), others=others, module=module)
     return (sys.executable, "-P", "-c", program, *arguments)
+
+
+def _own_paths() -> list[str]:
+    """Return the directories from which this process has our packages."""
+    loaded = [sys.modules[name] for name in PACKAGES if name in sys.modules]
+    return list(dict.fromkeys(os.path.dirname(p) for package in loaded for p in package.__path__))
+
+
+def paths_in(folder: os.PathLike[str]) -> set[str]:
+    """Return the entries of `PYTHONPATH` in a folder, made absolute, unless they provide us."""
+    root, own = Path(folder).resolve(), {Path(path).resolve() for path in _own_paths()}
+    real = {path: Path(path).resolve() for path in _entries("PYTHONPATH")}
+    return {path for path in real if real[path].is_relative_to(root) and real[path] not in own}
+
+
+def environment_without(folder: os.PathLike[str]) -> dict[str, str]:
+    """Return the environment for a process that runs in a folder, and must import nothing from it.
+
+    Python reads `PYTHONPATH` before any code of ours runs, and an empty or relative entry would
+    then stand for that folder. So would one of `PATH`, and the start of the path of `python -m`.
+    """
+    inside, environment = paths_in(folder), os.environ | {"PYTHONSAFEPATH": "1"}
+    environment["PYTHONPATH"] = os.pathsep.join(
+        p for p in _entries("PYTHONPATH") if p not in inside
+    )
+    environment["PATH"] = os.pathsep.join(_entries("PATH")) or os.defpath
+    return environment
+
+
+def _entries(variable: str) -> list[str]:
+    value = os.environ.get(variable)
+    return [os.path.abspath(path) for path in value.split(os.pathsep)] if value else []
 
 
 def pipe_for_answers() -> IO[bytes]:

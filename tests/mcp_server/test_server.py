@@ -83,7 +83,6 @@ def test_the_guide_and_explanations() -> None:
 @pytest.mark.parametrize(
     ("tool", "arguments", "message"),
     [
-        ("prove", {}, "there is no tool `prove`"),
         ("guide", {"example": "../x"}, "the examples are causal_broadcast, "),
         ("explain", {"code": "E999"}, "there is no diagnostic `E999`"),
         ("verify", {}, "missing required field `spec`"),

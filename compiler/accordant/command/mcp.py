@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import argparse
 import os
+import sys
 from pathlib import Path
+
+from accordant_common.processes import paths_in
 
 from accordant.errors import UsageError
 
@@ -13,6 +16,8 @@ def run(options: argparse.Namespace) -> int:
     """Serve a client until it ends the session."""
     if not os.path.isdir(options.folder):
         raise UsageError(f"{options.folder} is not a directory")
+    inside = paths_in(Path(options.folder))  # an agent writes there
+    sys.path[:] = [path for path in sys.path if os.path.abspath(path) not in inside]
     try:
         from accordant.mcp_server.server import serve
     except ImportError as error:  # also of a name that an older SDK lacks

@@ -17,13 +17,13 @@ def confined(name: str) -> Path:
     That includes what it imports or upgrades from, at any depth. A file is read only after its own
     check. Python modules, which `upgrades from` would run, are refused.
     """
-    if "\0" in name:
-        raise UsageError(f"{name!r} is not a path")
     root, seen = Path.cwd(), set[tuple[Path, ...]]()
     pending: list[tuple[Path, Span | None]] = [(Path(name), None)]
     while pending:
         path, span = pending.pop()
         place = "" if span is None else f"{span.source.path}:{span.line}: "
+        if "\0" in str(path):
+            raise UsageError(f"{place}{str(path)!r} is not a path")
         # The directory counts too: imports are relative to it, even if the file is a link.
         real = tuple(Path(os.path.realpath(part)) for part in (path.parent, path))
         if not all(part.is_relative_to(root) for part in real):

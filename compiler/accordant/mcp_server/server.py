@@ -12,9 +12,9 @@ from typing import Any, Final
 
 import anyio
 import msgspec
-from accordant_common.processes import python
+from accordant_common.processes import environment_without, python
 from anyio.streams.buffered import BufferedByteReceiveStream
-from mcp import stdio_server, types
+from mcp import MCPError, stdio_server, types
 from mcp.server.context import ServerRequestContext
 from mcp.server.lowlevel import Server
 
@@ -28,6 +28,9 @@ GRACE = 14.0
 
 _LONGEST: Final = 2**30
 """The limit on an answer, in bytes."""
+
+_LONGEST_TEXT: Final = 4096
+"""The limit on a text in a call, which a refusal may repeat. No system has longer paths."""
 
 _INSTRUCTIONS: Final = (
     "Accordant finds bugs in distributed protocols, and proves them correct. Call `guide` first. "
@@ -70,10 +73,11 @@ def server(folder: Path, jobs: int | None) -> Server[Any]:
         context: ServerRequestContext[Any], params: types.CallToolRequestParams
     ) -> types.CallToolResult:
         if params.name not in TOOLS:
-            return _result(f"there is no tool `{params.name}`; there are {', '.join(TOOLS)}", True)
+            problem = f"there is no tool `{params.name:.100}`; there are {', '.join(TOOLS)}"
+            raise MCPError(types.INVALID_PARAMS, problem)
         try:
-            call = msgspec.convert(params.arguments or {}, TOOLS[params.name])
-        except msgspec.ValidationError as error:
+            call = msgspec.convert(_normalized(params.arguments or {}), TOOLS[params.name])
+        except (ValueError, RecursionError, msgspec.ValidationError) as error:
             return _result(f"invalid arguments: {error}", True)
         if isinstance(call, Explain):
             if (found := explanations().get(call.code.strip().upper())) is None:
@@ -102,6 +106,18 @@ def server(folder: Path, jobs: int | None) -> Server[Any]:
     )
 
 
+def _normalized(data: Any) -> Any:
+    """Return arguments with `2.0` as an integer, as in JSON Schema. Raises `ValueError`."""
+    match data:
+        case dict():
+            return {_normalized(key): _normalized(value) for key, value in data.items()}
+        case list():
+            return [_normalized(value) for value in data]
+        case str() if len(data) > _LONGEST_TEXT:
+            raise ValueError(f"`{data:.40}…` has more than {_LONGEST_TEXT:,} characters")
+    return int(data) if isinstance(data, float) and data.is_integer() else data
+
+
 def _schema(kind: type) -> dict[str, Any]:
     schema: dict[str, Any] = msgspec.json.schema(kind)["$defs"][kind.__name__]
     if kind is not Answer:
@@ -123,10 +139,10 @@ async def _run(
     begun, latest = anyio.current_time(), "starting"
     with tempfile.TemporaryDirectory(prefix="accordant-", ignore_cleanup_errors=True) as scratch:
         async with await anyio.open_process(
-            python("accordant.mcp_server.worker"),
+            python("accordant.mcp_server.worker", scratch),
             stderr=None,
             cwd=folder,
-            env=os.environ | {"TMPDIR": scratch},
+            env=environment_without(folder) | {"TMPDIR": scratch},
             start_new_session=True,
         ) as process:
             assert process.stdin is not None

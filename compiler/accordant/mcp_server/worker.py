@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import signal
 import sys
 import tempfile
@@ -43,16 +44,24 @@ class Compilation(Document, frozen=True, kw_only=True, tag="check"):
 
 
 def main() -> int:
-    """Run the job on standard input, in the current directory."""
+    """Run the job on standard input, in the current directory.
+
+    The argument is the job's temporary directory.
+    """
     output = pipe_for_answers()
-    name, arguments, jobs = json.loads(sys.stdin.buffer.readline())
+    if not (line := sys.stdin.buffer.readline()).endswith(b"\n"):
+        _end_with_server()
+    name, arguments, jobs = json.loads(line)
     job = msgspec.convert(arguments, tools.TOOLS[name])
     assert isinstance(job, tools.Job)
     threading.Thread(target=_end_with_server, daemon=True).start()
 
     def write(message: str | Answer) -> None:
-        output.write(msgspec.json.encode(message) + b"\n")
-        output.flush()
+        try:
+            output.write(msgspec.json.encode(message) + b"\n")
+            output.flush()
+        except BrokenPipeError:
+            _end_with_server()
 
     def progress(event: Progress) -> None:
         if event.result is None and event.message:
@@ -78,8 +87,10 @@ def main() -> int:
 
 
 def _end_with_server() -> None:
-    """End this process and its own ones when the server is gone, however it ended."""
+    """Remove the job's files and processes when the server is gone, however it ended."""
     os.read(0, 1)
+    for scratch in sys.argv[1:]:
+        shutil.rmtree(scratch, ignore_errors=True)
     os.killpg(os.getpid(), signal.SIGKILL)
 
 
