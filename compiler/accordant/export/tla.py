@@ -5,6 +5,7 @@ The module has the variables and steps that `explore` searches, so both count th
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import PurePath
@@ -49,11 +50,16 @@ def export(
     return _Module(model, starts, parameters).export(notes)
 
 
+def file_name(path: str) -> str:
+    """Return a file's name for a comment, without anything that could end or begin one."""
+    return re.sub(r"[^\w .,+@'-]", "?", PurePath(path).name)
+
+
 @contextmanager
 def _part(name: str, span: Span | None) -> Iterator[str]:
     """Yield a comment on where a part is in the spec, and name the part in a refusal."""
     try:
-        yield "" if span is None else f"\\* {PurePath(span.source.path).name}:{span.line}\n"
+        yield "" if span is None else f"\\* {file_name(span.source.path)}:{span.line}\n"
     except Inexpressible as error:
         place = "" if span is None else f" ({span.source.path}:{span.line})"
         raise Inexpressible(f"{error}, in {name}{place}") from None

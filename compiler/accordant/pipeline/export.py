@@ -55,7 +55,7 @@ def to_tla(one: Compiled, size: Mapping[str, int]) -> Exported:
         sizes = scope.named_sizes(model) | dict(scope.parameters)
         sizes |= {} if operations is None else {"operations": operations}
         described = scope.describe(model) or "no sizes"
-        notes = [f"The spec is {Path(one.source.path).name}; the instance has {described}."]
+        notes = [f"The spec is {tla.file_name(one.source.path)}; the instance has {described}."]
         notes += [f"Left out: {', '.join(left_out)}."] * bool(left_out)
         if operations is not None:
             notes.append(f"Linearizability is an invariant, for at most {operations} operations.")
