@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import argparse
+import shlex
+import sys
 from collections.abc import Callable
 from datetime import UTC, datetime
 
@@ -62,11 +64,20 @@ def _client(options: argparse.Namespace) -> None:
 
 
 def _renew(options: argparse.Namespace) -> None:
+    before = expiry(options.directory, AUTHORITY)
     for name in sorted(options.names, key=lambda name: name != AUTHORITY):  # it limits the others
         renew(options.directory, name, days=options.days)
         end = expiry(options.directory, name)
         print(f"{options.directory / f'{name}.pem'}: renewed until {end:%Y-%m-%d}")
         _note_limit(options, name)
+        if name == AUTHORITY and end < before:
+            days = (before - datetime.now(UTC)).days + 1
+            print(
+                f"warning: the CA was valid until {before:%Y-%m-%d}; every certificate that it has "
+                f"signed now stops working on {end:%Y-%m-%d} at the latest. To undo this, run "
+                f"`accordant certs renew {shlex.quote(str(options.directory))} ca --days {days}`",
+                file=sys.stderr,
+            )
 
 
 def _note_limit(options: argparse.Namespace, name: str) -> None:
