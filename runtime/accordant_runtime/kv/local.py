@@ -206,7 +206,10 @@ def _config(about: About, client: Client, words: Arguments) -> Reply:
             }
         case b"SET":
             shown = words[2].decode("utf-8", "surrogateescape")
-            return Failure(f"ERR Unknown option or number of arguments for CONFIG SET - '{shown}'")
+            return Failure(
+                f"ERR Unknown option or number of arguments for CONFIG SET - '{shown}': "
+                "CONFIG SET is unsupported here"
+            )
         case b"RESETSTAT":
             return OK
         case _:

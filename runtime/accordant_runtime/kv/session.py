@@ -35,6 +35,7 @@ from accordant_runtime.kv.resp import (
     encode,
 )
 from accordant_runtime.kv.transactions import transaction, within
+from accordant_runtime.kv.unsupported import UNSUPPORTED, is_unsupported
 
 LONGEST_TURN: Final = 1024
 """Commands of one turn; what a client sent beyond them waits."""
@@ -229,6 +230,8 @@ class Session:
                 sub = CONTAINERS[name].get(words[1].upper())
                 if sub is None:
                     shown = words[1][:128].decode("utf-8", "surrogateescape")
+                    if is_unsupported(name, words[1]):
+                        return Failure(f"ERR unknown subcommand '{shown}': {UNSUPPORTED}")
                     return Failure(f"ERR unknown subcommand '{shown}'. Try {name.decode()} HELP.")
                 arity, label = sub, f"{label}|{words[1].decode().lower()}"
         else:
@@ -406,6 +409,8 @@ _WRONG_LOGIN: Final = Failure("WRONGPASS invalid username-password pair or user 
 
 def _unknown(called: bytes, words: Arguments) -> Failure:
     name = called[:128].decode("utf-8", "surrogateescape")
+    if is_unsupported(called):  # clients look for the first words to fall back on other commands
+        return Failure(f"ERR unknown command '{name}': {UNSUPPORTED}")
     shown = ""
     for word in words[1:]:
         if len(shown) >= 128:
