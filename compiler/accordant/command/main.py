@@ -18,13 +18,8 @@ import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
-from accordant.api.calls import check_cache_limit, rare_collections
-from accordant.command.console import color
-from accordant.command.options import command_line
-from accordant.command.publish import run_published
-from accordant.deadline import OutOfTime, last_resort
-from accordant.diagnostics import SpecError
-from accordant.errors import InternalError, UsageError
+from accordant_common import hangups
+
 from accordant.interrupts import INTERRUPTED, end_now
 
 INPUT_ERROR = 2
@@ -38,6 +33,11 @@ MOST_ERRORS = 20
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run one command; return its exit code."""
+    if arguments is None and sys.argv[1:2] == ["node"]:
+        hangups.defer()  # before the imports, which take a while
+    from accordant.api.calls import rare_collections
+    from accordant.deadline import last_resort
+
     # Python has no stream where the caller has closed one; these stay open to the end.
     sys.stdout = sys.stdout or open(os.devnull, "w")  # noqa: SIM115  open until exit
     sys.stderr = sys.stderr or open(os.devnull, "w")  # noqa: SIM115  open until exit
@@ -75,6 +75,14 @@ def _discard_output() -> None:
 
 
 def _run(arguments: Sequence[str] | None) -> int:
+    from accordant.api.calls import check_cache_limit
+    from accordant.command.console import color
+    from accordant.command.options import command_line
+    from accordant.command.publish import run_published
+    from accordant.deadline import OutOfTime
+    from accordant.diagnostics import SpecError
+    from accordant.errors import InternalError, UsageError
+
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             # A terminal that cannot show a letter of a spec shows its number instead.

@@ -17,6 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, cast
 
+from accordant_common import hangups
 from accordant_common.processes import die_with_parent
 
 from accordant_runtime.cluster.disk import FragileDisk, Room
@@ -199,8 +200,8 @@ class Child:
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, stopping.set)
         host = self.host
-        reload_on_hangup(host)
         async with host:
+            reload_on_hangup(host)
             self._line.send(Report(kind="ready"))
             failed, stopped, left = tasks = [
                 loop.create_task(work)
@@ -302,6 +303,7 @@ def _say(text: str) -> None:
 
 def main(launch: Launch) -> int:
     """Run a node; return the exit code of the process."""
+    hangups.defer()
     die_with_parent()
     try:
         child = Child(launch)

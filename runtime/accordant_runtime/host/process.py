@@ -16,6 +16,8 @@ from pathlib import Path
 from types import FrameType, ModuleType
 from typing import Any, Final, TypeVar
 
+from accordant_common import hangups
+
 from accordant_runtime.contract import Module
 from accordant_runtime.host.application import Application
 from accordant_runtime.host.config import ClusterConfig, ConfigError
@@ -88,6 +90,7 @@ def run_node(
     Raises `ConfigError` and `StorageError` if it cannot start, or its directory turns out not to be
     the one that its peers know.
     """
+    hangups.defer()
     factory = None if app is None else application_factory(app)
     logger = node_logger(id, level)
 
@@ -97,8 +100,8 @@ def run_node(
             with _cancelled_by_signals():
                 application = None if factory is None else make(factory)
                 host = Host(module, id, config, data, application, options=options, logger=logger)
-                reload_on_hangup(host)
                 async with host:
+                    reload_on_hangup(host)
                     await host.wait()
         except ApplicationError as error:
             reason = f"the application {app} failed to start: {error}"
@@ -118,11 +121,11 @@ def reload_on_hangup(host: Host) -> None:
     """Have SIGHUP read the cluster file again. A handler of the loop would end with the loop."""
     loop = asyncio.get_running_loop()
 
-    def reload(number: int, frame: FrameType | None) -> None:
+    def reload() -> None:
         if not loop.is_closed():
             loop.call_soon_threadsafe(host.reload)
 
-    signal.signal(signal.SIGHUP, reload)
+    hangups.handle(reload)
 
 
 @contextmanager

@@ -7,11 +7,15 @@ import os
 import sys
 from collections.abc import Sequence
 
+from accordant_common import hangups
+
 from accordant_runtime.node_command.options import DESCRIPTION, add_options
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command; return its exit code, which is that of `accordant node`."""
+    if arguments is None:  # else it runs inside another program
+        hangups.defer()
     # Python has no stream where the caller has closed one; these stay open to the end.
     sys.stdout = sys.stdout or open(os.devnull, "w")  # noqa: SIM115
     sys.stderr = sys.stderr or open(os.devnull, "w")  # noqa: SIM115
