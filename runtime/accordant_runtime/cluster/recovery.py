@@ -6,7 +6,8 @@ reaches by itself, having led each of the log's terms, so the proof covers what 
 application's files and the entries are taken as they are.
 
 The founders are that node and a removed one with a random name. Every runtime compares founders in
-the handshake, so no node of the old cluster can connect, nor one of another restore of this data.
+the handshake, so no node of the old cluster can connect, nor one of another restore of this data
+(see host/restores.py).
 """
 
 from __future__ import annotations
@@ -17,13 +18,12 @@ from contextlib import ExitStack, closing, suppress
 from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
-from secrets import token_hex
 from typing import Any, Final, cast
 
 from accordant_runtime.cluster.backup import REMOTE_FORMAT, checksums, data_files, read_manifest
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.contract import Module, NodeId, Write, clock_drift, links, shared_fields
-from accordant_runtime.host import directory
+from accordant_runtime.host import directory, restores
 from accordant_runtime.host.config import NOWHERE, ClusterConfig, ConfigError, NodeConfig
 from accordant_runtime.host.creation import ORIGIN
 from accordant_runtime.host.identity import identity
@@ -117,7 +117,7 @@ def _found(
     _check(module, id, config)
     if data.resolve().is_relative_to(source.resolve()):
         raise ClusterFailure(f"{data} must be a new directory outside {source}")
-    name, old, new = f"restored-{token_hex(6)}", data / _STAGING / "old", data / _STAGING / "new"
+    old, new = data / _STAGING / "old", data / _STAGING / "new"
     try:
         with closing(DirectoryLock(data)), ExitStack() as stack:
             if any((data / file).exists() for file in _FILES):
@@ -131,6 +131,7 @@ def _found(
                 (old / file).parent.mkdir(parents=True, exist_ok=True)
                 shutil.copyfile(source / file, old / file)
             before, code, rows = _read(module, id, config, old, logger)
+            name = restores.new_name(_founders_disks(old, before))
             origin = _origin(name, code, backup)
             if not code.base <= origin.index <= code.last or not origin.index:
                 raise ClusterFailure(f"{source} holds no log up to entry {origin.index or 1}")
@@ -185,6 +186,12 @@ def _read(
         rows = store.load()
     role = module.ROLES[config.nodes[id].role]
     return config, role(id, config.cluster(module), rows, **config.constants(module, id)), rows
+
+
+def _founders_disks(data: Path, config: ClusterConfig) -> dict[NodeId, str]:
+    """Return what identifies the cluster of a node's data, whichever of its nodes that is."""
+    disks, known = disk_ids.DiskIds(data), directory.read_directory(data)
+    return {id: disks.own if known and id == known.node else disks.of(id) for id in config.founders}
 
 
 def _origin(name: str, code: Any, backup: tuple[int, str] | None) -> Origin:

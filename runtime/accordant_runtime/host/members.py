@@ -13,6 +13,7 @@ name is removed. A peer that may be Byzantine is believed only about its own add
 
 from __future__ import annotations
 
+import asyncio
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -21,7 +22,7 @@ from typing import Any, Final, Protocol
 from msgspec import structs
 
 from accordant_runtime.contract import Module, NodeId, forgeable
-from accordant_runtime.host import zero
+from accordant_runtime.host import restores, zero
 from accordant_runtime.host.config import (
     Address,
     ClusterConfig,
@@ -93,6 +94,7 @@ class Members:
         *,
         learns: bool,
     ) -> None:
+        restores.check(data)
         self._node, self._data, self._disks, self._changed = node, data, disks, changed
         self._learns = learns
         self._open = open_roles(node.module)
@@ -140,10 +142,11 @@ class Members:
     def knock_delay(self) -> float | None:
         """Return how long to wait for a peer's call before calling it; None is for ever.
 
-        The peer may not know this node or its address, or the node may have been removed.
+        The peer may not know this node or its address, or the node may have been removed. A
+        restored node should meet another restore before it serves.
         """
         own = self.directory.entries[self._node.id]
-        if self._learns and (own.join or own.moved):
+        if self._learns and (own.join or own.moved or restores.name_in(self.directory.entries)):
             return 0.0
         return 2.0 if self._learns and own.role in self._open else None
 
@@ -155,6 +158,19 @@ class Members:
         """Whether a peer that knows these disks belongs to another cluster with the same names."""
         founders = self.config.founders.keys() - self.config.removed.keys()
         return self._disks.is_foreign(self._node.id, peer, disks, founders)
+
+    def meet_restore(self, peer: NodeId, theirs: Mapping[NodeId, Entry]) -> bool:
+        """Return whether a peer is of another restore of the same data, and stop if it is a member.
+
+        A cluster of several nodes does not stop for a single node, which stops by itself.
+        """
+        own = self.entries()
+        if not restores.are_rivals(own, theirs):
+            return False
+        if peer in self.config.nodes and (restores.is_alone(own) or not restores.is_alone(theirs)):
+            error = restores.stop(self._data, restores.name_in(own), peer, restores.name_in(theirs))
+            asyncio.get_running_loop().call_soon(self._node.fail, error)
+        return True
 
     def objection(self, peer: NodeId, entries: Mapping[NodeId, Entry], known: str) -> str | None:
         """Return why a node that is not in the directory cannot join, if it cannot."""

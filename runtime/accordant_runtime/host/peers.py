@@ -269,6 +269,11 @@ class Connection(asyncio.Protocol):
         peers, sender, directory = self._peers, hello.sender, self._peers.directory
         disk, known = said.pop(DISK, ""), said.pop(KNOWN, "")
         problem = difference((peers.dialects.of(hello.spec) or peers).shared, said)
+        if problem is not None and directory and directory.meet_restore(sender, entries):
+            if self._expected is None:  # so that it sees the same
+                self._greet(sender, hello)
+            self._refuse("cluster", problem, gently=True)
+            return False
         disks = {id: e.disk for id, e in entries.items()} | {sender: disk, hello.receiver: known}
         if problem is None and directory is not None and directory.is_foreign(sender, disks):
             problem = FOREIGN

@@ -71,6 +71,9 @@ class Roster(Protocol):
     def is_foreign(self, peer: NodeId, disks: Mapping[NodeId, str]) -> bool:
         """Whether a peer that knows these disks belongs to another cluster with the same names."""
 
+    def meet_restore(self, peer: NodeId, theirs: Mapping[NodeId, Entry]) -> bool:
+        """Return whether a peer is of another restore of the same data, which may stop the node."""
+
     def objection(self, peer: NodeId, entries: Mapping[NodeId, Entry], known: str) -> str | None:
         """Return why an unknown node cannot join, if it cannot."""
 
