@@ -5,6 +5,7 @@ A host reports what is read here to administrators, and knows nothing else about
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any
 
 import msgspec
@@ -26,6 +27,7 @@ class RaftState(msgspec.Struct, frozen=True):
     adopters: frozenset[NodeId]
     base: int
     matched: dict[NodeId, int]
+    committed: int | None = None  # which older runtimes do not report
 
 
 def reconfigurable(module: Module) -> bool:
@@ -44,7 +46,16 @@ def raft_state(module: Module, id: NodeId, code: Any) -> RaftState | None:
     term = getattr(code.term, "number", code.term)
     voters, learners, adopters = map(frozenset, (code.voters, code.learners, code.adopters))
     matched = {node: code.matched.get(node, 0) for node in (*code.responsive, id)}
-    return RaftState(term, code.leads, voters, learners, adopters, code.base, matched)
+    return RaftState(
+        term, code.leads, voters, learners, adopters, code.base, matched, code.committed
+    )
+
+
+def lags(code: Any, peers: Iterable[NodeId]) -> dict[NodeId, int]:
+    """Return how many committed entries each peer has not acknowledged; none unless it leads."""
+    if code.leads != code.id:
+        return {}
+    return {peer: max(0, code.committed - code.matched.get(peer, 0)) for peer in peers}
 
 
 def in_configuration(module: Module, code: Any, node: NodeId) -> bool:

@@ -65,9 +65,11 @@ def _print(members: list[MemberStatus], *, as_json: bool) -> None:
         data = [{**asdict(member), "status": member.state} for member in members]
         print(json.dumps(data, indent=2))
         return
-    rows = [("node", "role", "state", "answers", "address", "clients")]
+    rows = [("node", "role", "state", "answers", "address", "clients", "")]
     for m in members:
-        rows.append((m.id, m.role, m.state, "yes" if m.reachable else "no", m.address, m.clients))
+        lag = f"behind by {m.behind}{', needs a snapshot' * m.needs_snapshot}" if m.behind else ""
+        answers = "yes" if m.reachable else "no"
+        rows.append((m.id, m.role, m.state, answers, m.address, m.clients, lag))
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for row in rows:
         print("  ".join(map(str.ljust, row, widths)).rstrip())

@@ -63,13 +63,14 @@ from accordant_runtime.host.requests import Answers, Requests
 from accordant_runtime.host.restarts import PAUSED, beginning, paused_state, resume
 from accordant_runtime.host.sessions import Sessions
 from accordant_runtime.host.staging import Staging
-from accordant_runtime.host.statistics import MetricsServer, Statistics, Variables
+from accordant_runtime.host.statistics import Lag, MetricsServer, Statistics, Variables
 from accordant_runtime.host.steps import Steps
 from accordant_runtime.host.trace import Trace
 from accordant_runtime.host.upgrade import TYPES_ONLY, migrate
 from accordant_runtime.large_values import LARGE, large_parts
 from accordant_runtime.membership import nodes
 from accordant_runtime.outbox import Outbox
+from accordant_runtime.raft_state import reconfigurable
 from accordant_runtime.storage.counter_file import CountFile, read_count
 from accordant_runtime.storage.directory import APPLICATION, StorageError, is_full
 from accordant_runtime.storage.store import Identity, OtherVersion, SqliteStore, Store, notes_of
@@ -129,6 +130,8 @@ class Host:
         self.registry = CollectorRegistry()
         self.registry.register(self.statistics)
         self.registry.register(Variables(self))
+        if reconfigurable(module):
+            self.registry.register(Lag(self, self.statistics))
         self.logger = logger or node_logger(id)
         self.client_tls: ssl.SSLContext | None = None
         self._file = config

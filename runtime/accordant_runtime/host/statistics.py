@@ -26,6 +26,7 @@ from prometheus_client.utils import floatToGoString
 
 from accordant_runtime.contract import Role
 from accordant_runtime.host.config import Address, ConfigError
+from accordant_runtime.raft_state import lags
 
 _BATCHES: Final = (1, 2, 5, 10, 20, 50, 100, 200, 500, 1000)
 _SECONDS: Final = (0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.5, 1.0)
@@ -165,6 +166,22 @@ class Variables:
             if isinstance(value, int):
                 variables.add_metric([name], _sample(value))
         yield variables
+
+
+class Lag:
+    """Collects how far the peers of Raft's leader are behind it."""
+
+    def __init__(self, node: Coded, statistics: Statistics) -> None:
+        self._node, self._statistics = node, statistics
+
+    def collect(self) -> Iterator[Metric]:
+        """Yield the metric, for a registry."""
+        text = "Committed entries that a peer has not acknowledged to this leader."
+        family = GaugeMetricFamily("accordant_peer_lag_entries", text, labels=["peer"])
+        if (code := getattr(self._node, "code", None)) is not None:
+            for peer, lag in lags(code, list(self._statistics.connected)).items():
+                family.add_metric([peer], lag)
+        yield family
 
 
 def _sample(value: int) -> float:

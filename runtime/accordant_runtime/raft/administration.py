@@ -48,7 +48,11 @@ class _Waiting(Exception):
 
 @dataclass(frozen=True, slots=True)
 class MemberStatus:
-    """One node. `state` is leader, voter, learner, joined (neither yet), member, or removed."""
+    """One node. `state` is leader, voter, learner, joined (neither yet), member, or removed.
+
+    `behind` counts the leader's committed entries that it lacks, if both have answered. If it
+    `needs_snapshot`, the leader's log no longer has them.
+    """
 
     id: NodeId
     role: str
@@ -56,6 +60,8 @@ class MemberStatus:
     reachable: bool
     address: str
     clients: str
+    behind: int | None = None
+    needs_snapshot: bool = False
 
 
 class Administration:
@@ -108,8 +114,14 @@ class Administration:
                 return "leader"
             return "voter" if id in raft.voters else "learner" if id in raft.learners else "joined"
 
+        def lag(id: NodeId) -> tuple[int | None, bool]:
+            own = views[id].raft if id in views else None
+            if not (leader and raft and own) or own.committed is None or raft.committed is None:
+                return None, False
+            return max(0, raft.committed - own.committed), own.committed < raft.base
+
         return [
-            MemberStatus(id, e.role, state(id), id in views, e.address, e.clients)
+            MemberStatus(id, e.role, state(id), id in views, e.address, e.clients, *lag(id))
             for id, e in sorted(self._entries.items())
         ]
 

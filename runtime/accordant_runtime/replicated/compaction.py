@@ -47,6 +47,8 @@ class Compactor(Generic[M]):
         self._again = inf  # when to try once more what has failed
         self._size = 0  # of the state that was handed over
         self._kept: bytes | None = None  # the last image that the protocol has
+        self._damaged: bytes | None = None  # an image of which a file cannot be read
+        self._renewing = False
         self._writing: asyncio.Task[None] | None = None
         self._has(0)
 
@@ -74,6 +76,23 @@ class Compactor(Generic[M]):
         if self._writing is None and (self._entries or self._loop.time() > self._again):
             self._begin(machine)
 
+    def needs(self, name: str) -> bool:
+        """Whether a file belongs to the last image."""
+        return any(file.sha256 == name for file in self._snapshots.files_of(self._kept))
+
+    def renew(self) -> bool:
+        """Replace the last image after the next entry. Return False if that has failed before."""
+        failed = self._damaged is self._kept and not self._renewing and self._writing is None
+        self._renewing |= failed or self._damaged is not self._kept
+        self._damaged = self._kept
+        return not failed
+
+    def applied(self, machine: M) -> None:
+        """Note that an entry was applied. The protocol takes only an image of a later index."""
+        if self._renewing and self._writing is None:
+            self._renewing = False
+            self._begin(machine)
+
     def room_needed(self) -> tuple[int, bool]:
         """Return how many bytes the next image may take, and whether it is being written."""
         return self._size, self._writing is not None
@@ -86,11 +105,13 @@ class Compactor(Generic[M]):
 
     async def _hand_over(self, index: int, capture: Capture) -> None:
         try:
-            state, size = await capture.write(self._files, self._kept, self._options.part_bytes)
+            previous = None if self._kept is self._damaged else self._kept
+            state, size = await capture.write(self._files, previous, self._options.part_bytes)
             # It is ignored if the node was sent a later image meanwhile.
             keep = self._node.module.REQUESTS["Keep"]
             if await self._node.request(keep(index, state)):
                 self._kept, self._again = state, inf
+                self._damaged = state if self._renewing else None
                 self._has(size)
                 self._sweep()
         except HostError:

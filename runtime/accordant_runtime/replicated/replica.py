@@ -36,7 +36,7 @@ class Replica(Generic[M]):
         self._snapshots = snapshots
         self.machine = snapshots.empty(0)
         self.files = Files(node.directory / "state", send)
-        self._compactor = Compactor(node, loop, options, self.files, snapshots)
+        self.compactor = Compactor(node, loop, options, self.files, snapshots)
         self._loading: Loading[M] | None = None
         self._restored = restored
         self._apply = apply
@@ -62,17 +62,17 @@ class Replica(Generic[M]):
         commands: Sequence[Arguments] | None,
     ) -> list[Any] | None:
         """Apply an entry of the log; see `StateMachine.apply`."""
-        self._compactor.grow(self.machine, len(body) if isinstance(body, bytes) else 0)
+        self.compactor.grow(self.machine, len(body) if isinstance(body, bytes) else 0)
         return self.machine.apply(index, body, header, commands)
 
     def room_needed(self) -> tuple[int, bool]:
         """Return how many bytes the next state may take, and whether it is being written."""
-        return self._compactor.room_needed()
+        return self.compactor.room_needed()
 
     def relieve(self) -> None:
         """Take a snapshot soon, if there are entries since the last one."""
         if self._loading is None:
-            self._compactor.relieve(self.machine)
+            self.compactor.relieve(self.machine)
 
     def prepare(self, peer: str, state: object) -> asyncio.Future[bool] | None:
         """Get the files that a state needs from another node; None if there are none to get."""
@@ -99,7 +99,7 @@ class Replica(Generic[M]):
             )
         else:
             self._go_on_from(self._snapshots.read(state))
-        self._compactor.restored(state)
+        self.compactor.restored(state)
 
     def _go_on_from(self, machine: M) -> None:
         self.machine = machine
@@ -113,7 +113,7 @@ class Replica(Generic[M]):
 
     def stop(self) -> None:
         """Give up what is under way."""
-        self._compactor.stop()
+        self.compactor.stop()
         self.files.stop()
         if self._loading is not None:
             self._loading.stop()

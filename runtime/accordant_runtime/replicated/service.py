@@ -35,7 +35,7 @@ from itertools import count
 from math import inf
 from struct import Struct
 from struct import error as struct_error
-from typing import Any, Final, Generic
+from typing import Any, Final, Generic, cast
 
 from prometheus_client import Counter
 
@@ -54,9 +54,10 @@ from accordant_runtime.replicated.batch import (
 from accordant_runtime.replicated.clock import Clock
 from accordant_runtime.replicated.disk import Disk
 from accordant_runtime.replicated.machine import M, Snapshots
-from accordant_runtime.replicated.members import is_member
+from accordant_runtime.replicated.members import is_member, voters
 from accordant_runtime.replicated.pace import Pace
 from accordant_runtime.replicated.replica import Replica
+from accordant_runtime.replicated.snapshot_files import ImageError
 from accordant_runtime.replicated.submissions import Submissions
 from accordant_runtime.replicated.tuning import Tuning
 from accordant_runtime.replicated.waiting import (
@@ -198,6 +199,7 @@ class Service(ABC, Generic[M]):
         self.replica = Replica(
             node, self.loop, self.options, self.send, self._went_on, self._apply, self._snapshots
         )
+        self.replica.files.damaged = self._damaged
         self.disk = Disk(
             node, self.loop, self.replica.room_needed, self.replica.relieve, self.metrics
         )
@@ -500,6 +502,7 @@ class Service(ABC, Generic[M]):
         commands = None if batch is None else batch.commands
         results = self.replica.apply(index, body, header, commands)
         self._changed()
+        self.replica.compactor.applied(self.machine)
         # Only now, so that its clients still wait if the node has failed in the entry.
         batch = batch and self._batches.pop(batch.header.number, None)
         if self._forwarded and header is not None:
@@ -524,6 +527,21 @@ class Service(ABC, Generic[M]):
     def prepare(self, peer: str, message: Any) -> asyncio.Future[bool] | None:
         """Get the files of a state that another node sends; see host/admission.py."""
         return self.replica.prepare(peer, message.state)
+
+    def _damaged(self, name: str, error: ImageError) -> None:
+        """Replace a snapshot that another node cannot get, or else let another voter lead."""
+        compactor, node = self.replica.compactor, self.node
+        if self._stopping or not compactor.needs(name):
+            return  # the other node asks for a snapshot that has been replaced
+        effect, code = "a new one is taken from the state in memory", cast(Any, node.code)
+        others = set(voters(node)) - {node.id}
+        if not compactor.renew() and others and "Transfer" in node.module.REQUESTS:
+            heir = max(sorted(others), key=lambda id: code.matched.get(id, 0))
+            effect = f"no new one could be taken, so {heir} is asked to lead"
+            node.request(node.module.REQUESTS["Transfer"](heir))
+        node.logger.error("snapshot damaged", reason=str(error), effect=effect)
+        self._propose([], [], self.loop.time() + self.options.patience)
+        self._go_on()
 
     def _restored(self, state: object) -> None:
         """Go on from a state, in place of entries; `ImageError` if it is none."""

@@ -61,6 +61,7 @@ class Files:
     """The files in a directory, which is made when it is needed.
 
     `send` sends bytes to the service on another node, and says whether that was possible.
+    `damaged` is called with a file that another node has asked for, and why it cannot be read.
     """
 
     def __init__(self, directory: Path, send: Callable[[str, bytes], bool]) -> None:
@@ -68,6 +69,7 @@ class Files:
             path.unlink()
         self._directory = directory
         self._send = send
+        self.damaged: Callable[[str, ImageError], None] = lambda *_: None
         self._fetched: dict[str, asyncio.Future[bool]] = {}  # what other nodes were asked for
         self._needed: dict[int, Collection[str]] = {}  # by what is under way
         self._removed: set[str] = set()  # what is about to go
@@ -82,7 +84,7 @@ class Files:
         return name not in self._removed and (self._directory / name).exists()
 
     async def write(self, data: bytes) -> str:
-        """Write a file, if there is none like it; return its name when it is durable."""
+        """Write a file, unless an intact one is there; return its name when it is durable."""
         return await asyncio.to_thread(self._write, data)
 
     def _write(self, data: bytes) -> str:
@@ -90,7 +92,9 @@ class Files:
         path = self._directory / name
         while name in self._removed:
             sleep(0.001)  # in a thread
-        if not path.exists():
+        try:
+            self._read(File(name, 0, 0))
+        except ImageError:
             self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
             self._check_room(len(data))
             draft = path.with_suffix(f".{get_ident()}.new")  # two threads may write equal data
@@ -200,8 +204,9 @@ class Files:
     async def _give(self, peer: str, name: str) -> None:
         try:
             data = await self.read(File(name, 0, 0)) if name.isalnum() else b""
-        except ImageError:
+        except ImageError as error:
             data = b""
+            self.damaged(name, error)
         with suppress(TimeoutError):  # the peer asks again
             async with asyncio.timeout(PATIENCE):
                 await self._post(peer, GIVE + name.encode() + data)
