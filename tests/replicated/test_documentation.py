@@ -16,7 +16,7 @@ from accordant_runtime import replicated
 from tests.manual import blocks
 from tests.replicated.clusters import Replicas, addresses, run, until
 
-PROGRAM, VERSIONS, LOCKS = blocks("docs/embedding.md#replicated-classes", "python")
+PROGRAM, CHECK, VERSIONS, LOCKS = blocks("docs/embedding.md#replicated-classes", "python")
 
 
 @pytest.mark.ci

@@ -114,6 +114,17 @@ def _renamed(function: Any) -> Any:
 
 Renamed = type("Renamed", (), {n: _renamed(f) for n, f in vars(Shop).items() if callable(f)})
 
+
+def next_version(number: int, previous: type, kept: frozenset[str]) -> type:
+    """Return a version of `Shop` whose `upgrade` sets only some attributes."""
+
+    def upgrade(self: Shop, old: Shop) -> None:
+        vars(self).update({name: getattr(old, name) for name in kept})
+
+    class_ = type("Shop", (Shop,), {"upgrade": upgrade})
+    return replicated.version(number, previous=previous)(class_)
+
+
 ITEMS, NODES = st.integers(0, 3), st.integers(0, 2)
 CALLS = st.lists(
     st.tuples(NODES, st.sampled_from(["order", "delay", "refuse"]), ITEMS), min_size=2, max_size=6
@@ -135,6 +146,11 @@ class Model(RuleBasedStateMachine):
         super().__init__()
         self.loop, self.directory = asyncio.Runner(), tempfile.TemporaryDirectory()
         self.nodes, self.plain = Replicas(Path(self.directory.name), self.size), Shop()
+        self.version = 1
+
+    def deployed(self, class_: type) -> type:
+        """Return a variant of `Shop` in the version that the cluster has reached."""
+        return replicated.version(self.version)(type(class_.__name__, (class_,), {}))
 
     def teardown(self) -> None:
         with self.directory, self.loop:
@@ -182,7 +198,9 @@ class Model(RuleBasedStateMachine):
 
     async def call(self, node: int, method: str, item: int) -> None:
         reports = self.service(self.id(node))._reports
-        await until(lambda: not reports.lacking(1, method, 1, ()))  # a rollback is news at first
+        await until(
+            lambda: not reports.lacking(self.version, method, 1, ())
+        )  # a rollback is news at first
         call = getattr(self.nodes[self.id(node)], method)(item)
         try:
             expected = getattr(self.plain, method)(item)
@@ -210,7 +228,7 @@ class Model(RuleBasedStateMachine):
         await self.make(calls)
         ids = list(self.nodes.cluster) if node is None else [self.id(node)]
         await self.nodes.stop(*ids, kill=kill)
-        await self.nodes.start(Shop, *ids)
+        await self.nodes.start(self.deployed(Shop), *ids)
 
     @rule(
         node=NODES,
@@ -231,7 +249,7 @@ class Model(RuleBasedStateMachine):
             await self.agree([id])
             await self.nodes.stop(id, kill=kill)
             try:
-                await self.nodes.start(class_, id)
+                await self.nodes.start(self.deployed(class_), id)
                 await self.agree([id])
             except HostError as error:
                 if class_ is Canary or not re.search("No data is lost|previous code", str(error)):
@@ -240,7 +258,7 @@ class Model(RuleBasedStateMachine):
                 await self.compact(id)
             if id in self.nodes:
                 await self.nodes.stop(id, kill=kill)
-            await self.nodes.start(Shop, id)
+            await self.nodes.start(self.deployed(Shop), id)
 
     @rule(node=NODES, class_=st.sampled_from([NewParameter, Stricter, Shop]))
     @on_loop
@@ -253,11 +271,32 @@ class Model(RuleBasedStateMachine):
                 assert "diverged" in await self.nodes.failure(one)
         await self.nodes.stop()
         self.plain.voucher, index = chosen.machine.instance.voucher, chosen.machine.index
-        await self.nodes.start(class_, repair_from=id)
+        await self.nodes.start(self.deployed(class_), repair_from=id)
         await until(lambda: all(self.nodes.code(one).base > index for one in self.nodes))
         await self.agree(list(self.nodes))
         await self.nodes.stop()
-        await self.nodes.start(Shop)
+        await self.nodes.start(self.deployed(Shop))
+
+    @rule(omitted=st.frozensets(st.sampled_from([*vars(Shop())]), max_size=2), calls=CALLS)
+    @on_loop
+    async def upgrade_some_attributes(self, omitted: frozenset[str], calls: list[Any]) -> None:
+        """The switch happens exactly if the attributes that `upgrade` omits hold no data."""
+        await self.make(calls)
+        await self.nodes.stop()
+        kept, following = frozenset(vars(self.plain)) - omitted, self.version + 1
+        await self.nodes.start(next_version(following, self.deployed(Shop), kept))
+        services = [self.service(id) for id in self.nodes]
+        if any(getattr(self.plain, name) for name in omitted):
+            await until(lambda: any(one._upgrade_at for one in services))
+            assert {one.machine.version for one in services} <= {0, self.version}
+        else:
+            await until(lambda: all(one.machine.version == following for one in services))
+            self.version = following
+            for id in self.nodes:
+                await self.compact(id)
+        await self.agree(list(self.nodes))
+        await self.nodes.stop()
+        await self.nodes.start(self.deployed(Shop))
 
 
 @pytest.mark.ci

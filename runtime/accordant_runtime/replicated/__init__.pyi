@@ -1,6 +1,8 @@
+from accordant_runtime.replicated.checking import check
 from accordant_runtime.replicated.classes import read, version
 from accordant_runtime.replicated.determinism import now, random, uuid4
 from accordant_runtime.replicated.errors import (
+    CheckFailed,
     ClassError,
     LeaseLost,
     RemoteError,
@@ -12,6 +14,7 @@ from accordant_runtime.replicated.proxy import blocking, host, start
 from accordant_runtime.replicated.tuning import Tuning
 
 __all__ = [
+    "CheckFailed",
     "ClassError",
     "Election",
     "Lease",
@@ -22,6 +25,7 @@ __all__ = [
     "Unavailable",
     "Uncertain",
     "blocking",
+    "check",
     "host",
     "now",
     "random",

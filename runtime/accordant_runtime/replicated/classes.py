@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import inspect
+import re
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Mapping
+from contextlib import suppress
 from enum import Enum
 from functools import cached_property, lru_cache
+from hashlib import sha256
 from inspect import Parameter
 from typing import Any, TypeAlias, TypeVar
 
@@ -14,6 +17,7 @@ from accordant_runtime.payloads import PayloadError, blank
 from accordant_runtime.replicated import determinism, shapes, source, state
 from accordant_runtime.replicated.determinism import now as now
 from accordant_runtime.replicated.errors import ClassError
+from accordant_runtime.replicated.outside import Outside
 
 _F = TypeVar("_F", bound=Callable[..., Any])
 _C = TypeVar("_C", bound=type)
@@ -32,7 +36,8 @@ def version(number: int, *, previous: Callable[[], object] | None = None) -> Cal
     """Mark a class as version `number`. An unmarked class is version 1.
 
     `previous` runs until all members have this version. Then a new instance takes its attributes,
-    or gets it as the argument of `upgrade(self, old)` if it has that method.
+    or gets it as the argument of `upgrade(self, old)` if it has that method. That method must
+    account for each attribute that holds data, or `previous` keeps running.
     """
     if type(number) is not int or number < 1:
         raise ClassError(f"a version is a positive integer, not {number!r}")
@@ -149,6 +154,7 @@ class Class:
 
     def unsaved(self) -> list[str]:
         """Return the mutable values that belong to this class or one that it uses."""
+        own = source.own_methods(self.kind)
         return [
             f"{kind.__name__}.{name}"
             for kind in source.used_classes(self.kind)
@@ -156,7 +162,33 @@ class Class:
             if not (name.isupper() or name.startswith("__") or issubclass(kind, Enum | tuple))
             and not (kind is self.kind and name in self.initial)
             and shapes.is_mutable(member)
+            # The user can neither move nor rename a library's, such as pydantic's `model_config`.
+            and not any(
+                name in vars(base) and source.is_library(base.__module__, own)
+                for base in kind.__mro__
+            )
         ]
+
+    @cached_property
+    def outside(self) -> Outside:
+        """The variables that calls can change although no snapshot holds them."""
+        return Outside(self.kind)
+
+    def fingerprint(self, method: str) -> tuple[bytes, bytes]:
+        """Return digests of the code that a method may run, and of the constants that it names."""
+        functions, constants = source.called(self.kind, method), set()
+        members = [source.members(kind) for kind in source.used_classes(self.kind)]
+        for function in functions:
+            names = source.names(function)
+            values = [value for value, _ in source.references(function)]
+            for value in values + [one[name] for one in members for name in names & one.keys()]:
+                with suppress(PayloadError):  # it is not data
+                    constants.add(state.save({"": value}, comparing=True)[""])
+        # Code that a library generates, such as the `__hash__` of attrs, may differ in each run.
+        written = [
+            f for f in functions if not re.match("<(?!string|stdin)", f.__code__.co_filename)
+        ]
+        return source.digest(written), sha256(b"".join(sorted(constants))).digest()[:16]
 
     def save(self, instance: object, *, comparing: bool = False) -> dict[str, bytes]:
         """Encode each attribute; one that was deleted is empty. Raises `PayloadError`."""
@@ -242,6 +274,47 @@ class Class:
             if name not in gone:
                 shapes.assign(instance, name, value)
         return instance
+
+    def holding_data(self, instance: object) -> set[str]:
+        """Return the attributes that differ from a new object's. Raises `PayloadError`."""
+        saved = self.save(instance, comparing=True)
+        return {name for name, one in saved.items() if one and one != self._new[True].get(name)}
+
+    def try_upgrade(self, old: object, previous: Class, time: int) -> None:
+        """Upgrade copies of an instance. Raises what `upgrade` does, or that it would lose data."""
+        changed = previous.changed(saved := previous.save(old))
+
+        def trial(without: str | None = None) -> dict[str, bytes]:
+            with determinism.at(time):
+                copy = previous.restore(saved, changed)
+                if without is not None:
+                    object.__delattr__(copy, without)
+                return self.save(self.upgraded(copy, previous), comparing=True)
+
+        def is_used(name: str) -> bool:
+            try:
+                return trial(without=name) != result
+            except Exception:
+                return True
+
+        if not self.migrates:
+            self.check_takes(changed)
+        result = trial()
+        if not self.migrates:
+            return
+        code = list(source.functions(source.members(self.kind)["upgrade"]))
+        named = {name for function in code for name in source.names(function)}
+        before, lost = previous.save(old, comparing=True), []
+        for name in sorted(previous.holding_data(old) - self.dropped - source.assigned_in(code)):
+            if name not in self.declared:
+                if name not in named and not is_used(name):
+                    lost.append(f"for `{name}`, convert `old.{name}` or write `del old.{name}`")
+            elif result.get(name) != before[name] and (
+                result.get(name) == self._new[True].get(name) or not is_used(name)
+            ):
+                lost.append(f"for `{name}`, write `self.{name} = old.{name}` or assign a new value")
+        if lost:
+            raise PayloadError(f"{self.name}.upgrade would lose data: {'; '.join(lost)}")
 
     def upgraded(self, old: object, previous: Class, *, live: bool = False) -> Any:
         """Return the instance that succeeds one of the previous version; a trial unless `live`."""

@@ -33,6 +33,10 @@ class ClassError(AccordantError, TypeError):
     """A class cannot be replicated."""
 
 
+class CheckFailed(AccordantError, AssertionError):
+    """`check` has found calls after which replicas differ."""
+
+
 class LeaseLost(AccordantError):
     """A lock expired before the end of its `with` block."""
 

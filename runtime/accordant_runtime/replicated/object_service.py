@@ -22,9 +22,15 @@ from accordant_runtime.payloads import PayloadError, encode
 from accordant_runtime.replicated import source, state
 from accordant_runtime.replicated.audit import Audit
 from accordant_runtime.replicated.batch import Arguments, Header
+from accordant_runtime.replicated.budget import Budget
 from accordant_runtime.replicated.classes import Class, mismatch
-from accordant_runtime.replicated.determinism import at
-from accordant_runtime.replicated.errors import ReplicaError, Unavailable, Uncertain, as_payload
+from accordant_runtime.replicated.errors import (
+    ReplicaError,
+    Unavailable,
+    Uncertain,
+    as_payload,
+    described,
+)
 from accordant_runtime.replicated.members import is_member, voters
 from accordant_runtime.replicated.objects import (
     CALL,
@@ -48,6 +54,8 @@ TICK: Final = 0.5
 _REPORT: Final = b"H"
 _SHARE: Final = 50
 """The time between two checks is at least so many times the cost of one."""
+_QUICK: Final = 0.005
+"""Seconds. Digests that cost no more are stored after every entry, as far as the budget allows."""
 _LAST_WORDS: Final = 0.1
 """Seconds for a diverged replica's report to leave, so that the others can judge themselves."""
 _encode: Final = msgspec.msgpack.Encoder().encode
@@ -120,11 +128,18 @@ class ObjectService(Service[ObjectMachine]):
         self._lock = threading.Lock()  # for `_scheduled` and `ended`
         self._scheduled = False
         methods = {version: class_.methods for version, class_ in classes.items()}
+        self._outsides = [class_.outside for class_ in classes.values()]  # before the node runs
+        self._fingerprints = {
+            version: {name: class_.fingerprint(name) for name in class_.writes}
+            for version, class_ in classes.items()
+        }
         self._report = Report(list(classes), methods=methods)
         self._checked_changes = -1  # so that a node that starts is compared at once
         self._check_at = self._upgrade_at = self._cost = 0.0
         self._proposing = self._admitting = False
         self._replaced = False  # whether another node's snapshot has replaced a diverged state
+        self._budget, self._noted_changes = Budget(), 0
+        self._warned: set[str] = set()
         self._greeted: set[str] = set()
         self._repaired = self._compact_from = 0
 
@@ -135,7 +150,9 @@ class ObjectService(Service[ObjectMachine]):
         self._audit = Audit(node.id, self.loop.time)
         self._reports = Reports(node, self.loop.time)
         code = b"".join(source.fingerprint(class_.kind) for class_ in self.classes.values())
-        self._replay = replay = Replay(node, code, self._repair_from, self.clock.now)
+        self._replay = replay = Replay(
+            node, code, self._repair_from, self.clock.now, self._fingerprints
+        )
         self._format.allowed = not replay.replaying
         if self.machine.class_.dropped:
             self._compact_from = self._base + 1
@@ -174,7 +191,7 @@ class ObjectService(Service[ObjectMachine]):
         await super().stop()
         self._replay.outcomes.close()
         if self._is_sound() and not getattr(self.node, "failed", False) and self._note():
-            self._replay.keep(self.machine)
+            self._replay.stopped(self.machine)
 
     def end(self, reason: str) -> None:
         """Fail all calls, now and from now on."""
@@ -330,7 +347,7 @@ class ObjectService(Service[ObjectMachine]):
         own = maker[:2] == (self.node.id, self.incarnation)
         self.machine.answers = own or maker in self._forwarded
         if index > self.machine.index:
-            self._replay.begin(index, header, body)
+            self._replay.begin(index, header, body, self.machine)
 
     def _changed(self) -> None:
         machine, replay = self.machine, self._replay
@@ -352,6 +369,21 @@ class ObjectService(Service[ObjectMachine]):
                 self._audit.add(self.node.id, machine.index, replay.record.digests)
                 self._tell()
                 self._judge()
+        quick = self._cost < _QUICK and self._budget.is_left
+        if quick and machine.changes != self._noted_changes and self._is_sound():
+            self._noted_changes = machine.changes
+            with self._budget.spending(), suppress(PayloadError):  # the next check reports it
+                replay.note(machine)
+        self._warn()
+
+    def _warn(self) -> None:
+        """Log once each variable that a call has changed although no snapshot holds it."""
+        for name, place in (one for outside in self._outsides for one in outside.found.items()):
+            if name not in self._warned:
+                self._warned.add(name)
+                advice = "a restart resets it; if results or state depend on it, keep it in `self`"
+                event = "a call changed state that is not in snapshots"
+                self.node.logger.warning(event, name=name, place=place, advice=advice)
 
     def _note(self) -> bool:
         """Store the digests of the present state; False if it has none."""
@@ -396,6 +428,7 @@ class ObjectService(Service[ObjectMachine]):
         self._ticking = self.loop.call_later(TICK, self._tick)
         self._tell()
         self._judge()
+        self._warn()
         self._replay.outcomes.forget(self._base)
         if self._compact_from > self._base and self._format.allowed:
             self.replica.relieve()  # so that no node needs the entries before it again
@@ -420,15 +453,15 @@ class ObjectService(Service[ObjectMachine]):
                 self.node.fail(ReplicaError(f"no repair from this node: {error}"))
                 return None
         leads = leader == self.node.id
-        if leads and self._is_sound() and (version := self._upgrade()):
-            return [UPGRADE, b"%d" % version, b"%d" % machine.version, b""]
+        if leads and self._is_sound() and (upgrade := self._upgrade()):
+            return upgrade
         changed = machine.changes != self._checked_changes and self.loop.time() >= self._check_at
         if changed and not replay.record.diverged and (leads or self._checked_changes < 0):
             return [CHECK, self.version, b"", b""]
         return None
 
-    def _upgrade(self) -> int | None:
-        """Return the next version, if all members have it and a trial on a copy succeeds."""
+    def _upgrade(self) -> Arguments | None:
+        """Return the switch to the next version, if all members have it and a trial succeeds."""
         machine, now = self.machine, self.loop.time()
         version = min((one for one in self.classes if one > machine.version), default=None)
         if not machine.version or version is None or now < self._upgrade_at:
@@ -437,15 +470,13 @@ class ObjectService(Service[ObjectMachine]):
             return None
         old, new = machine.class_, self.classes[version]
         try:
-            with at(machine.time):
-                changed = old.changed(saved := old.save(machine.instance))
-                if not new.migrates:
-                    new.check_takes(changed)
-                new.save(new.upgraded(old.restore(saved, changed), old))
+            new.try_upgrade(machine.instance, old, machine.time)
+            tried = state.dumps(sorted(old.holding_data(machine.instance))) if new.migrates else b""
         except BaseException as error:
             if is_interrupt(error):
                 raise
             self._upgrade_at = now + RECENT
-            self.node.logger.error("upgrade failed", stays_at=machine.version, exc_info=error)
+            about = {"stays_at": machine.version, "reason": described(error)}
+            self.node.logger.error("upgrade failed", **about, exc_info=error)
             return None
-        return version
+        return [UPGRADE, b"%d" % version, b"%d" % machine.version, tried]

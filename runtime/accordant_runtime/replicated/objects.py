@@ -57,6 +57,8 @@ LEASE: Final = b"lease"
 CHECK: Final = b"check"
 """Replicas compare their states after this entry."""
 UPGRADE: Final = b"upgrade"
+"""If it has `arguments`, they are the attributes that held data in the leader's trial. The entry
+does nothing if another one holds data by now, since the trial has not shown that it is kept."""
 REPAIR: Final = b"repair"
 """Replaces the state by `arguments`, unless it has changed since they were saved."""
 
@@ -161,7 +163,7 @@ class ObjectMachine:
             return _reply(*_run(self.leases, name, command[3]))
         if kind == CHECK:
             self.checked = self.index
-        elif kind == UPGRADE and int(name) == self.version:
+        elif kind == UPGRADE and int(name) == self.version and self._was_tried(command[3]):
             self._upgrade(version)
         elif kind == REPAIR and int(name) == self.changes:
             leases = self.leases  # which no user code touches, and which may have changed
@@ -183,7 +185,7 @@ class ObjectMachine:
         if name not in class_.methods:
             self.failed[position] = Failed(name, f"which {class_.name} lacks on this node", False)
             return self._missing(name)
-        result, error = _run(self.instance, name, arguments)
+        result, error = self._run(name, arguments)
         try:
             problem = watch.after(class_, self.instance, watched)
         except Exception as unexpected:
@@ -204,6 +206,13 @@ class ObjectMachine:
             )
         return _reply(result, error)
 
+    def _run(self, name: str, arguments: bytes) -> tuple[object, BaseException | None]:
+        outside = self.class_.outside
+        before = outside.before(self.instance, name)
+        ended = _run(self.instance, name, arguments)
+        outside.after(self.instance, name, before)
+        return ended
+
     def _become(self, version: int) -> None:
         if version not in self.classes:
             advice = (
@@ -213,6 +222,14 @@ class ObjectMachine:
             )
             raise ReplicaError(f"the data needs version {version} of {self.class_.name}: {advice}")
         self.version, self.class_, self._watch = version, self.classes[version], Watch()
+
+    def _was_tried(self, arguments: bytes) -> bool:
+        try:
+            return not arguments or self.class_.holding_data(self.instance).issubset(
+                state.loads(arguments)
+            )
+        except PayloadError:  # a call since the trial has stored a value that cannot be saved
+            return False
 
     def _upgrade(self, version: int) -> None:
         previous = self.class_
@@ -249,7 +266,7 @@ class ObjectMachine:
         with ExitStack() as stack:
             with suppress(Exception):  # the call that stored the value has reported it
                 stack.enter_context(self._watch.reading(class_, instance))
-            return _reply(*_run(instance, text, arguments))
+            return _reply(*self._run(text, arguments))
 
     def save(self) -> bytes:
         """Return the state as bytes; raises `PayloadError`."""

@@ -1,9 +1,12 @@
 """Holds a replica to its own past, so that changed code cannot give the log another meaning.
 
-Three things are stored beside the log. `digests` has the last comparison's record (audit.py), and
+These files are stored beside the log. `digests` has the last comparison's record (audit.py), and
 `outcomes` says which calls raised (outcomes.py): a replay must reproduce both. `own` is the state
 itself, written when the node diverges, stops or is repaired. A repair starts from it, because
 no replay can reproduce the state of a class that was not deterministic.
+
+A node that is killed may leave calls that no record covers. So until it stops gracefully, `methods`
+has the fingerprint of each method, and such a call is replayed only by the same code.
 """
 
 from __future__ import annotations
@@ -30,6 +33,9 @@ from accordant_runtime.replicated.objects import (
 from accordant_runtime.replicated.outcomes import Outcomes
 from accordant_runtime.replicated.snapshot_files import ImageError
 
+Fingerprints = dict[int, dict[str, tuple[bytes, bytes]]]
+"""By version and method; see `Class.fingerprint`."""
+
 ADVICE: Final = (
     "A method is not deterministic or was changed without a new version, or a read changes the "
     "state. See `Diverging replicas` in docs/embedding.md"
@@ -46,11 +52,17 @@ _NOT_REPRODUCED: Final = (
 class Replay:
     """The past of `node`. `code` is the fingerprint of its class, `now` gives the log's time.
 
+
     While `repair_from` names another node, a difference only marks the record as diverged.
     """
 
     def __init__(
-        self, node: Node, code: bytes, repair_from: str | None, now: Callable[[], int]
+        self,
+        node: Node,
+        code: bytes,
+        repair_from: str | None,
+        now: Callable[[], int],
+        methods: Fingerprints,
     ) -> None:
         self._node, self._code, self._started = node, code, now()
         self.repair_from = repair_from
@@ -62,6 +74,57 @@ class Replay:
         self._entry: tuple[int, int] | None = None  # the index and time of the one being applied
         self._body, self._waived = b"", False
         self._unchecked: tuple[int, int] | None = None  # first and last entry of replayed calls
+        self._methods, self._killed = methods, Fingerprints()
+        with suppress(FileNotFoundError, ValueError, msgspec.DecodeError):
+            data = (node.directory / "methods").read_bytes()
+            self._killed = msgspec.msgpack.decode(data, type=Fingerprints)
+        last: int = node.code.last  # type: ignore[attr-defined]  # Raft's
+        self._uncovered: range | None = range(self.record.index + 1, last + 1)
+        self._pass(0)
+
+    def _pass(self, index: int) -> None:
+        """Store the fingerprints, once all entries of the last run have been replayed."""
+        if self._uncovered is None or self.replaying or index + 1 < self._uncovered.stop:
+            return
+        self._uncovered, data = None, msgspec.msgpack.encode(self._methods)
+        with suppress(OSError):  # a full disk, which is reported
+            audit.write(self._node.directory / "methods", data, durable=True)
+
+    def stopped(self, machine: ObjectMachine) -> None:
+        """Store the state at a graceful stop, when the record covers all calls."""
+        self.keep(machine)
+        if self._uncovered is None:
+            with suppress(OSError):
+                (self._node.directory / "methods").unlink()
+
+    def _check_code(self, index: int, time: int, version: int) -> None:
+        """Stop at a call that no record covers, if its method has changed since it was made."""
+        if index not in (self._uncovered or ()) or time >= self._started:
+            return
+        if self.repair_from is not None or self._waived:
+            return
+        with suppress(BatchError):
+            for command in read_commands(self._body):
+                method, running = method_of(command) or "", version or int(command[1])
+                before = self._killed.get(running, {}).get(method)
+                now = self._methods.get(running, {}).get(method)
+                if not (before and now) or before == now:
+                    continue
+                if before[0] == now[0]:  # a value such as a process id differs in each run
+                    self._node.logger.error(
+                        "a call is replayed with other constants",
+                        index=index,
+                        method=method,
+                        effect="if they affect the state, it differs from what callers saw",
+                    )
+                    del self._killed[running][method]
+                else:
+                    self._stop(
+                        f"entry {index} of the log calls `{method}`, which was changed, and the "
+                        "last run ended before it stored a digest to check the replay with. No "
+                        "data is lost. Start the node with the previous code, and stop it "
+                        "gracefully. A change to what a method does needs a new version"
+                    )
 
     def own_state(self, base: int) -> bytes | None:
         """Return the snapshot to start from, if the log after `base` is not to be replayed."""
@@ -110,10 +173,12 @@ class Replay:
         self.replaying, self.repair_from = False, None
         self._store(Record())
 
-    def begin(self, index: int, header: Header, body: bytes) -> None:
-        """Prepare for an entry."""
+    def begin(self, index: int, header: Header, body: bytes, machine: ObjectMachine) -> None:
+        """Prepare for an entry; `ReplicaError` if the node must stop."""
         entry = self._entry = index, header.time
         self._body = body
+        if entry not in self.outcomes.known and index not in machine.skip:
+            self._check_code(*entry, machine.version)
         if self.repair_from == self._node.id and (
             entry in self.outcomes.known or header.time < self._started
         ):
@@ -121,6 +186,7 @@ class Replay:
                 if any(map(method_of, read_commands(body))):
                     self._unchecked = self._unchecked[0] if self._unchecked else index, index
         if entry in self.outcomes.known and self.outcomes.known[entry] is None:
+            self._killed = {}  # no later call was answered, and this one may need other code
             with suppress(BatchError):
                 for method in sorted({*filter(None, map(method_of, read_commands(body)))}):
                     advice = f"if that happens again: {skipping(index, method)}"
@@ -138,10 +204,13 @@ class Replay:
             self._check_entry(machine, before)
             if before is None:
                 self.outcomes.end([*machine.failed, *machine.skipped])
+            else:
+                self._check_code(*entry, machine.version)
         if self.replaying and machine.index >= self.record.index:
             self.replaying = False
             if (machine.index, machine.time) == (self.record.index, self.record.time):
                 self._check_state(machine)
+        self._pass(machine.index)
 
     def _check_entry(self, machine: ObjectMachine, before: frozenset[int] | None) -> None:
         index, chosen = machine.index, self.repair_from == self._node.id

@@ -225,11 +225,23 @@ def declared(kind: Any) -> dict[str, Any]:
     if fields is None:
         created = source.assigned(kind, only="__init__") - constants.keys()
         annotated = (name for base in kind.__mro__ for name in getattr(base, "__annotations__", ()))
-        fields = dict.fromkeys(created, REQUIRED)
+        fields = dict.fromkeys([*created, *_model_fields(kind)], REQUIRED)
         constants |= dict.fromkeys(annotated)
+    # The default of a pydantic dataclass's field may be only a description of the field.
+    fields |= {name: REQUIRED for name, one in fields.items() if type(one).__name__ == "FieldInfo"}
     found = dict.fromkeys([*constants, *source.assigned(kind)], OPTIONAL) | fields
     hidden = source.hidden(kind)
     return {name: default for name, default in found.items() if name not in hidden}
+
+
+def _model_fields(kind: type) -> list[str]:
+    """Return the fields of a class of attrs or pydantic, whose constructors do not show them."""
+    members = source.members(kind)
+    tables = "__pydantic_fields__", "model_fields", "__fields__"
+    found = [name for table in map(members.get, tables) if type(table) is dict for name in table]
+    annotated = {name for base in kind.__mro__ for name in getattr(base, "__annotations__", ())}
+    found += (name for name in members.get("__private_attributes__", ()) if name in annotated)
+    return found + [field.name for field in members.get("__attrs_attrs__", ())]
 
 
 OPTIONAL: Final = object()

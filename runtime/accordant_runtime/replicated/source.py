@@ -7,8 +7,9 @@ import dataclasses
 import dis
 import inspect
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from functools import cache
 from hashlib import sha256
 from types import CodeType, FunctionType, MemberDescriptorType, ModuleType
 from typing import Any
@@ -38,19 +39,36 @@ def methods(kind: type, only: str | None = None) -> Iterator[FunctionType]:
                 yield from functions(member)
 
 
-def _codes(code: CodeType) -> Iterator[CodeType]:
+def own_methods(kind: type) -> list[FunctionType]:
+    """Return the functions of a class without those that it inherits from a library."""
+    package = kind.__module__.partition(".")[0]
+    return [one for one in methods(kind) if (one.__module__ or "").partition(".")[0] == package]
+
+
+def codes(code: CodeType) -> Iterator[CodeType]:
+    """Yield a function's code, and that of the functions and comprehensions in it."""
     yield code
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
-            yield from _codes(constant)
+            yield from codes(constant)
+
+
+def names(function: FunctionType) -> set[str]:
+    """Return the attributes and global variables that a function names."""
+    return {name for code in codes(function.__code__) for name in code.co_names}
 
 
 def assigned(kind: type, only: str | None = None) -> set[str]:
     """Return the attributes that a class's methods assign to `self`."""
+    return assigned_in(methods(kind, only))
+
+
+def assigned_in(given: Iterable[FunctionType]) -> set[str]:
+    """Return the attributes that these methods assign to `self`."""
     found = set()
-    for function in methods(kind, only):
+    for function in given:
         own = function.__code__.co_varnames[:1]
-        for code in _codes(function.__code__):
+        for code in codes(function.__code__):
             loaded: object = None
             for step in dis.get_instructions(code):
                 if step.opname == "STORE_ATTR" and loaded in own:
@@ -84,7 +102,7 @@ def references(function: FunctionType) -> Iterator[tuple[object, str]]:
         yield default, start
     if function.__code__.co_qualname.startswith("__create_fn__"):
         return  # a dataclass's generated method has no lines; see `factories`
-    for code in _codes(function.__code__):
+    for code in codes(function.__code__):
         value: object = None
         module, imported = None, False
         for step in dis.get_instructions(code):
@@ -142,11 +160,12 @@ def reachable(start: list[FunctionType]) -> Iterator[tuple[object, str]]:
                 yield value, place
             if isinstance(value, FunctionType | type) and id(value) not in seen:
                 seen.add(id(value))
-                if not _is_library(value.__module__ or "", start):
+                if not is_library(value.__module__ or "", start):
                     waiting.append(value)
 
 
-def _is_library(module: str, own: list[FunctionType]) -> bool:
+def is_library(module: str, own: list[FunctionType]) -> bool:
+    """Whether a module is Python's or an installed one, other than that of the `own` functions."""
     package = module.partition(".")[0]
     if any(package == (function.__module__ or "").partition(".")[0] for function in own):
         return False
@@ -155,34 +174,56 @@ def _is_library(module: str, own: list[FunctionType]) -> bool:
     return installed or package in sys.stdlib_module_names or package == "accordant_runtime"
 
 
-def _all_code(kind: type) -> Iterator[CodeType]:
+def all_functions(kind: type) -> list[FunctionType]:
+    """Return the functions of a class, and those of the user's that they lead to."""
     own = list(methods(kind))
     helpers: list[FunctionType] = []
     for value, _ in reachable(own):
-        if isinstance(value, FunctionType | type) and not _is_library(value.__module__ or "", own):
+        if isinstance(value, FunctionType | type) and not is_library(value.__module__ or "", own):
             helpers += methods(value) if isinstance(value, type) else [value]
-    for function in (*own, *helpers):
-        yield from _codes(function.__code__)
+    return list(dict.fromkeys([*own, *helpers]))
 
 
+def called(kind: type, method: str) -> list[FunctionType]:
+    """Return the user's functions that a method may run, judging by the names in their code."""
+    own, classes, found = own_methods(kind), used_classes(kind), list(methods(kind, method))
+    for function in found:  # which grows
+        more = [one for name in names(function) for c in classes for one in methods(c, name)]
+        for value, _ in references(function):
+            if isinstance(value, type) and value in classes and not issubclass(kind, value):
+                more += (one for one in methods(value) if one.__name__.startswith("__"))
+            more += functions(value)
+        for one in dict.fromkeys(more):
+            if one not in found and not is_library(one.__module__ or "", own):
+                found.append(one)
+    return found
+
+
+@cache
 def used_classes(kind: type) -> list[type]:
     """Return a class, and the user's classes that its code names."""
     own = list(methods(kind))
     named = (value for value, _ in reachable(own) if isinstance(value, type))
-    return list(dict.fromkeys([kind, *(c for c in named if not _is_library(c.__module__, own))]))
+    return list(dict.fromkeys([kind, *(c for c in named if not is_library(c.__module__, own))]))
 
 
 def may_use(kind: type, attribute: str) -> bool:
     """Whether a class or its helpers name an attribute, or use attributes by computed names."""
-    names = {attribute, "setattr", "__setattr__", "vars", "__dict__"}
-    return any(names.intersection(code.co_names) for code in _all_code(kind))
+    uses = {attribute, "setattr", "__setattr__", "vars", "__dict__"}
+    return any(uses & names(function) for function in all_functions(kind))
 
 
 def fingerprint(kind: type) -> bytes:
     """Return a digest of the code of a class and of its helpers, without line numbers."""
+    return digest(all_functions(kind))
+
+
+def digest(given: Iterable[FunctionType]) -> bytes:
+    """Return a digest of the code of functions, without line numbers."""
     parts = {
         repr((code.co_name, code.co_code, code.co_names, *map(_constant, code.co_consts)))
-        for code in _all_code(kind)
+        for function in given
+        for code in codes(function.__code__)
     }
     return sha256(repr(sorted(parts)).encode()).digest()[:16]
 

@@ -8,6 +8,9 @@ nodes. A node is a mutable value, and others refer to it by number, so graphs ma
 deep. An atom is itself, and any other value is an array that begins with its kind: the name of a
 standard type, the number of a class, or one of the constants below.
 
+A class is its module, its name and its attributes. A `Flag` is stored as a number, so its class
+also has the value of each member.
+
 If nodes are constants of the program, such as a module's list, the array also has their keys by
 number. A replica that has an equal constant restores them as that, since later calls store it too.
 """
@@ -63,7 +66,7 @@ class _Writer:
         try:
             top = self._value(value, DEEPEST)
             nodes = [self._content(node, DEEPEST) for node in self._nodes]  # which grows
-            classes = [(*shapes.describe(kind), [*shapes.declared(kind)]) for kind in self._classes]
+            classes = [*map(_described, self._classes)]
             if len({class_[:2] for class_ in classes}) < len(classes):
                 raise PayloadError("two classes have one name; see `payloads.register`")
             if self._comparing:
@@ -162,6 +165,13 @@ class _Writer:
         return [part if type(part) in ATOMS else self._value(part, room, blind) for part in parts]
 
 
+def _described(kind: type) -> tuple[Any, ...]:
+    found = *shapes.describe(kind), [*shapes.declared(kind)]
+    if not issubclass(kind, enum.Flag):
+        return found
+    return *found, {name: to_bytes(one.value) for name, one in kind.__members__.items()}
+
+
 def _constants(owner: object) -> dict[bytes, object]:
     """Return the constants of an object's class by a key that stands for their present content."""
     kind: Any = type(owner)
@@ -202,6 +212,7 @@ class _Reader:
     ) -> None:
         self._owner, self._strict = owner, strict
         self._classes: dict[str, list[tuple[Any, str, Sequence[str]]]] = {}
+        self._flags: dict[tuple[str, int], Mapping[str, bytes]] = {}
         self._tops: dict[str, Any] = {}
         self._nodes: dict[str, list[Any]] = {}
         self._unfilled: dict[int, tuple[str, Any, list[Any]]] = {}
@@ -210,6 +221,7 @@ class _Reader:
         for name in sorted(saved):
             classes, self._tops[name], contents, *keys = _read(memoryview(saved[name])[1:])
             self._classes[name] = [(self._class(*one[:2]), one[1], one[2]) for one in classes]
+            self._flags |= {(name, key): one[3] for key, one in enumerate(classes) if one[3:]}
             self._nodes[name] = nodes = [self._new(name, content[0]) for content in contents]
             for node, content in zip(nodes, contents, strict=True):
                 self._unfilled[id(node)] = name, node, content
@@ -277,7 +289,10 @@ class _Reader:
         for name, default in declared.items():
             if name not in stored and name not in found and default is not OPTIONAL:
                 if default is REQUIRED:
-                    raise PayloadError(f"the new `{title}.{name}` has no constant default; {_KEEP}")
+                    raise PayloadError(
+                        f"the new `{title}.{name}` has no constant default of a dataclass, struct "
+                        f"or named tuple, so stored values would lack it; {_KEEP}"
+                    )
                 found[name] = default.copy() if type(default) in (list, dict, set) else default
         return found
 
@@ -313,10 +328,27 @@ class _Reader:
         attributes = self._attributes(place, key, encoded[1], hashed)
         if kind is None:
             return Record(title, attributes or {"value": parts[-1]})
+        if (place, key) in self._flags:
+            _check_flag(kind, parts[0], self._flags[place, key])
         return _immutable(kind, shape_of(kind), parts, attributes)
 
 
 _KEEP: Final = "keep the old class, and convert its values in a new version"
+
+
+def _check_flag(kind: Any, value: int, members: Mapping[str, bytes]) -> None:
+    """Raise `PayloadError` if a stored flag's bits no longer stand for the same members."""
+    stored = {name: from_bytes(data) for name, data in members.items()}
+    now = {name: one.value for name, one in getattr(kind, "__members__", {}).items()}
+    unexplained = value
+    for name in sorted(stored, key=lambda name: stored[name].bit_count()):  # combinations last
+        if stored[name] & unexplained and stored[name] & value == stored[name]:
+            if now.get(name) != stored[name]:
+                raise PayloadError(
+                    f"`{kind.__name__}.{name}` was stored as {stored[name]}, and no longer has "
+                    f"that value; add members of a flag at the end, or {_KEEP}"
+                )
+            unexplained &= ~stored[name]
 
 
 def _immutable(kind: Any, shape: Shape, parts: list[Any], attributes: dict[str, Any]) -> object:
