@@ -1,4 +1,4 @@
-"""Each bundled spec is built: proved, checked by cvc5, validated, and equal to its committed module.
+"""Each bundled spec is proved, checked by cvc5, validated, and equal to its committed module.
 
 `.ci/run` does this first, with an empty cache. Later tests find the proofs there.
 """

@@ -130,7 +130,7 @@ def test_a_backup_of_a_cluster_that_runs_is_restored(tmp_path: Path) -> None:
     asyncio.run(restored(tmp_path, 2))
 
 
-@pytest.mark.slow
+@pytest.mark.soak("test_a_backup_of_a_cluster_that_runs_is_restored")
 def test_a_backup_is_restored_a_hundred_times(tmp_path: Path) -> None:
     asyncio.run(restored(tmp_path, 100))
 

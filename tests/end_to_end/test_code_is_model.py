@@ -78,7 +78,7 @@ def test_code_takes_the_steps_of_its_model(first: int) -> None:
     check(first, 12, range(2))
 
 
-@pytest.mark.slow
+@pytest.mark.soak("test_code_takes_the_steps_of_its_model")
 @pytest.mark.parametrize(
     "first", [*range(10_000, 20_000, 1000), 51_000, 52_000, WITH_SYSTEMS + 1000]
 )

@@ -107,7 +107,7 @@ def test_encoding_and_model_agree(first: int) -> None:
     check(first, 25, 2)
 
 
-@pytest.mark.slow
+@pytest.mark.soak("test_encoding_and_model_agree")
 @pytest.mark.parametrize("first", [*range(30_000, 40_000, 1000), 51_000])
 def test_encoding_and_model_agree_often(first: int) -> None:
     check(first, 60, 4)

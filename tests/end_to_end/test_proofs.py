@@ -148,13 +148,13 @@ def test_executions_run_on_the_code() -> None:
     assert check_executions(0, 3)
 
 
-@pytest.mark.slow
+@pytest.mark.soak("test_what_is_proved_holds")
 @pytest.mark.parametrize("first", [*range(10_000, 20_000, 1000), 51_000])
 def test_what_is_proved_holds_often(first: int) -> None:
     check_proofs(first, 60, limit=400)
 
 
-@pytest.mark.slow
+@pytest.mark.soak("test_executions_run_on_the_code")
 @pytest.mark.parametrize("first", [*range(20_000, 25_000, 1000), 50_000])
 def test_executions_run_on_the_code_often(first: int) -> None:
     assert check_executions(first, 15)

@@ -104,7 +104,7 @@ def test_a_formula_that_becomes_false_is_found(kind):
     assert compare(kind, range(200 if kind == "plain" else 40)) > 5
 
 
-@pytest.mark.slow
+@pytest.mark.soak("test_a_formula_that_becomes_false_is_found")
 @pytest.mark.parametrize("kind", KINDS)
 def test_many_formulas_that_become_false_are_found(kind):
     assert compare(kind, range(40, 3000)) > 1000

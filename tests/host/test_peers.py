@@ -454,7 +454,7 @@ def test_malformed_input_changes_nothing(tmp_path: Path) -> None:
     asyncio.run(survive(tmp_path, 2000))
 
 
-@pytest.mark.slow
+@pytest.mark.soak("test_malformed_input_changes_nothing")
 def test_100_000_malformed_inputs_change_nothing(tmp_path: Path) -> None:
     asyncio.run(survive(tmp_path, 100_000))
 

@@ -22,7 +22,7 @@ from tests.kv.clusters import NODES, Nodes
 
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Nodes]:
-    with Nodes(tmp_path_factory.mktemp("kv")) as running:
+    with Nodes(tmp_path_factory.mktemp("kv"), Options(patience=60)) as running:
         yield running
 
 

@@ -155,7 +155,7 @@ def test_a_thousand_inputs_change_nothing(
     check(tmp_path, 1000, capfd)
 
 
-@pytest.mark.slow
+@pytest.mark.soak("test_a_thousand_inputs_change_nothing")
 def test_a_hundred_thousand_inputs_change_nothing(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:

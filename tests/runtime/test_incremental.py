@@ -107,7 +107,7 @@ def test_random_specs(first):
     assert random_specs(first, 4)
 
 
-@pytest.mark.slow
+@pytest.mark.soak("test_random_specs")
 @pytest.mark.parametrize("first", FIRSTS)
 def test_many_random_specs(first):
     assert random_specs(first + 100, 40)
