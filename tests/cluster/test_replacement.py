@@ -19,6 +19,7 @@ from redis.exceptions import RedisError
 
 from tests.cluster.test_backup import PAXOS, RAFT, ended, service
 from tests.kv.clients import connect_async
+from tests.thorough import examples
 
 
 async def write(cluster: Cluster, node: str, keys: Iterable[int]) -> None:
@@ -85,15 +86,15 @@ async def write_until(cluster: Cluster, ending: asyncio.Event, done: list[int]) 
             return
 
 
-@pytest.mark.slow
-def test_disks_are_lost_thirty_times(tmp_path: Path) -> None:
+@pytest.mark.ci
+def test_disks_are_lost_again_and_again(tmp_path: Path) -> None:
     """Each time all nodes are killed under load, and the lost one has to count at once."""
 
     async def run() -> None:
         random, done = Random(7), list[int]()
         short = {"ACCORDANT_KV_LOG_BYTES": "20000"}
         async with service(tmp_path, environment=short) as cluster:
-            for _ in range(30):
+            for _ in range(examples(3)):
                 ending = asyncio.Event()
                 load = asyncio.create_task(write_until(cluster, ending, done))
                 away, lost = random.choice(cluster.members), random.choice(cluster.members)
@@ -113,7 +114,7 @@ def test_disks_are_lost_thirty_times(tmp_path: Path) -> None:
                     await cluster.restart(node)
                 assert await missing(cluster, lost, done) == []
                 await cluster.restart(last)
-        assert len(done) > 500
+        assert len(done) > examples(10)
 
     asyncio.run(run())
 

@@ -13,6 +13,7 @@ from accordant.syntax.format import formatted
 
 from tests.end_to_end.specs import specs
 from tests.syntax.sketch import sketch
+from tests.thorough import TIMES, examples
 
 ROOT = Path(__file__).parents[2]
 SPECS = sorted((ROOT / "specs").rglob("*.accord"))
@@ -126,9 +127,9 @@ def test_only_white_space_changes(path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("first", range(8_000_000, 9_000_000, 100_000))
+@pytest.mark.parametrize("first", range(8_000_000, 9_000_000, 1_000_000 // TIMES))
 def test_only_white_space_changes_in_random_specs(first: int) -> None:
-    for seed, text in islice(specs(first), 1000):
+    for seed, text in islice(specs(first), examples(100)):
         keeps_its_tree(text, tree_of(text), Random(seed))
 
 
