@@ -223,7 +223,6 @@ class Finding(Struct, frozen=True):
         "out_of_time",
         "dead_action",
         "unseen_action",
-        "on_demand",
         "redundant",
         "nothing_claimed",
         "contradicted",

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+import shlex
+import subprocess
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, TypedDict
 
@@ -69,6 +72,26 @@ def error(raised: Exception, file: object) -> doc.Error:
         diagnostics=found,
         message=str(raised) or "the time limit was reached",
     )
+
+
+def command(name: str, path: str, *options: str) -> str:
+    """Return a command on a file, as the user's shell needs it."""
+    words = ["accordant", name, f"./{path}" if path.startswith("-") else path, *options]
+    return subprocess.list2cmdline(words) if os.name == "nt" else shlex.join(words)
+
+
+def on_demand(model: Model | None, path: str | None = None) -> list[doc.Finding]:
+    """Return a note on each claim that is left out: of the spec at `path`, or of a simulation."""
+
+    def note(name: str, span: Span) -> doc.Finding:
+        advice = "run again with --on-demand"
+        if path is not None:
+            advice = f"run `{command('verify', path, '--only', name)}`"
+            advice += ", or `simulate --on-demand` if that is undecided"
+        message = f"{name} is `on demand`, and was not checked; {advice}"
+        return doc.Finding("note", "on_demand", name, message, place(span), False)
+
+    return [] if model is None else [note(name, span) for name, span in model.on_demand]
 
 
 def actions(model: Model) -> list[doc.Action]:

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import math
-import os
-import shlex
-import subprocess
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from accordant.describe import common
 from accordant.describe.graph import Node, needed_by, proof_graph, results_of
 from accordant.model.system import Model
 from accordant.prove.obligations import uses_sums
@@ -51,9 +49,7 @@ def failure_of(report: Report, path: str) -> Failure | None:
     nodes = proof_graph(report)
     chosen = _chosen(report, nodes)
     advice, command, *options = _next(report, chosen)
-    spec = f"./{path}" if path.startswith("-") else path
-    words = ["accordant", command, spec, *options]
-    line = subprocess.list2cmdline(words) if os.name == "nt" else shlex.join(words)
+    line = common.command(command, path, *options)
     return Failure(report, nodes, chosen, *_search(report), advice, line)
 
 

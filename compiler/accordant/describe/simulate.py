@@ -60,6 +60,7 @@ def simulation(
         safety_only=not plan.invariants,
         listing=None if again is None else listing(module, again.shrunk.schedule, again.stable),
         liveness=liveness(model, result.liveness),
+        on_demand=common.on_demand(model) if plan.invariants and not mixture_of(module) else [],
         check=plan.check,
         versions=_versions(module),
         seeds=result.seeds,

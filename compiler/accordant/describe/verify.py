@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
@@ -30,7 +29,6 @@ from accordant.verdict import (
     FactProved,
     FactRefuted,
     FactResult,
-    Finding,
     Impossible,
     LinearizabilityResult,
     NotReached,
@@ -90,15 +88,10 @@ def verification(
         obligations=[_obligation(model, one) for one in report.obligations],
         findings=[
             doc.Finding(f.severity, f.kind, f.name, f.message, place(f.span), f.undecided)
-            for f in (*report.findings, *(() if report.selected else _on_demand(model)))
-        ],
+            for f in report.findings
+        ]
+        + ([] if report.selected else common.on_demand(model, path)),
     )
-
-
-def _on_demand(model: Model) -> Iterator[Finding]:
-    for name, span in model.on_demand:
-        message = f"{name} is `on demand`, and was not checked; `--only {name}` checks it"
-        yield Finding("note", "on_demand", name, message, span)
 
 
 def with_verdict(
@@ -343,7 +336,7 @@ def _checked(
         lasso = _lasso(model, verdict, verdict.endless)
         shown = structs.replace(shown, text=f"{shown.text}\n\n{lasso.text}")
     if isinstance(verdict, Unknown) and verdict.options:
-        command = shlex.join(("accordant", "verify", path, "--only", claim.name, *verdict.options))
+        command = common.command("verify", path, "--only", claim.name, *verdict.options)
     if isinstance(result, PossibilityResult) and isinstance(stuck := result.with_loss, Reachable):
         text = f"{claim.name} can become unreachable if messages are lost"
         warning = doc.LossWarning(text, _execution(model, stuck), stuck.bound)

@@ -69,6 +69,17 @@ class Claim(Record, frozen=True):
     object: str | None = None
 
 
+class Finding(Record, frozen=True):
+    """An error, such as vacuity, or a note. One that is `undecided` keeps the spec from passing."""
+
+    severity: Literal["error", "note"]
+    kind: str
+    name: str
+    message: str
+    place: Place | None
+    undecided: bool
+
+
 class Action(Record, frozen=True):
     """An action of the model: a handler, or an event such as a crash."""
 

@@ -2,7 +2,7 @@
 
 from typing import Literal
 
-from accordant.document.common import Document, Record
+from accordant.document.common import Document, Finding, Record
 from accordant.document.proofs import Checks
 
 
@@ -72,7 +72,7 @@ class Build(Document, frozen=True, kw_only=True, tag="build"):
     """The result of `build` on one spec. Without `validation`, the module is not proved.
 
     `open` claims are undecided, and `next` has a command for each. `upgrades` are recorded in the
-    module, and hold within the `limits`.
+    module, and hold within the `limits`. Claims `on_demand` were not checked.
     """
 
     module: str
@@ -84,3 +84,4 @@ class Build(Document, frozen=True, kw_only=True, tag="build"):
     validation: Validated | None
     check: Checks | None
     renamed: list[Renamed]
+    on_demand: list[Finding] = []

@@ -16,6 +16,7 @@ from accordant.document.common import (
     State,
     Step,
 )
+from accordant.document.common import Finding as Finding
 
 
 class Assumption(Record, frozen=True):
@@ -260,17 +261,6 @@ class Obligation(Goal, frozen=True):
     reason: str | None = None
 
 
-class Finding(Record, frozen=True):
-    """An error, such as vacuity, or a note. One that is `undecided` keeps the spec from passing."""
-
-    severity: Literal["error", "note"]
-    kind: str
-    name: str
-    message: str
-    place: Place | None
-    undecided: bool
-
-
 class Node(Record, frozen=True):
     """A claim in the dependency graph, with the actions for which it is `open`.
 
@@ -499,6 +489,11 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
     def liveness(self) -> list[ModelChecked]:
         """The verdicts on `possible` and `eventually`."""
         return [*self.possibilities, *self.eventualities]
+
+    @property
+    def on_demand(self) -> list[Finding]:
+        """The notes on the liveness claims that were not checked."""
+        return [one for one in self.findings if one.kind == "on_demand"]
 
     def verdicts(self) -> Iterator[Fact | Property | ModelChecked | Scenario]:
         """Yield the verdicts on the spec's own claims, in the order of the report."""

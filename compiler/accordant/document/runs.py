@@ -5,7 +5,16 @@ Where a document has a `verdict`, that is the same as its `status`.
 
 from typing import Any, Literal
 
-from accordant.document.common import Action, Claim, Document, Exclusion, Execution, Place, Record
+from accordant.document.common import (
+    Action,
+    Claim,
+    Document,
+    Exclusion,
+    Execution,
+    Finding,
+    Place,
+    Record,
+)
 
 
 class Instance(Record, frozen=True):
@@ -112,7 +121,10 @@ class Liveness(Record, frozen=True):
 
 
 class Run(Document, frozen=True, kw_only=True):
-    """Simulated steps, with the `claims` that were checked and the `listing` of a schedule."""
+    """Simulated steps, with the `claims` that were checked and the `listing` of a schedule.
+
+    Claims `on_demand` were not checked.
+    """
 
     verdict: str
     steps: int
@@ -120,6 +132,7 @@ class Run(Document, frozen=True, kw_only=True):
     safety_only: bool
     listing: Listing | None
     liveness: list[Liveness] = []
+    on_demand: list[Finding] = []
 
 
 class Delay(Record, frozen=True):

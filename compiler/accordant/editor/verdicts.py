@@ -55,7 +55,9 @@ def whole(report: Data) -> str:
     errors = [f["message"] for f in report["findings"] if f["severity"] == "error"]
     if errors:
         return f"{title}: {errors[0]}"
-    return f"{title}{_resting(report['rests_on'])}" if title == "proved" else str(title)
+    title += _resting(report["rests_on"]) * (title == "proved")
+    skipped = ", ".join(f["name"] for f in report["findings"] if f["kind"] == "on_demand")
+    return f"{title}; not checked (on demand): {skipped}" if skipped else str(title)
 
 
 def _title(result: Data) -> str:

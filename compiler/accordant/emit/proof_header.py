@@ -23,16 +23,19 @@ def proof_text(
 ) -> str:
     """Return what is proved of a verified spec, given the claims that were only model checked."""
     proved = claims(protocol, model_checked)
-    if not model_checked and not undecided:
+    skipped = [property_.name for property_ in protocol.properties if property_.on_demand]
+    if not (model_checked or undecided or skipped):
         return "yes" if proved else "nothing, since the spec claims nothing"
-    lines = [
-        ("yes, except for linearizability" if model_checked else "yes") if proved else "nothing"
-    ]
+    excepted = ["linearizability"] * bool(model_checked)
+    excepted += [f"{len(skipped)} liveness claim{'s' * (len(skipped) > 1)}"] * bool(skipped)
+    verdict = f"yes, except for {' and '.join(excepted)}" if excepted else "yes"
+    lines = [verdict if proved else "nothing"]
     if names := ", ".join(f"`{name}`" for name in model_checked if name not in undecided):
         lines.append(
             f"The linearizability of {names} is model checked in small instances, not proved"
         )
     lines += (f"Open: `{name}` is neither confirmed nor refuted" for name in undecided)
+    lines += (f"Not checked: `{name}` is `on demand`" for name in skipped)
     return ".\n".join(lines)
 
 

@@ -66,7 +66,7 @@ def _of_verification(document: proofs.Verification) -> Iterator[str]:
     yield from _listed("Assumed", assumed, "; ")
     open_ = (f for f in document.findings if f.severity == "error" or f.undecided)
     yield from _listed("The spec does not pass", (finding.message for finding in open_), "; ")
-    yield from _listed("Not checked", (f.name for f in document.findings if f.kind == "on_demand"))
+    yield from _listed("Not checked", (one.name for one in document.on_demand))
 
 
 def _of_exploration(document: runs.Exploration) -> Iterator[str]:
@@ -95,3 +95,4 @@ def _of_simulation(document: runs.Simulation) -> Iterator[str]:
     yield f"No violation occurred in {runs_}. This is no proof: other runs may fail."
     yield from _listed("Could not have failed", document.unchecked)
     yield from _listed("Never ran", document.never_ran)
+    yield from _listed("Not checked", (one.name for one in document.on_demand))

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from accordant.deadline import budget, time_left
-from accordant.describe.common import spec_header
+from accordant.describe.common import on_demand, spec_header
 from accordant.describe.validation import validation as described
 from accordant.describe.verify import verification
 from accordant.diagnostics import Code, Diagnostic, SpecError
@@ -107,6 +107,7 @@ def _report(
         validation=None if proof is None else described(checks, late),
         check=module.check,
         renamed=[Renamed(*names) for names in renamed(one.protocol)],
+        on_demand=[] if proof is None else on_demand(one.model, one.source.path),
     )
     objects = {"source": module.text, "checks": checks}
     call.report(document, Extras(warnings=Warnings.of(one.warnings), objects=objects))

@@ -281,6 +281,7 @@ class ModelBasedTest:
             safety_only=not self._invariants,
             listing=None if failure is None else _listing(module, failure),
             liveness=liveness(self._model, report.liveness),
+            on_demand=common.on_demand(self._model) if self._invariants else [],
             played=dict(report.players),
             runs=report.runs,
             seeds=report.seeds,

@@ -104,6 +104,8 @@ class ClaimItem(pytest.Item):
             outcome = found.get(self.claim)
             if outcome is None:
                 raise Refused(f"{self.name}: no verdict was reported")
+            if outcome.result == "unchecked":
+                pytest.skip(outcome.message)
             _judge([outcome])
             return
         _judge(outcome for key, outcome in found.items() if key not in self._file.claims)
@@ -153,6 +155,7 @@ def _claims(one: Compiled) -> Iterator[Claim]:
     for eventuality in model.eventualities:
         line = eventuality.span.line if eventuality.span else 0
         found.append(("eventually", eventuality.name, line))
+    found += (("on_demand", name, span.line) for name, span in model.on_demand)
     for claim in model.linearizabilities:
         found.append(("linearizable", claim.name, claim.span.line if claim.span else 0))
     for scenario in model.scenarios:

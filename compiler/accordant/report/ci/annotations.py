@@ -16,7 +16,7 @@ def annotate(outcomes: Iterable[Outcome], root: Path | None = None) -> str:
         if outcome.result in ("passed", "skipped"):
             continue
         level = "error" if outcome.result in FAILING else "warning"
-        level = "notice" if outcome.result == "note" else level
+        level = "notice" if outcome.result in ("note", "unchecked") else level
         properties = {"title": f"accordant: {outcome.name}"}
         if outcome.place is not None:
             place = outcome.place

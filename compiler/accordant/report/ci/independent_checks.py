@@ -25,6 +25,9 @@ def of_checker(
 def of_proof_check(document: ProofCheck) -> Iterator[Outcome]:
     """Yield the outcomes of `check-proof`."""
     yield from of_checker(document, document.file)
+    for claim in document.uncovered:
+        message = f"{claim} is not covered by a certificate"
+        yield Outcome(document.file, "proof_check", claim, "unchecked", message)
     if document.status == "nothing checked":
         message = f"{document.protocol} has no safety claim"
         yield Outcome(document.file, "claims", document.protocol, "unknown", message)

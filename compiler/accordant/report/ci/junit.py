@@ -12,6 +12,7 @@ _ELEMENTS: dict[Result, str] = {
     "unknown": "error",
     "input error": "error",
     "skipped": "skipped",
+    "unchecked": "skipped",
 }
 
 

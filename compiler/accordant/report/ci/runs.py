@@ -17,7 +17,7 @@ from accordant.document.runs import (
     Violation,
 )
 from accordant.report.ci.outcome import Outcome, Result
-from accordant.report.ci.verify import of_diagnostics, steps_of, violated
+from accordant.report.ci.verify import of_diagnostics, of_findings, steps_of, violated
 from accordant.report.text.explore import ENDINGS, VACUOUS, complete
 from accordant.report.text.logs import log_lines
 from accordant.report.text.plurals import plural
@@ -80,6 +80,7 @@ def of_exploration(run: Exploration) -> Iterator[Outcome]:
 def of_simulation(run: Simulation | Replay | ModelBasedTest) -> Iterator[Outcome]:
     """Yield the outcomes of `simulate`."""
     claims = [c for c in run.claims if not run.safety_only or c.kind != "invariant"]
+    yield from of_findings(run.file, run.on_demand)
     violation: Violation | None
     if isinstance(run, Replay):
         violation, seed = next(iter(run.violations), None), None

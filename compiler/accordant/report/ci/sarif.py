@@ -89,6 +89,7 @@ def _result(
     outcome: Outcome, rules: Sequence[str], root: Path, subject: str | None
 ) -> dict[str, Any]:
     level = "error" if outcome.result in FAILING else outcome.result
+    level = "note" if level == "unchecked" else level
     text = "\n\n".join(filter(None, (outcome.message, outcome.details)))
     result: dict[str, Any] = {
         "ruleId": outcome.rule,

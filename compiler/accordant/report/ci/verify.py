@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Final
 
-from accordant.document.common import Action, Diagnostic, Execution, Located
+from accordant.document.common import Action, Diagnostic, Execution, Finding, Located
 from accordant.document.proofs import (
     Fact,
     Inference,
@@ -59,6 +59,14 @@ def of_diagnostics(diagnostics: Iterable[Diagnostic]) -> Iterator[Outcome]:
         )
 
 
+def of_findings(path: str, findings: Iterable[Finding]) -> Iterator[Outcome]:
+    """Yield an outcome for each finding."""
+    for one in findings:
+        result: Result = "unchecked" if one.kind == "on_demand" else "note"
+        result = "failed" if one.severity == "error" else "unknown" if one.undecided else result
+        yield Outcome(path, one.kind, one.name, result, one.message, one.place)
+
+
 def steps_of(actions: list[Action], execution: Execution) -> tuple[Located, ...]:
     """Return the steps of an execution, each with the place of its handler."""
     places = {action.name: action.place for action in actions}
@@ -93,10 +101,7 @@ def of_verification(document: Verification) -> Iterator[Outcome]:
             )
     yield from (_liveness(document, "eventually", one) for one in document.eventualities)
     yield from (_scenario(document, one) for one in document.scenarios)
-    for finding in document.findings:
-        result: Result = "unknown" if finding.undecided else "note"
-        result = "failed" if finding.severity == "error" else result
-        yield Outcome(path, finding.kind, finding.name, result, finding.message, finding.place)
+    yield from of_findings(path, document.findings)
     if document.status == "nothing claimed":
         yield Outcome(path, "claims", name, "unknown", f"{name} has no claims to check")
     if document.upgrade is not None:
@@ -106,7 +111,7 @@ def of_verification(document: Verification) -> Iterator[Outcome]:
 
 
 def of_inference(document: Inference) -> Iterator[Outcome]:
-    """Yield the one outcome of `infer`."""
+    """Yield the outcome of `infer`, and one for each liveness claim that it skips."""
     about = document.file, "invariants", document.protocol
     if document.complete:
         count = plural(len(document.invariants), "inferred invariant")
@@ -115,6 +120,9 @@ def of_inference(document: Inference) -> Iterator[Outcome]:
         message = f"{document.protocol} is not proved: {document.reason or 'the prover gave up'}"
         details = "\n".join(notes(document.reason, document.text, document.state))
         yield Outcome(*about, "unknown", message, details=details)
+    for one in (one for one in document.proofs if one.status == "skipped"):
+        message = f"{one.name} was not checked: {one.reason}"
+        yield Outcome(document.file, "eventually", one.name, "unchecked", message)
 
 
 def _fact(path: str, one: Fact) -> Outcome:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Final
 
 from accordant.document import common
@@ -97,7 +97,7 @@ def _instance(one: Instance) -> Claim:
         tone="plain" if one.complete else "open",
         verdict=plural(one.states, "state"),
         remarks=(
-            "Explored completely." if one.complete else f"Explored to a depth of {depth}.",
+            "The search has finished." if one.complete else f"Explored to a depth of {depth}.",
             *([f"It omits {one.missing}."] if one.missing else []),
             *(["Steps that leave its range of values are not taken."] * one.limited),
         ),
@@ -149,6 +149,13 @@ def _liveness(run: Run, violated: Mapping[str, str], unsure: Collection[str]) ->
             lines=lines_of(one.place),
             execution=0 if stuck else None,
         )
+    yield from unchecked_claims("Liveness", run.on_demand)
+
+
+def unchecked_claims(group: str, on_demand: Iterable[common.Finding]) -> Iterator[Claim]:
+    """Yield the claims that were left out."""
+    for one in on_demand:
+        yield Claim(group, one.name, "open", "not checked", (one.message,), lines_of(one.place))
 
 
 def _handlers(run: Simulation) -> Iterator[Claim]:

@@ -19,6 +19,7 @@ from accordant.report.html.executions import (
     sentence,
 )
 from accordant.report.html.proof import graph_of, next_step
+from accordant.report.html.runs import unchecked_claims
 from accordant.report.html.upgrade import with_upgrade
 from accordant.report.text.instances import operation_text, seen, skipped
 from accordant.report.text.plurals import plural
@@ -55,7 +56,11 @@ def verify_part(data: Verification, text: str, spec: Spec | None) -> Part:
         remarks=(
             *(f"{f.name} is refuted: {f.explanation}" for f in data.facts if f.status == "refuted"),
             *(f"Assumed, and provided by the runtime: {d.text}" for d in data.environment),
-            *(f"{one.severity}: {one.message}" for one in data.findings),
+            *(
+                f"{one.severity}: {one.message}"
+                for one in data.findings
+                if one not in data.on_demand
+            ),
         ),
         claims=claims,
         executions=tuple(executions.found),
@@ -150,6 +155,7 @@ def _claims(data: Verification, executions: _Executions) -> Iterator[Claim]:
             lines=lines_of(goal.place),
             execution=executions.index(goal.name),
         )
+    yield from unchecked_claims("Eventually", data.on_demand)
     for scenario in data.scenarios:
         yield Claim(
             group="Scenarios",

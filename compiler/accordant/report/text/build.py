@@ -7,6 +7,7 @@ from typing import Final
 
 from accordant.document.modules import Build
 from accordant.report.text import independent_checks, validation
+from accordant.report.text.instances import not_checked
 
 _COMPARED: Final = {
     "stale": "out of date: differs from the output of `accordant build`",
@@ -19,7 +20,9 @@ def build_lines(document: Build) -> Iterator[str]:
     """Yield the report on one module."""
     module, spec, validated = document.module, document.file, document.validation
     if document.status == "written":
-        yield f"{module}: written{', not proved' if validated is None else ''}"
+        limit = ", not proved" if validated is None else not_checked(document.on_demand)
+        yield f"{module}: written{limit}"
+        yield from (f"  note: {one.message}" for one in document.on_demand)
         yield from (f"  {line}" for line in document.upgrades)
         yield from (f"  note: {limit}" for limit in document.limits)
         if document.check is not None:

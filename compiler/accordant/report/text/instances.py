@@ -5,11 +5,21 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from accordant.document.common import Event, Exclusion, Execution
-from accordant.document.proofs import Explored, Linearizability, ModelChecked, Operation, Skipped
+from accordant.document.common import Event, Exclusion, Execution, Finding
+from accordant.document.proofs import (
+    Assumption,
+    Explored,
+    Linearizability,
+    ModelChecked,
+    Operation,
+    Skipped,
+    Verification,
+)
 from accordant.report.text.plurals import plural
 
 MONOTONE: Final = "every superset of a quorum is a quorum"
+
+_PASSING: Final = ("proved", "as expected", "kept")
 
 
 def seen(instance: Explored, unit: str = "reachable state") -> str:
@@ -35,9 +45,48 @@ def gaps(verdicts: list[ModelChecked]) -> str:
     return f"; {', '.join(parts)}" if parts else ""
 
 
+def not_checked(on_demand: list[Finding]) -> str:
+    """Return `; 2 liveness claims not checked (on demand)`, or nothing if there are none."""
+    count = plural(len(on_demand), "liveness claim")
+    return f"; {count} not checked (on demand)" if on_demand else ""
+
+
 def with_lemmas(count: int) -> str:
     """Return `, with 2 inferred invariants`, or nothing if there are none."""
     return f", with {plural(count, 'inferred invariant')}" if count else ""
+
+
+def under(assumptions: list[Assumption]) -> str:
+    """Return `, under the assumption in line 35`, or nothing if there are none."""
+    lines = [str(line) for line in sorted({one.place.line for one in assumptions})]
+    plural_s = "s" * (len(lines) > 1)
+    return f", under the assumption{plural_s} in line{plural_s} {listed(lines)}" if lines else ""
+
+
+def listed(words: list[str]) -> str:
+    """Return `a, b and c`."""
+    return " and ".join([", ".join(words[:-1]), words[-1]] if words[1:] else words)
+
+
+def limits(document: Verification, status: str) -> str:
+    """Return the clauses on all that a verdict on a spec does not prove for every size."""
+    text, liveness = "", document.liveness
+    if (held := [one for one in liveness if one.status != "proved"]) and status in _PASSING:
+        subject = "properties hold" if held[1:] else "property holds"
+        other = "other " * (held != liveness)
+        text += f"; the {other}liveness {subject} in the checked instances"
+    failed = (one.name for one in held if one.proof is not None and one.status != "refuted")
+    text += "".join(f"; the proof of {name} fails" for name in failed)
+    text += gaps(liveness)
+    checked = [one for one in document.linearizabilities if one.status == "holds"]
+    if checked and status in _PASSING:
+        text += "; linearizability holds in the checked instances"
+        if partial := sum(len(one.skipped) for one in checked):
+            text += f" ({plural(partial, 'larger one')} searched only in part)"
+    if open_ := sum(one.status == "unknown" for one in liveness):
+        text += f"; {plural(open_, 'liveness check')} undecided"
+    text += not_checked(document.on_demand)
+    return text + "".join(f"; warning: {one.warning.text}" for one in liveness if one.warning)
 
 
 def linearizability_text(one: Linearizability) -> str:

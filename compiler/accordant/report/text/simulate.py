@@ -15,6 +15,7 @@ from accordant.document.runs import (
     Replay,
     Simulation,
 )
+from accordant.report.text.instances import not_checked
 from accordant.report.text.plurals import plural
 
 _CHECKED: Final = {
@@ -55,7 +56,7 @@ def simulation_lines(run: Simulation) -> Iterator[str]:
     if run.status == "nothing checked":
         yield "nothing checked: no node took a step in any seed"
     elif run.status == "no violation":
-        yield "done" if run.check == "off" else "no violation"
+        yield "done" if run.check == "off" else f"no violation{not_checked(run.on_demand)}"
     yield from _unchecked(run)
     if run.violation is not None:
         place = "found by model checking" if seed is None else f"in seed {seed}"
@@ -92,6 +93,7 @@ def _liveness(run: Simulation | Replay | ModelBasedTest) -> Iterator[str]:
         yield from (f"            {line}" for line in recovery(claim))
     if run.liveness and run.status == "no violation":
         yield "            a stable network hides livelocks in which timers always fire together"
+    yield from (f"  note      {one.message}" for one in run.on_demand)
 
 
 def _unchecked(run: Simulation | ModelBasedTest) -> Iterator[str]:
@@ -180,7 +182,8 @@ def _without_failure(run: ModelBasedTest) -> Iterator[str]:
         yield f"  not seen  timeout {timer}: {plural(count, 'private timeout')} while it was due"
     timers = ", ".join(run.unobserved_timeouts)
     if run.status == "no violation":
-        yield f"no violation{timers and f', but the timeout of {timers} was never observed'}"
+        unseen = timers and f", but the timeout of {timers} was never observed"
+        yield f"no violation{unseen}{not_checked(run.on_demand)}"
     elif any(claim.undecided for claim in run.liveness):
         yield _UNDECIDED
     elif run.status == "unknown":

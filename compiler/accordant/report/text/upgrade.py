@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from accordant.document.proofs import Upgrade, UpgradeMode, UpgradeStep, Verification
-from accordant.report.text.instances import event_text
+from accordant.report.text.instances import event_text, limits, under
 
 TITLES: Final = {"stop": "full stop", "rolling": "rolling upgrade", "rollback": "rolling back"}
 """What reports call the modes."""
@@ -37,6 +37,7 @@ def _lines(data: Verification, upgrade: Upgrade) -> Iterator[str]:
         yield from [f"  {heading}"] if lines else []
         yield from (f"    {line}" for line in lines)
     yield from (f"  note: {remark}" for remark in remarks(data, upgrade))
+    yield from (f"  note: {one.message}" for one in data.on_demand if not upgrade.declared)
     for mode, title in TITLES.items():
         execution = upgrade.modes[mode].execution
         if execution is not None and not (mode == "rolling" and upgrade.stop.execution):
@@ -87,6 +88,8 @@ def _advice(data: Verification, upgrade: Upgrade) -> Iterator[str]:
 def conclusion(data: Verification, upgrade: Upgrade) -> str:
     """Return the verdict in a sentence, without its first word."""
     text = f"{data.protocol}, from {upgrade.versions[-2].file}"
+    if upgrade.stop.status == "proved":
+        text += under(data.rests_on) or ", under the listed assumptions" * bool(upgrade.assumptions)
     if upgrade.status != data.status:
         text += f"; {upgrade.status}"
     for mode in ("rolling", "rollback"):
@@ -94,7 +97,7 @@ def conclusion(data: Verification, upgrade: Upgrade) -> str:
         if status != "not checked" and (mode, status) != ("rolling", "proved"):
             subject = "rolling" if mode == "rolling" else TITLES[mode]
             text += f"; {subject} {_BACK.get(status, f'is {status}')}"
-    return text
+    return text + limits(data, upgrade.versions[-1].status)
 
 
 def step_text(step: UpgradeStep) -> str:

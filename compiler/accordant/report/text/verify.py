@@ -23,10 +23,12 @@ from accordant.report.text.failure import addition_lines, failure_lines
 from accordant.report.text.instances import (
     MONOTONE,
     execution_lines,
-    gaps,
+    limits,
     linearizability_text,
+    listed,
     seen,
     skipped,
+    under,
     with_lemmas,
 )
 from accordant.report.text.obligations import profile_lines, undecided, violation
@@ -47,7 +49,6 @@ _VERDICTS: Final = {
     "nothing claimed": "nothing claimed, so nothing is proved",
 }
 _SECTIONS: Final = {"safety": "safety", "invariant": "invariants", "assertion": "assertions"}
-_PASSING: Final = ("proved", "as expected", "kept")
 
 _SHOWN: Final = 3
 """How many failed obligations are shown in full; the others are listed."""
@@ -122,27 +123,16 @@ def _fact(one: Fact, quorums: list[str]) -> Iterator[str]:
 
 
 def _property(one: Property) -> Iterator[str]:
-    words = one.status + _under(one.rests_on) + with_lemmas(one.lemmas)
+    words = one.status + under(one.rests_on) + with_lemmas(one.lemmas)
     if one.status == "unknown":
         words = "not proved" if one.fails else "not proved: depends on an unproved claim"
         words += "; no violating execution was found" * (one.checked is not None)
     yield f"{one.name:<42} {words}"
 
 
-def _under(assumptions: list[Assumption]) -> str:
-    """Return `, under the assumption in line 35`, or nothing if there are none."""
-    lines = [str(line) for line in sorted({one.place.line for one in assumptions})]
-    plural_s = "s" * (len(lines) > 1)
-    return f", under the assumption{plural_s} in line{plural_s} {_and(lines)}" if lines else ""
-
-
-def _and(words: list[str]) -> str:
-    return " and ".join([", ".join(words[:-1]), words[-1]] if words[1:] else words)
-
-
 def _model_checked(one: ModelChecked) -> Iterator[str]:
     if isinstance(one, Linearizability):
-        name, words = f"{one.name}: {one.object}", linearizability_text(one) + _under(one.rests_on)
+        name, words = f"{one.name}: {one.object}", linearizability_text(one) + under(one.rests_on)
         remarks = one.remarks
     else:
         name = one.title
@@ -303,32 +293,18 @@ def _reachability(document: Verification, one: Obligation, state: Counterexample
 
 def _conclusion(document: Verification) -> str:
     """Return the verdict on the spec by itself, with its limits."""
-    status, seconds, liveness = document.status, document.seconds, document.liveness
+    status, seconds = document.status, document.seconds
     if document.upgrade is not None:
         status, seconds = document.upgrade.versions[-1].status, document.upgrade.spec_seconds
-    text = _verdict(document, status)
-    if (held := [one for one in liveness if one.status != "proved"]) and status in _PASSING:
-        subject = "properties hold" if held[1:] else "property holds"
-        other = "other " * (held != liveness)
-        text += f"; the {other}liveness {subject} in the checked instances"
-    failed = (one.name for one in held if one.proof is not None and one.status != "refuted")
-    text += "".join(f"; the proof of {name} fails" for name in failed)
-    text += gaps(liveness)
-    checked = [one for one in document.linearizabilities if one.status == "holds"]
-    if checked and status in _PASSING:
-        text += "; linearizability holds in the checked instances"
-        if partial := sum(len(one.skipped) for one in checked):
-            text += f" ({plural(partial, 'larger one')} searched only in part)"
-    if open_ := sum(one.status == "unknown" for one in liveness):
-        text += f"; {plural(open_, 'liveness check')} undecided"
-    text += "".join(f"; warning: {one.warning.text}" for one in liveness if one.warning)
-    return f"{text} ({seconds:.1f} s)"
+    return f"{_verdict(document, status)}{limits(document, status)} ({seconds:.1f} s)"
 
 
 def _verdict(document: Verification, status: str) -> str:
     name, verdict = document.protocol, _VERDICTS.get(status, status)
     if status == "proved":
-        verdict += _under(document.rests_on)
+        verdict += under(document.rests_on)
+    if status == "nothing claimed" and document.on_demand:
+        verdict = "nothing claimed except on demand, so nothing is proved"
     if status == "vacuous":
         return f"{verdict}: {name} has no execution, so every property holds trivially"
     if status == "unreachable handler":
@@ -342,5 +318,5 @@ def _verdict(document: Verification, status: str) -> str:
             f"{verdict}: only {selected}{' and its dependencies' * (status == 'proved')} in {name}"
         )
     if status == "proved" and document.roles:
-        return f"{verdict}: {name}, for any number of {_and(document.roles)} nodes"
+        return f"{verdict}: {name}, for any number of {listed(document.roles)} nodes"
     return f"{verdict}: {name}"
