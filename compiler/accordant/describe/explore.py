@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator
 
 from accordant.describe import common
@@ -50,6 +49,8 @@ def _notes(model: Model, found: Exploration, operations: int | None) -> Iterator
     if operations is not None:
         objects = " and on ".join(claim.object for claim in model.linearizabilities)
         yield f"Executions have at most {plural(operations, 'operation')} on {objects}."
+    if live := len(model.possibilities) + len(model.eventualities) + len(model.on_demand):
+        yield f"`explore` does not check liveness: {plural(live, 'claim')} left out."
     whole = [instance for instance in found.visited if instance.complete and instance.states]
     if found.found is None and whole and whole[-1].stopped:
         more = dict(whole[-1].scope.sizes).get(TICKS, 2) + 1
@@ -87,12 +88,12 @@ def unchecked(model: Model, path: str, found: Exploration) -> str:
         return ""
 
     def run(command: str, *options: str) -> str:
-        return f"run `{shlex.join(('accordant', command, path, *options))}`"
+        return f"run `{common.command(command, path, *options)}`"
 
     asserted = [one.name for action in model.actions for one in action.assertions]
     asked = [*(p.name for p in model.properties if p.kind != "invariant"), *asserted]
     asked = asked or [p.name for p in model.properties]
-    if not asked and (model.possibilities or model.eventualities):
+    if not asked and (model.possibilities or model.eventualities or model.on_demand):
         return f"`explore` does not check `possible` or `eventually`; {run('verify')}"
     small = {name: needs for name, needs in found.too_small_for(model).items() if name in asked}
     excluded = [v.scope for v in found.visited if found.ending == "done" and not v.states]

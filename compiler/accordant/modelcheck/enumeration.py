@@ -166,8 +166,10 @@ def growing_scopes(
     needs = {name: size for name, size in needs.items() if name not in given}
     ranges = []
     for kind, low, high in zip(Sizes._fields, LEAST, GREATEST, strict=True):
-        grows = LEAST._replace(**{kind: high}).by_name(model, given) != LEAST.by_name(model, given)
-        ranges.append(range(low, high + 1) if grows else range(low, low + 1))
+        # Numbers that `needs` makes alike count as one, or else their kind would grow late.
+        sizes = {n: LEAST._replace(**{kind: n}) for n in range(low, high + 1)}
+        named = {n: _enlarged(_named(model, one, given), needs) for n, one in sizes.items()}
+        ranges.append(range(max(n for n in named if named[n] == named[low]), high + 1))
     tried = set[_Named]()
     for numbers in sorted(product(*ranges), key=sum):  # there can be 100,000, so name them lazily
         chosen = _enlarged(_named(model, Sizes(*numbers), given), needs)

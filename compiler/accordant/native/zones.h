@@ -153,7 +153,7 @@ static int compare(Worker *w, int equal, int count, const Int *factors, const In
         origins |= (u32)(whole[n] != 0) << n;
     }
     if (!clocks) return equal ? limit == 0 : limit >= 0;
-    if (equal && origins & (origins - 1)) return 0;
+    if (equal && origins & (origins - 1)) return note_limit(BY_OFFSETS), 0;
     load_zone(c);
     for (int n = 0; n < CLOCKS; n++) {
         if (!(clocks >> n & 1)) continue;

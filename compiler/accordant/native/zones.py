@@ -103,7 +103,8 @@ class Zones:
 
     `originals`: of its symbols. `calls`: C for the symbols that no structure interprets, with
     numbered fields for the arguments. `readings`: of each new sort, C for the value at a place and
-    for the place of a value. `text` follows zones.h, and `sizes` precede it.
+    for the place of a value. `text` follows zones.h, and `sizes` precede it. `by_form`: whether
+    some readings that may be equal are compared only by their clocks, instants and offsets.
     """
 
     model: Model
@@ -114,6 +115,7 @@ class Zones:
     words: int
     sizes: Mapping[str, int]
     text: str
+    by_form: bool
 
 
 def compares(action: Action) -> set[Term]:
@@ -172,12 +174,15 @@ class _Translation:
         if self._clocks > _CLOCKS or instants > _INSTANTS:
             raise TooLarge(f"zones have up to {_CLOCKS} clocks and {_INSTANTS - 1} ticks")
         self._amount: Var | None = None
+        self._formals: tuple[Var, ...] = ()
         self._refuse_other_uses()
         self._held = self._values_held()
         order = sorted(self._classes.timed, key=str)
         self._sorts = {slot: Sort(f"reading {number}") for number, slot in enumerate(order)}
         self._calls: dict[Symbol, str] = {}
         self._cap = 0
+        self._by_form: set[Sort] = set()
+        self._uses: dict[tuple[Place, Var], Term] = {}
         # The invariants that the bounds add only get easier without a row; the spec's own may not.
         own = (p.formula for p in model.properties if p.span != self._layout.span)
         latest = {stamp_symbol(h, False) for message in model.messages for h in message.histories}
@@ -303,6 +308,8 @@ class _Translation:
                 if (bound := self._classes.bindings.get((place, term))) is not None:
                     value = term.right if term.left == bound else term.left
                     variable = self._term(place, bound)
+                    if bound not in self._formals:
+                        self._note_use(place, variable, term)
                     return equal(variable, self._as(variable.sort, place, value))
                 if any((place, v) in self._classes.unguarded for v in free_variables(term)):
                     raise Unsupported("a variable ranges over the integers near a reading")
@@ -311,11 +318,17 @@ class _Translation:
                 return self._compare(place, isinstance(term, Equal), form, (), branches)
             case Quantified() | Sum() | Join():
                 variables = self._variables(place, term.variables)
+                self._by_form.update(v.sort for v in variables if isinstance(term, Sum))
                 return replace(term, variables=variables, body=self._term(place, term.body))
             case Apply():
                 raise Unsupported("a clock is read in a way that zones cannot express")
             case _:
                 return rebuild(term, lambda child: self._term(place, child))
+
+    def _note_use(self, place: Place, value: Term, atom: Term) -> None:
+        """Note a value in a row or a binding. Only the first use of a variable is no comparison."""
+        if not isinstance(value, Var) or self._uses.setdefault((place, value), atom) != atom:
+            self._by_form.add(value.sort)
 
     def _is_timed(self, place: Place, atom: Equal | AtMost) -> bool:
         return any(self._classes.is_timed(place, side) for side in (atom.left, atom.right))
@@ -328,6 +341,7 @@ class _Translation:
             held = self._held.get(self._classes.find((term.symbol, column)), set())
             if sort == one.sort or isinstance(one, Var) or len({n for _, n in held}) < 2:
                 row.append(self._as(sort, place, one))
+                self._note_use(place, row[-1], term)
                 continue
             stored = Var(f"stored {len(self._calls)} {column}", INT)
             self._classes.join((term.symbol, column), (place, stored))
@@ -443,8 +457,10 @@ class _Translation:
     # --- the whole ------------------------------------------------------------------------------
 
     def _update(self, place: Place, update: Update) -> Update:
-        symbol = self._symbol(update.symbol)
+        symbol, uses = self._symbol(update.symbol), dict(self._uses)
+        self._formals = update.formals  # an equation with one of them stores a value
         value = self._as(symbol.result, place, update.value)
+        self._formals, self._uses = (), uses
         return Update(symbol, self._variables(place, update.formals), value)
 
     def _moved(self, place: Place, tick: Ticked, symbol: Symbol) -> Update:
@@ -539,7 +555,14 @@ class _Translation:
         readings = {s: (f"{_name(s)}[{{0}}]", f"{_name(s)}_place(w,{{0}})") for s in carriers}
         text = "".join(_tables(sort, values) for sort, values in carriers.items())
         words = 1 + (self._instants + self._clocks) ** 2
-        return Zones(new, first, originals, self._calls, readings, words, self._sizes(), text)
+        by_form = any(
+            sum(self._nodes[clock] if clock else 1 for clock, _ in self._held[slot]) > 1
+            for slot, sort in self._sorts.items()
+            if sort in self._by_form
+        )
+        return Zones(
+            new, first, originals, self._calls, readings, words, self._sizes(), text, by_form
+        )
 
     def _sizes(self) -> dict[str, int]:
         slow, fast = self._layout.rates

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from pathlib import Path
 from time import monotonic
 
@@ -10,13 +9,12 @@ from accordant.cache import default_directory
 from accordant.describe.explore import exploration, unchecked
 from accordant.document import runs
 from accordant.errors import UsageError
-from accordant.finite.integers import needs_range
 from accordant.frontend import Compiled, compile_within
 from accordant.model.system import Model
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.explicit import exhaustive
 from accordant.modelcheck.explicit.exhaustive import Exploration, ExploreOptions
-from accordant.modelcheck.scope import Scope, length_names, sized_sorts
+from accordant.modelcheck.scope import Scope
 from accordant.native.engine import Progress
 from accordant.options.settings import ExploreSettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
@@ -45,7 +43,7 @@ def explore(path: Path, settings: ExploreSettings, call: Call) -> runs.Explorati
     )
     found = _explored(one.model, options, settings.workers, call)
     confirmed(one.model, found.found)
-    document = exploration(one, found, _status(one, found, sizes), operations)
+    document = exploration(one, found, _status(one, found), operations)
     call.report(document, Extras(one.source, warnings))
     if found.found is not None:
         save(settings, one, [(found.found.name, found.found)], call.warn)
@@ -76,16 +74,8 @@ def _explored(
         return explore_shared(pool, model, options, lambda n: call.advance(n, None, "instances"))
 
 
-def _status(one: Compiled, found: Exploration, sizes: Mapping[str, int]) -> str:
+def _status(one: Compiled, found: Exploration) -> str:
     if found.found is not None or found.is_vacuous:
         return "vacuous" if found.found is None else "refuted"
-    model, path = one.model, one.source.path
-    growing = (
-        not sizes
-        and bool(sized_sorts(model) or needs_range(model) or length_names(model))
-        and found.ending != "interrupted"
-    )
-    complete = any(instance.complete and instance.states for instance in found.visited)
-    gap = unchecked(model, path, found)
-    holds = not gap and (found.ending == "done" or (growing and complete))
+    holds = found.ending == "done" and not unchecked(one.model, one.source.path, found)
     return "holds" if holds else "unknown"

@@ -17,11 +17,13 @@ from msgspec.structs import replace
 from accordant.deadline import Deadline, OutOfTime, limited, time_left
 from accordant.finite.priority import Rivals
 from accordant.finite.structure import Structure
+from accordant.finite.timed import has_ticks
 from accordant.model.sorts import ListSort
 from accordant.model.system import Model
 from accordant.modelcheck.agenda import Agenda
 from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.breadth_first import Broken, EvaluatedVisit, Visit
+from accordant.modelcheck.explicit.few_values import few_values
 from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.explicit.searched import Searched, searched
 from accordant.modelcheck.explicit.starts import FAR_CLOCKS, SELECTED_TICKS, lacking
@@ -43,6 +45,9 @@ _LONGER, _PROBES = 3, 6
 
 _LEAN = 1 << 32
 """The number of the first lean instance, so that these are listed after the planned ones."""
+
+_UNREDUCED_SECONDS, _BEAM = 1.5, 1 << 11
+"""How long an instance is searched again without its reductions, and in how many states a level."""
 
 _SLICE = 0.25
 """Seconds between two looks at how far a visit is."""
@@ -111,7 +116,8 @@ class ExploreOptions:
 
     `sizes`: of roles, sorts and parameters, by name; those that are not given grow. `seconds`: None
     for no limit. `memory`: bytes. `claims`: see `Visit`. `saved`: a folder for visits that time or
-    an interrupt has ended; with `resume` these go on.
+    an interrupt has ended; with `resume` these go on. Unless instances are `reduced` (see
+    `searched`), they get only a beam search.
     """
 
     sizes: Mapping[str, int] | None = None
@@ -121,6 +127,7 @@ class ExploreOptions:
     claims: Collection[str] | None = None
     saved: Path | None = None
     resume: bool = False
+    reduced: bool = True
 
 
 Watch: TypeAlias = Callable[[Scope, Progress], None]
@@ -160,7 +167,8 @@ def explore(
 class Turn:
     """Some `seconds` for the instance of a `number`. A probe searches for `probe` of them.
 
-    `induction`: whether an unfinished probe also looks for a counterexample to induction.
+    `induction`: whether an unfinished probe also looks for a counterexample to induction. A turn
+    that is not `reduced` looks for a violation that few values and zones leave out.
     """
 
     number: int
@@ -168,6 +176,7 @@ class Turn:
     seconds: float
     probe: float | None = None
     induction: bool = False
+    reduced: bool = True
 
     def take(
         self,
@@ -178,6 +187,12 @@ class Turn:
         """Search the instance. A probe writes no checkpoint, and ends with a search in depth."""
         begun = time.monotonic()
         until = None if self.seconds == math.inf else begun + self.seconds
+        if not self.reduced:
+            plain = untimed(model, claims(model)) or model
+            if not (has_ticks(plain) or few_values(plain, self.scope).missing):
+                return Seen(Visited(self.scope, 0, 0, 0, False), "done")
+            whole = dataclasses.replace(options, saved=None, reduced=False)
+            return look(model, self.scope, whole, until, watch, _UNREDUCED_SECONDS)
         if self.probe is None:
             return look(model, self.scope, options, until, watch)
         deadline, unsaved = Deadline(self.seconds), dataclasses.replace(options, saved=None)
@@ -251,6 +266,7 @@ class Schedule:
     Instances in which no claim can fail are left out, unless their sizes are given. Any one of the
     others may be too large to finish, so the first half of the time goes to short probes, in the
     order of an `Agenda`. Then the unfinished ones are searched to their end, the smallest first.
+    The first and the last instance also get a short turn without reductions, which can only refute.
     """
 
     def __init__(self, model: Model, options: ExploreOptions) -> None:
@@ -275,13 +291,17 @@ class Schedule:
     def turns(self) -> Iterator[Turn]:
         """Yield turns until a recorded result ends the search."""
         if not self._options.resume and len([*islice(self._planned(), 2)]) > 1:
-            yield from self._probes()
-        for number, scope in enumerate(self._planned()):
+            for count, turn in enumerate(self._probes()):
+                yield turn
+                yield from () if count else self._unreduced(turn.scope)
+        last = None
+        for number, last in enumerate(self._planned()):
             if self._stopped:
                 return
-            number = self._numbers.get(scope, number)
+            number = self._numbers.get(last, number)
             if number not in self.seen or not self.seen[number].visited.complete:
-                yield Turn(number, scope, self._deadline.remaining)
+                yield Turn(number, last, self._deadline.remaining)
+        yield from () if last is None else self._unreduced(last)
         if not any(seen.visited.states for seen in self.seen.values()):
             # The assumptions may allow only instances that are too small; that is not vacuous.
             tried = set(self._planned())
@@ -292,6 +312,10 @@ class Schedule:
                 if self._stopped:
                     return
                 yield Turn(number, scope, self._deadline.remaining)
+
+    def _unreduced(self, scope: Scope) -> Iterator[Turn]:
+        if not self._stopped and (seconds := self._deadline.remaining) > 0:
+            yield Turn(2 * _LEAN, scope, seconds, reduced=False)
 
     def _numbered(self) -> Iterator[Scope]:
         for number, scope in enumerate(self._planned()):
@@ -313,6 +337,8 @@ class Schedule:
 
     def record(self, turn: Turn, seen: Seen) -> None:
         """Note a result. Of two unfinished searches of an instance, the larger counts."""
+        if not turn.reduced and seen.ending not in ("broken", "interrupted"):
+            return
         if seen.ending in ("broken", "interrupted") or (
             turn.probe is None and seen.ending != "done"
         ):
@@ -389,14 +415,15 @@ def _look(
 ) -> Seen:
     deadline = Deadline(None if until is None else until - time.monotonic())
     try:
-        instance = limited(deadline.remaining, partial(searched, model, scope, options.claims))
+        make = partial(searched, model, scope, options.claims, reduced=options.reduced)
+        instance = limited(deadline.remaining, make)
     except OutOfTime:
         return Seen(Visited(scope, 0, 0, 0, False), "time")
     found: Broken | None = None
     ending: Ending = "done"
     states = distinct = depth = 0
     unsure: set[str] = set()
-    without, saved, limits = None, False, 0
+    without, saved, limits, narrowed = None, False, 0, False
     for start in instance.starts:
         try:
             visit, without = limited(deadline.remaining, partial(_visit, instance, start, options))
@@ -420,6 +447,7 @@ def _look(
         unsure.update(visit.unsure)
         states, distinct = states + progress.all_states, distinct + progress.states
         depth, limits = max(depth, progress.depth), limits | progress.limited
+        narrowed = progress.narrowed
         if ending != "done":
             break
     if instance.zoned and without is not None:  # the state was too large after all
@@ -434,16 +462,19 @@ def _look(
     told = None
     if found is not None:
         trace = replace(found[1], parameters=scope.parameters)
-        told = Reachable(found[0], trace, instance.bound(model))
-    return Seen(visited, ending, told, frozenset(unsure), without, saved)
+        told = Reachable(found[0], trace, instance.bound(model, narrowed))
+    return Seen(
+        visited, ending, told, frozenset(unsure), without if options.reduced else None, saved
+    )
 
 
 def _visit(
     instance: Searched, start: Structure, options: ExploreOptions
 ) -> tuple[Visit, str | None]:
     """Return a visit, and if it is not the native engine's, why not."""
+    limits = Limits(memory=options.memory, width=0 if options.reduced else _BEAM)
     try:
-        return instance.native(start, Limits(memory=options.memory), options.symmetric), None
+        return instance.native(start, limits, options.symmetric), None
     except NoCompiler as error:
         ticks = instance.instants or dict(instance.scope.sizes).get(TICKS)
         return EvaluatedVisit(instance.model, start, options.claims, ticks=ticks), str(error)

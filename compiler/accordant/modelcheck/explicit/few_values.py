@@ -9,7 +9,8 @@ and compared can tell few of them apart, and each would multiply the states. So 
 A *duration* is also added to readings of clocks. Two that are a millisecond apart behave alike, so
 it takes twice its literals as well, and a constant takes only the least and the greatest value.
 
-This defines an instance, and reports list the values. No claim is made about other ones.
+This is a heuristic: a spec can count the different values that it has seen. So reports list the
+values, and say that the instance lacks the others.
 """
 
 from __future__ import annotations
@@ -68,6 +69,12 @@ class FewValues:
         named = {(variable.name, values) for (_, variable), values in self.inputs.items()}
         named |= {(symbol.name, values) for symbol, values in self.constants.items()}
         return [f"{name} {_listed(values)}" for name, values in sorted(named)]
+
+    @property
+    def missing(self) -> str | None:
+        """What an instance with these values lacks, if anything."""
+        names = {variable.name for _, variable in self.inputs} | {s.name for s in self.constants}
+        return f"other values of {', '.join(sorted(names))}" if names else None
 
     def impose(self, model: Model) -> Model:
         """Return the model with guards and assumptions that allow no other values."""

@@ -11,8 +11,8 @@ from accordant.finite.structure import Structure
 from accordant.finite.timed import has_ticks
 from accordant.model.system import Model
 from accordant.modelcheck.explicit.breadth_first import NativeVisit
-from accordant.modelcheck.explicit.few_values import few_values
-from accordant.modelcheck.explicit.starts import begin
+from accordant.modelcheck.explicit.few_values import FewValues, few_values
+from accordant.modelcheck.explicit.starts import begin, lacking
 from accordant.modelcheck.scope import TICKS, Scope, with_range
 from accordant.native.build import TooLarge, compiler
 from accordant.native.engine import Limits
@@ -25,6 +25,8 @@ _TICKS = 2
 
 _TRIES = 3
 """How many violations of a claim on one level the solver is asked to find real times for."""
+
+_EQUAL_READINGS = "readings that happen to be equal"
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,8 +63,10 @@ class Searched:
         """Return the instance in words. `model` is the one that it was made from."""
         return ", ".join((with_range(model, self.scope).describe(model), *self.details(endless)))
 
-    def bound(self, model: Model) -> str:
-        """Say among which executions one is a shortest that a whole visit from one start found."""
+    def bound(self, model: Model, narrowed: bool = False) -> str:
+        """Say among which executions one is a shortest that a visit from one start found."""
+        if narrowed:
+            return f"with {self.describe(model)}, shorter ones may exist"
         others = "" if len(self.starts) == 1 else " from the same initial state"
         others += " with the selected ticks" * (has_ticks(model) and not self.zoned)
         return f"with {self.describe(model)}, no execution{others} has fewer steps"
@@ -108,25 +112,32 @@ class Searched:
 
 
 def searched(
-    model: Model, scope: Scope, claims: Collection[str] | None, deadline: Deadline | None = None
+    model: Model,
+    scope: Scope,
+    claims: Collection[str] | None,
+    deadline: Deadline | None = None,
+    reduced: bool = True,
 ) -> Searched:
-    """Return an instance in which some claims, or all, are checked. Raises `OutOfTime`."""
-    few = few_values(model, scope)
+    """Return an instance in which some claims, or all, are checked. Raises `OutOfTime`.
+
+    Unless it is `reduced`, inputs take the whole range, and clocks have concrete readings.
+    """
+    few = few_values(model, scope) if reduced else FewValues({}, {})
 
     def instance(zoned: bool) -> Searched:
         starts, missing = begin(model, scope, deadline=deadline, few=few, zoned=zoned)
-        phrases = tuple(few.describe())
+        missing, phrases = lacking(missing, few.missing), tuple(few.describe())
         return Searched(few.impose(model), scope, claims, starts, missing, phrases)
 
-    if not has_ticks(model) or compiler() is None or dict(scope.sizes).get(TICKS) == 0:
+    if not (reduced and has_ticks(model) and compiler()) or dict(scope.sizes).get(TICKS) == 0:
         return instance(False)
     sizes = dict(scope.sizes)
     instants = sizes.pop(TICKS, _TICKS)
     untimed = replace(scope, sizes=tuple(sizes.items()))
     found = replace(instance(True), scope=untimed, instants=instants)
     try:
-        for start in found.starts[:1]:
-            found.zones(start)
+        if any(found.zones(start).by_form for start in found.starts[:1]):
+            return replace(found, missing=lacking(found.missing, _EQUAL_READINGS))
     except TooLarge as error:
         return replace(instance(False), without=str(error))
     return found

@@ -56,8 +56,9 @@ def _instance(instance: Instance) -> str:
     words += instance.description and f" with {instance.description}"
     words += "" if instance.missing is None else f", without {instance.missing}"
     words += " (limited: steps that leave this range are not taken)" * instance.limited
-    share = "all" if instance.complete else f"up to {plural(instance.depth, 'step')}:"
-    return f"{share} {words}"
+    if not instance.complete:
+        return f"up to {plural(instance.depth, 'step')}: {words}"
+    return words if instance.missing or instance.limited else f"all {words}"
 
 
 def conclusion(document: Exploration) -> str:
@@ -70,8 +71,10 @@ def conclusion(document: Exploration) -> str:
     if limited := sum(instance.limited for instance in document.instances if instance.complete):
         lists = " or the length of lists" * document.has_lists
         text += f", {limited} limited by the range of integers{lists}"
+    if partial := sum(bool(one.missing) for one in document.instances if one.complete):
+        text += f", {partial} with values left out"
     if not complete(document):
         text = "nothing violated so far, but no instance was fully explored"
     ending = ENDINGS[document.ending] + "; continue with --resume" * document.resumable
     text += f"; not a proof for all sizes{ending and f' ({ending})'}"
-    return text if document.reason is None else f"unknown: {text}"
+    return text if document.status == "holds" else f"unknown: {text}"
