@@ -337,8 +337,8 @@ CASES = {
     "several rates": (RATES, "refuted"),
     "only one answer needs a value": (edited(RETRY, *ASKED), "needs another Round"),
     "heartbeat": (WATCH, "holds"),
-    "slow heartbeat": (edited(WATCH, ("50 to 60", "100 to 200")), "the delays are the cause"),
-    "tie": (edited(WATCH, ("50 to 60", "50 to 150")), "the delays are the cause"),
+    "slow heartbeat": (edited(WATCH, ("50 to 60", "100 to 200")), "the delays may be the cause"),
+    "tie": (edited(WATCH, ("50 to 60", "50 to 150")), "the delays may be the cause"),
     "any delay": (edited(WATCH, ("stable", "stable without silence")), "refuted"),
     "unstable": (edited(WATCH, PLAIN), "refuted"),
     "once is enough": (

@@ -67,6 +67,7 @@ def test_build_counts_it_in_its_output_and_in_the_header(spec: Path) -> None:
     assert run("validate", module).code == 0
 
 
+@pytest.mark.ci
 def test_simulate_counts_it_unless_it_checks_it(spec: Path) -> None:
     accordant.build(spec, output="out", unproved=True)
     (module,) = Path("out").glob("a*.py")

@@ -100,7 +100,7 @@ def test_equal_delays_are_named_as_the_cause():
     text = (SPECS / "selfremove_fixed.accord").read_text().replace(" after 20 to 40", "")
     found = first_stuck(plan_of(written(text), sizes={"Node": 2}))
     assert found.violation.detail.endswith(
-        "the delays are the cause: it recovers if `replicate` (150 to 300 ms) is shorter than "
+        "the delays may be the cause: it recovers if `replicate` (150 to 300 ms) is shorter than "
         "`election` (150 to 300 ms)"
     )
 

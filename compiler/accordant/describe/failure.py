@@ -105,8 +105,8 @@ def _next(report: Report, chosen: ObligationResult | None) -> tuple[str, ...]:
         advice = "The proof needs a `fact` about these quorums. What follows is proved from the"
         return f"{advice} thresholds, and closes an open obligation. Add it, then run:", "verify"
     if report.inferred.nearly:
-        advice = "The lemmas below hold in all sampled states and the proof would use them, but"
-        advice += " they are not inductive yet. Add those that you believe, to see the step that"
+        advice = "The proof would use the lemmas below. A short search did not refute them, but"
+        advice += " they may be false. Add those that you believe, to see the step that"
         advice += " each one fails in."
         if report.inferred.exhausted:
             return f"{advice} Inference continues from there:", "verify"

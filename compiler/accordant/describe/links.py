@@ -1,33 +1,58 @@
-"""Which network faults a counterexample uses, and which link declaration would exclude it."""
+"""Which faults a counterexample needs, and which declaration would exclude it."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import islice
 from typing import Literal, TypeAlias
 
-from accordant.finite.structure import Row, Value
+from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
-from accordant.model.system import Action, Crashed, Model, Received
+from accordant.model.claims import assertions_of
+from accordant.model.system import Crashed, Model, Received, TimedOut
 from accordant.model.term import Sort, Var
-from accordant.verdict import Reachable, Trace
+from accordant.modelcheck.armed import unarmed_step
+from accordant.modelcheck.replay import take, violations, with_positions
+from accordant.modelcheck.untimed import Retiming
+from accordant.verdict import Reachable, Step, Trace
 
 _Node: TypeAlias = tuple[Sort, Value]
 _Link: TypeAlias = tuple[_Node, _Node]
 _Message: TypeAlias = tuple[str, Row]
 
+_ONLY_IF = "Declare it only if the real system guarantees it"
+_OUTSIDE = "The runtime does between generated nodes, but calls to an outside service do not"
+_CAVEATS = {
+    "at most once": f"{_OUTSIDE} if a client library or a proxy retries them",
+    "fifo": f"{_OUTSIDE}, since a retry uses a new connection",
+    "reliable": f"{_OUTSIDE}, since they can time out",
+    "clocks": "Generated code fires only armed timers, but other code may not cancel them in time",
+}
+
+_REPAIRS = 24
+"""How many variants of an execution are tried, for one that does without a kind of fault."""
+
 
 @dataclass(frozen=True, slots=True)
 class Exclusion:
-    """A link declaration under which an execution cannot happen, because of its `step` (from 1)."""
+    """A declaration under which an execution cannot happen, because of its `step` (from 1).
 
-    declaration: Literal["at most once", "fifo", "reliable"]
+    That step delivers a message again, or overtakes one: `other` is the link and that send.
+    """
+
+    declaration: Literal["at most once", "fifo", "reliable", "clocks"]
     step: int
     fault: str
+    other: tuple[_Link, _Send] | None = None
 
     def __str__(self) -> str:
-        return f"{self.fault}; `network {self.declaration}` would exclude this execution"
+        words = self.declaration if self.declaration == "clocks" else f"network {self.declaration}"
+        return (
+            f"{self.fault}; `{words}` would exclude this execution. "
+            f"{_ONLY_IF}. {_CAVEATS[self.declaration]}."
+        )
 
 
 @dataclass(slots=True)
@@ -38,20 +63,101 @@ class _Send:
 
 
 def exclusions(model: Model, execution: Reachable) -> list[Exclusion]:
-    """Return the weakest declaration against each kind of fault in a counterexample.
+    """Return the weakest declaration against each kind of fault that a counterexample needs.
 
     They exclude this execution. Whether another one remains is for `verify` to say.
     """
     trace = execution.trace
-    links, duplicates = _traffic(model, trace)
-    found = [
-        min(duplicates, key=lambda one: one.step, default=None),
-        min(_reorderings(model, trace, links), key=lambda one: one.step, default=None),
-    ]
+    found = [one for one in _faults(model, trace).values() if _is_needed(model, execution, one)]
     if execution.endless is not None:
-        losses = _losses(model, execution, links)
-        found.append(min(losses, key=lambda one: one.step, default=None))
-    return [one for one in found if one is not None]
+        losses = _losses(model, execution, _traffic(model, trace)[0])
+        found += sorted(losses, key=lambda one: one.step)[:1]
+    elif (number := unarmed_step(model, trace)) is not None:
+        trigger = trace.steps[number - 1].action.trigger
+        assert isinstance(trigger, TimedOut)
+        fault = f"step {number} fires the timer `{trigger.timer}`, which is not armed"
+        found.append(Exclusion("clocks", number, fault))
+    return found
+
+
+def _faults(model: Model, trace: Trace) -> dict[str, Exclusion]:
+    """Return the first duplicate and the first reordering, by their declarations."""
+    links, duplicates = _traffic(model, trace)
+    reorderings = sorted(_reorderings(model, trace, links), key=lambda one: one.step)
+    return {one.declaration: one for one in (*duplicates[:1], *reorderings[:1])}
+
+
+def _is_needed(model: Model, execution: Reachable, fault: Exclusion) -> bool:
+    """Whether no variant of an execution has the same outcome without a kind of fault.
+
+    The outcome is the violation of a safety claim, or else the last state. Variants are replayed
+    in the model, so one that is found shows that the declaration would not remove the bug.
+    """
+    name, trace = execution.name, execution.trace
+    if any(claim.name == name for claim in model.linearizabilities):
+        return True  # the order of the steps is the outcome
+    *_, roomy = with_positions(model, trace.states[0], trace.steps)
+    start = Retiming(model, roomy).states[0]
+    first, others = _replayed(model, start, trace.steps), _faults(model, trace).keys()
+    is_safety = name in (claim.name for claim in (*model.properties, *assertions_of(model)))
+
+    def outcome(variant: Trace) -> Trace | None:
+        if not is_safety:
+            return variant if variant.states[-1] == first.states[-1] else None
+        ends = range(1, len(variant.steps) + 1)
+        prefixes = (Trace(variant.states[: n + 1], variant.steps[:n]) for n in ends)
+        return next((one for one in prefixes if name in violations(model, one)), None)
+
+    waiting = [first]
+    for _ in range(_REPAIRS):
+        if not waiting:
+            break
+        if (variant := outcome(waiting.pop())) is None:
+            continue
+        faults = _faults(model, variant)
+        if faults.keys() <= others - {fault.declaration}:
+            return False
+        next_ = faults.get(fault.declaration) or next(
+            f for k, f in faults.items() if k not in others
+        )
+        waiting += (_replayed(model, start, steps) for steps in _repairs(variant.steps, next_))
+    return True
+
+
+def _repairs(
+    steps: Sequence[Step], fault: Exclusion
+) -> Iterator[Sequence[Step | tuple[_Link, _Message]]]:
+    """Yield steps in which a duplicate is sent again or dropped, or messages arrive in order."""
+    assert fault.other is not None
+    (link, send), at = fault.other, fault.step - 1
+    before, step, after = steps[:at], steps[at], steps[at + 1 :]
+    if fault.declaration == "at most once":
+        yield (*before, steps[send.step - 1], step, *after)
+        yield (*before, *after)
+    elif send.delivered is None:
+        yield (*before, (link, send.message), step, *after)
+    else:
+        *between, late = steps[at + 1 : send.delivered]
+        yield (*before, *between, late, step, *steps[send.delivered :])
+        yield (*before, late, step, *between, *steps[send.delivered :])
+
+
+def _replayed(
+    model: Model, start: Structure, steps: Iterable[Step | tuple[_Link, _Message]]
+) -> Trace:
+    """Return the execution of those steps and deliveries that are enabled when they are due."""
+    states, taken, own = [start], list[Step](), {action.name: action for action in model.actions}
+    for step in steps:
+        if not isinstance(step, Step):
+            choices: Iterable[Step] = _deliveries(model, states[-1], *step)
+        elif (action := own.get(step.action.name)) is None:  # a lasso's step that only uses a timer
+            continue
+        else:
+            choices = [Step(action, step.arguments)]
+        for done, state in islice(filter(None, (take(model, states[-1], s) for s in choices)), 1):
+            taken.append(done)
+            states.append(state)
+    return Trace(tuple(states), tuple(taken))
 
 
 def duplicated(model: Model, trace: Trace) -> set[int]:
@@ -92,13 +198,14 @@ def _traffic(model: Model, trace: Trace) -> tuple[Mapping[_Link, list[_Send]], l
         node = action.node.sort, arguments[action.node]
         if isinstance(trigger := action.trigger, Received):
             message = _received(model, trigger, arguments)
-            sends = links[(trigger.sender.sort, arguments[trigger.sender]), node]
+            link = (trigger.sender.sort, arguments[trigger.sender]), node
+            sends = links[link]
             equal = [send for send in sends if send.message == message]
             if waiting := [send for send in equal if send.delivered is None]:
                 waiting[0].delivered = number
             elif equal:  # otherwise it is forged
                 fault = f"step {number} delivers a duplicate of {trigger.message}"
-                duplicates.append(Exclusion("at most once", number, fault))
+                duplicates.append(Exclusion("at most once", number, fault, (link, equal[-1])))
         values = tuple(arguments[parameter] for parameter in action.parameters)
         for compiled in machine(model).effects(action):
             if (to := compiled.effect.receiver) is not None:
@@ -142,7 +249,7 @@ def _reorderings(
                         f"in step {step}, {later.message[0]} overtakes the "
                         f"{earlier.message[0]} that was sent in step {earlier.step}"
                     )
-                    yield Exclusion("fifo", step, fault)
+                    yield Exclusion("fifo", step, fault, (link, earlier))
                     break
 
 
@@ -179,21 +286,22 @@ def _has_effect(model: Model, trace: Trace, at: int, link: _Link, message: _Mess
 
     If not, the execution does not need the message to be missing: it can be delivered there.
     """
-    runner, state = machine(model), trace.states[at]
-    for action, trigger in _handlers(model, link, message[0]):
-        known = {trigger.sender: link[0][1], action.node: link[1][1]}
-        for arguments in runner.enabled(action, state, known):
-            if _received(model, trigger, arguments) == message:
-                changed = runner.changes(action, state, arguments)
-                if any(symbol.kind != "pending" for symbol in changed):
-                    return True
-    return False
+    state = trace.states[at]
+    return any(
+        symbol.kind != "pending"
+        for step in _deliveries(model, state, link, message)
+        for symbol in machine(model).changes(step.action, state, step.arguments)
+    )
 
 
-def _handlers(model: Model, link: _Link, name: str) -> Iterator[tuple[Action, Received]]:
+def _deliveries(model: Model, state: Structure, link: _Link, message: _Message) -> Iterator[Step]:
+    """Yield the steps in which a handler takes a message."""
     for action in model.actions:
         trigger = action.trigger
-        if not isinstance(trigger, Received) or trigger.message != name:
+        if not isinstance(trigger, Received) or trigger.message != message[0]:
             continue
         if (trigger.sender.sort, action.node.sort) == (link[0][0], link[1][0]):
-            yield action, trigger
+            known = {trigger.sender: link[0][1], action.node: link[1][1]}
+            for arguments in machine(model).enabled(action, state, known):
+                if _received(model, trigger, arguments) == message:
+                    yield Step(action, dict(arguments))

@@ -44,11 +44,16 @@ def why_stalled(model: Model, found: Reachable) -> str:
     """Return one sentence on what keeps a stable execution from its goal."""
     endless, steps = found.endless, found.trace.steps
     assert endless is not None
-    if (one := endless.faster) is not None:
+    fired = (step.action.trigger for step in steps[endless.again :])
+    # A timer that never fires is kept back, as a watchdog is. Shortening it would only hide why.
+    if (one := endless.faster) and any(
+        isinstance(t, TimedOut) and t.timer == one.timer for t in fired
+    ):
         own, rival, shorter = (f"{a} to {b}" for a, b in (one.delay, one.rival_delay, one.shorter))
         return (
-            f"the delays are the cause: `{one.rival}` ({rival}) can keep firing before "
-            f"`{one.timer}` ({own}), and with `{one.timer} after {shorter}` this stall is gone"
+            f"the delays may be the cause: `{one.rival}` ({rival}) can keep firing before "
+            f"`{one.timer}` ({own}), and with `{one.timer} after {shorter}` this stall is gone; "
+            "rely on that only if the real system keeps such delays"
         )
     cycle = list(zip(steps, describe_steps(model, found.trace), strict=True))[endless.again :]
     triggers = [step.action.trigger for step, _ in cycle]

@@ -130,7 +130,7 @@ def _execution(model: Model, found: Reachable) -> Execution:
 
 
 def excluded_by(model: Model, found: object) -> list[Exclusion]:
-    """Return the link declarations that would exclude the execution of a verdict."""
+    """Return the declarations that would exclude the execution of a verdict."""
     if not isinstance(found, Reachable):
         return []
     from accordant.describe.links import exclusions

@@ -114,7 +114,7 @@ class Step(Event, frozen=True, kw_only=True):
 
 
 class Exclusion(Record, frozen=True):
-    """A link declaration under which an execution cannot happen, because of its `step`."""
+    """A link declaration or `clocks`, which would exclude an execution because of its `step`."""
 
     declaration: str
     step: int

@@ -21,11 +21,12 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, time_left
 from accordant.finite.integers import has_computed_values
 from accordant.finite.timed import has_ticks
 from accordant.model.system import Assertion, Model
 from accordant.model.term import FALSE
+from accordant.modelcheck.armed import preferring_armed, with_armed_timers
 from accordant.modelcheck.bmc.boolean_search import BooleanSearch
 from accordant.modelcheck.bmc.driver import BoundedSearch
 from accordant.modelcheck.enumeration import search_scopes, sweep_scopes, with_fewer_voters
@@ -86,7 +87,7 @@ class Search:
         needs = [*claim_needs(model).values(), *hints]
         for rank, scope in search_scopes(model, needs):
             ranks.setdefault(scope, rank)
-        self._ranks = ranks
+        self._ranks, self._needs = ranks, needs
         self.scopes = tuple(ranks)
         self.walks = Walks(model, self.scopes)
         self.sweep = Sweep(
@@ -109,6 +110,10 @@ class Search:
     @cached_property
     def _bounded(self) -> BoundedSearch:
         return self._symbolic or BooleanSearch(self.model, self._ranks, self.options.layers)
+
+    @cached_property
+    def _armed(self) -> Search:
+        return Search(with_armed_timers(self.model), self.options, self._needs)
 
     # --- violations -----------------------------------------------------------------------
 
@@ -150,7 +155,18 @@ class Search:
         sweep's share of it; the deep search has the share `deep` of the rest. Raises `ReplayError`
         if the evaluator does not agree with the solver.
         """
-        deadline = Deadline(self.options.seconds if seconds is None else seconds)
+        seconds = self.options.seconds if seconds is None else seconds
+        found = self._violation(name, Deadline(seconds), explicit, deep)
+        if isinstance(found, NotReached):
+            return found
+        more = min(self._shorter, max(seconds, _FIRST_SECONDS), time_left() / 2)
+        return preferring_armed(
+            self.model, found, lambda: self._armed.find_violation(found.name, more)
+        )
+
+    def _violation(
+        self, name: str | None, deadline: Deadline, explicit: float, deep: float
+    ) -> Reachable | NotReached:
         if name in self._met:
             met = self._met.pop(name)
         else:

@@ -14,18 +14,21 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
+from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property, partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from msgspec import structs
 
 from accordant.deadline import Deadline, time_left
+from accordant.errors import UsageError
 from accordant.finite.integers import has_computed_values, has_integers
 from accordant.model.claims import assertions_of, has_claims, selects_all
 from accordant.model.claims import names_of as names_of
 from accordant.model.system import Eventuality, Model, Property
 from accordant.model.term import subterms
+from accordant.modelcheck import MORE_TIME
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
 from accordant.pipeline.linearizable import with_objects
@@ -67,6 +70,10 @@ if TYPE_CHECKING:
     from accordant.prove.prover import Effort
 
 _Found = dict[int, Verdict]
+_Checked = TypeVar("_Checked", PossibilityResult, EventualityResult)
+
+_TRIAL_SECONDS = 10.0
+"""How long larger sizes are tried before they are advised."""
 
 _POSSIBLE_SHARE = 2.0
 """Visiting all states takes longer than a search: so many times as long is allowed."""
@@ -624,8 +631,7 @@ class _Verification:
                 continue
             self.progress(0, 1, f"checking that {possibility.name} stays reachable")
             seconds = min(most, self.left)
-            limits = self.options.liveness_states, dict(self.options.sizes)
-            result = decide(self.model, possibility, seconds, self.options.cache, *limits)
+            result = self._checked(partial(decide, self.model, possibility), seconds)
             confirmed(self.model, result.verdict)
             confirmed(self.model, result.with_loss)
             self.on_verdict(result)
@@ -642,18 +648,34 @@ class _Verification:
             if self.options.only and eventuality.name not in self.options.only:
                 continue
             self.progress(0, 1, f"checking liveness of {eventuality.name}")
-            limits = self.options.liveness_states, dict(self.options.sizes)
             proof = self._liveness_proof(eventuality, safe) if eventuality.proof else None
             result = EventualityResult(eventuality, Possible(()), proof)
             if result.status != "proved" or self.options.sizes:
                 seconds = min(most, self.left)
-                checked = decide(self.model, eventuality, seconds, self.options.cache, *limits)
+                checked = self._checked(partial(decide, self.model, eventuality), seconds)
                 result = structs.replace(checked, proof=proof)
                 confirmed(self.model, result.verdict)
             if result.status == "proved" and isinstance(result.verdict, Reachable):
                 raise ReplayError(f"a fair execution violates {eventuality.name}, which is proved")
             self.on_verdict(result)
             yield result
+
+    def _checked(self, decide: Callable[..., _Checked], seconds: float) -> _Checked:
+        """Model check a claim. Larger sizes are not advised if a short trial leaves it open too."""
+        from accordant.pipeline.sizes import instance_sizes
+
+        end, limits = Deadline(seconds), (self.options.cache, self.options.liveness_states)
+        result = decide(seconds, *limits, dict(self.options.sizes))
+        match result.verdict:
+            case Unknown(reason=reason, options=("--size", larger)):
+                with suppress(UsageError):  # they are beyond what the option allows
+                    sizes = instance_sizes(larger, self.model)
+                    again = decide(min(_TRIAL_SECONDS, end.remaining), *limits, sizes).verdict
+                    if not isinstance(again, Unknown) or MORE_TIME[0] in again.options:
+                        return result
+                futile = Unknown(f"{reason}; `--size {larger}` does not decide it either")
+                return structs.replace(result, verdict=futile)
+        return result
 
     def _liveness_proof(self, claim: Eventuality, safe: bool) -> LivenessProof:
         from accordant.pipeline.liveness_proof import prove

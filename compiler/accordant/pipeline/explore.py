@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from time import monotonic
 
 from accordant.cache import default_directory
+from accordant.deadline import Deadline
 from accordant.describe.explore import exploration, unchecked
 from accordant.document import runs
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_within
 from accordant.model.system import Model
+from accordant.modelcheck.armed import preferring_armed, with_armed_timers
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.explicit import exhaustive
 from accordant.modelcheck.explicit.exhaustive import Exploration, ExploreOptions
@@ -24,6 +27,9 @@ from accordant.pipeline.sizes import instance_sizes
 
 _SECONDS = 60.0
 """How long instances grow, if neither a time nor sizes are given."""
+
+_ARMED_SECONDS = 10.0
+"""How long to search for a counterexample in which only armed timers fire."""
 
 
 def explore(path: Path, settings: ExploreSettings, call: Call) -> runs.Exploration:
@@ -41,7 +47,15 @@ def explore(path: Path, settings: ExploreSettings, call: Call) -> runs.Explorati
         saved=default_directory(),
         resume=settings.resume,
     )
+    deadline = Deadline(options.seconds)
     found = _explored(one.model, options, settings.workers, call)
+    if (first := found.found) is not None:
+        seconds = min(_ARMED_SECONDS, deadline.remaining)
+        again = replace(options, seconds=seconds, claims=[first.name], saved=None, resume=False)
+        better = preferring_armed(
+            one.model, first, lambda: exhaustive.explore(with_armed_timers(one.model), again).found
+        )
+        found = replace(found, found=better)
     confirmed(one.model, found.found)
     document = exploration(one, found, _status(one, found), operations)
     call.report(document, Extras(one.source, warnings))

@@ -33,6 +33,7 @@ from accordant.pipeline.lemmas import (
     keep,
     remembered,
     unfinished,
+    unrefuted,
 )
 from accordant.pipeline.liveness_inference import infer_proofs, with_proofs
 from accordant.pipeline.spec_file import replace_text
@@ -91,6 +92,7 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
 
 def _failed(one: Compiled, found: Found, options: VerifyOptions, call: Call) -> Report:
     """Return the report on a spec with invariants that do not suffice."""
+    found = unrefuted(one, found, options.seed)
     attempt = attempt_with(one, found, options, call.advance)
     return structs.replace(attempt, inferred=unfinished(one, found, attempt, options))
 

@@ -89,6 +89,9 @@ _NOTICEABLE = 20.0
 _FACT_SECONDS = 30.0
 """Seconds at most for finding out which quorum facts a proof lacks."""
 
+_LEMMA_SECONDS = 2.5
+"""Seconds for a counterexample to a lemma, before it is suggested."""
+
 _ATTEMPT_SECONDS = 60.0
 """Seconds at most for verifying a spec with the lemmas of a search that failed."""
 
@@ -281,6 +284,7 @@ def _verify_with_found(
                 if found is None or not found.simplified or end.remaining < _LEAST:
                     break
             if found is not None:
+                found = unrefuted(one, found, options.seed)
                 report = _with_some_proved(one, found, report, options, progress)
                 inferred = report.inferred
                 if found.exhausted and not search.has_ended and until.remaining > _NOTICEABLE:
@@ -401,6 +405,27 @@ def missing_facts_of(
 
 def _named(declarations: Iterable[Declaration]) -> tuple[tuple[str, str], ...]:
     return tuple((declaration.name, declaration.text) for declaration in declarations)
+
+
+def unrefuted(one: Compiled, found: Found, seed: int) -> Found:
+    """Return a result with only the nearly inductive lemmas that a search does not refute.
+
+    Without the time for that search, a lemma is not offered.
+    """
+    from accordant.modelcheck.search import Search, SearchOptions
+
+    if not (pasted := _to_paste(one, found)):
+        return replace(found, nearly=())
+    model, names = extended(one, pasted).model, {*_claim_names(found.nearly)}
+    model = structs.replace(model, properties=tuple(p for p in model.properties if p.name in names))
+    search, end = Search(model, SearchOptions(shorter=0.01, seed=seed)), Deadline(time_left() / 2)
+    kept = tuple(
+        lemma
+        for lemma, name in zip(found.nearly, _claim_names(found.nearly), strict=True)
+        if end.remaining >= _LEMMA_SECONDS
+        and isinstance(search.find_violation(name, _LEMMA_SECONDS), NotReached)
+    )
+    return replace(found, nearly=kept)
 
 
 def _to_paste(one: Compiled, found: Found) -> tuple[Declaration, ...]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from textwrap import wrap
 from typing import Final
 
 from accordant.document.common import Event, Exclusion, Execution, Finding
@@ -129,5 +130,5 @@ def execution_lines(
     """Yield the steps, how they continue forever, their diagram, and what would exclude them."""
     steps, _, diagram = execution.text.removesuffix(ending and f"\n\n{ending}").partition("\n\n")
     yield from (*steps.splitlines(), *[f"  {ending}"] * bool(ending), "", *diagram.splitlines())
-    if notes := [f"  note: {one.text}" for one in exclusions]:
-        yield from ("", *notes)
+    for note, _, caveat in (one.text.partition(". ") for one in exclusions):
+        yield from ("", f"  note: {note}.", *(f"        {line}" for line in wrap(caveat, 92)))

@@ -50,6 +50,10 @@ _VERDICTS: Final = {
 }
 _SECTIONS: Final = {"safety": "safety", "invariant": "invariants", "assertion": "assertions"}
 
+_RESEND: Final = (
+    "  Resend them from a timer. Declare them `reliable` only if the real system guarantees it."
+)
+
 _SHOWN: Final = 3
 """How many failed obligations are shown in full; the others are listed."""
 
@@ -70,7 +74,7 @@ def verify_lines(document: Verification, details: bool = False) -> list[str]:
         lines += failure_lines(document, document.failure, hint=True)
         lines += (*addition_lines(document.failure), "", _conclusion(document))
     else:
-        lines += (*_verdicts(document), *_rest(document), "", _conclusion(document))
+        lines += (*_verdicts(document), *_rest(document, details), "", _conclusion(document))
     if upgrade is not None:
         lines += (*[""] * upgrade.declared, *upgrade_lines(document, upgrade))
     lines += ["The upgrade was not checked."] * document.upgrade_skipped
@@ -176,7 +180,7 @@ def counts(document: Verification) -> dict[str, int]:
     return {words: found[outcome] for outcome, words in COUNTED.items() if found[outcome]}
 
 
-def _rest(document: Verification) -> Iterator[str]:
+def _rest(document: Verification, details: bool) -> Iterator[str]:
     for heading, lines in (
         ("assumed, and provided by the runtime", [one.text for one in document.environment]),
         ("assumed, not proved", assumption_lines(document.assumptions)),
@@ -189,9 +193,11 @@ def _rest(document: Verification) -> Iterator[str]:
     yield from (f"  {one.severity}: {one.message}" for one in document.findings)
     yield from _executions(document)
     failed = [(one, one.counterexample) for one in document.obligations if one.counterexample]
+    refuted = {one.name for one in document.verdicts() if one.status == "refuted"}
     if is_refuted(document) and document.inference_notes:  # inference may yet exclude the others
-        refuted = {one.name for one in document.properties if one.status == "refuted"}
         failed = [(one, state) for one, state in failed if one.name in refuted]
+    if not details:  # beside an execution, a state that may be unreachable only misleads
+        failed = [(one, state) for one, state in failed if one.name not in refuted]
     for index, (one, state) in enumerate(failed[:_SHOWN]):
         yield from ("", f"{violation(one)}:", *state.text.splitlines())
         if all(one.name != other.name for other, _ in failed[:index]):
@@ -230,7 +236,7 @@ def _executions(document: Verification) -> Iterator[str]:
                 f"is unreachable ({stuck.searched}):"
             )
             yield from execution_lines(stuck.execution)
-            yield from ("", "  Resend them from a timer, or declare them `reliable`.")
+            yield from ("", _RESEND)
     for claim in document.linearizabilities:
         if claim.misplaced is not None:
             yield f"\nthe marks of {claim.name} do not explain the last output of this execution:"
@@ -274,7 +280,8 @@ def _reachability(document: Verification, one: Obligation, state: Counterexample
     claim = next((claim for claim in known if claim.name == one.name), None)
     asked = f"  Is a violation of {one.name} reachable?"
     if claim is not None and claim.execution is not None:
-        yield f"{asked} Yes, by an execution of {plural(len(claim.execution.steps), 'step')}."
+        steps = plural(len(claim.execution.steps), "step")
+        yield f"  This state may be unreachable, but an execution of {steps} violates {one.name}."
         if not state.real:
             yield "  That is another violation: this state needs quorums that cannot exist."
             yield "  To exclude it, the proof needs a `fact` about these quorums."

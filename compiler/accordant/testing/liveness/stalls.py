@@ -70,7 +70,7 @@ def _delays(run: StableRun) -> Iterator[str]:
     own, others = next(t.delay for t in timers if t.name == name), rivals(timers, name)
     named = [(name, own), *([one for one in others.items() if one[0] in fired] or others.items())]
     first, *rest = (f"`{timer}` ({low} to {high} ms)" for timer, (low, high) in named)
-    yield f"the delays are the cause: it recovers if {first} is shorter than {_listed(rest)}"
+    yield f"the delays may be the cause: it recovers if {first} is shorter than {_listed(rest)}"
 
 
 def _losses(run: StableRun) -> Iterator[str]:
