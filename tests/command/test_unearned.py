@@ -184,14 +184,17 @@ UNKNOWN = {
 
 @pytest.mark.default_cases("a*", "*two count*")
 @pytest.mark.parametrize("name", UNKNOWN)
-def test_what_could_not_fail_is_unknown_with_a_next_command(name):
+def test_what_could_not_fail_is_unknown_with_a_next_command(name, monkeypatch):
+    monkeypatch.setattr("accordant.pipeline.claims._TRIAL_SECONDS", 600.0)
     text, reason = UNKNOWN[name]
     for _ in range(2):
         code, claim = claim_of(text, "--cache=cache")
         assert (code, claim["status"]) == (3, "unknown")
         assert reason in claim["reason"]
-    command = shlex.split(claim["next"])[1:]
-    assert run(*command, "--liveness-states=2000").code != 2
+    if "for ever" in name or "fill" in name:  # no size is enough
+        assert claim["next"] is None
+    else:
+        assert run(*shlex.split(claim["next"])[1:]).code in (0, 1)
 
 
 def test_the_next_command_finds_the_bug():

@@ -54,7 +54,9 @@ def test_a_refutation_shows_an_execution() -> None:
     result = run("verify", "forgetful.accord")
     assert "one_value is violated by this execution" in result.out
     assert "  2. s1: crash" in result.out
-    assert "after\n  * s1.kept = none  (was some v0)" in result.out
+    assert "does not preserve" not in result.out
+    details = run("verify", "forgetful.accord", "--details").out
+    assert "after\n  * s1.kept = none  (was some v0)" in details
 
 
 def test_the_search_for_an_execution_takes_as_long_as_it_may() -> None:

@@ -23,6 +23,7 @@ from accordant.report.text import (
     verify,
 )
 from accordant.report.text.plurals import plural
+from accordant.report.text.verify import is_refuted
 
 
 def text(document: Document, details: bool = False) -> str:
@@ -106,7 +107,7 @@ def part(document: Document, tone: Tone, spec: Spec | None, steps: Execution | N
 
     match document:
         case proofs.Verification():
-            return verify.verify_part(document, text(document, details=True), spec)
+            return verify.verify_part(document, text(document, not is_refuted(document)), spec)
         case runs.Exploration():
             return replace(of_runs.explore_part(document, text(document)), spec=spec)
         case runs.Simulation():

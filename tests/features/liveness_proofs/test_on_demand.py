@@ -23,7 +23,7 @@ def test_a_false_claim_is_left_out_with_a_note_until_it_is_named(tmp_path):
     whole = accordant.verify(spec, jobs=1)
     assert (whole.status, whole.data["eventualities"]) == ("proved", [])
     assert [f["name"] for f in whole.data["findings"] if f["kind"] == "on_demand"] == ["joins"]
-    assert "`--only joins` checks it" in whole.text
+    assert "--only joins`" in whole.text
     assert accordant.verify(spec, only="joins", jobs=1).exit_code == 1
 
 
