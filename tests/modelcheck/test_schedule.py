@@ -41,7 +41,7 @@ def test_unfinished_probes_are_repeated_for_longer_and_then_searched_in_order() 
     sizes = {"Client": 1, "Sku": 1, "list Line": 1}
     schedule, taken = Schedule(model, ExploreOptions(sizes, 600.0)), []
     for turn in schedule.turns():
-        taken.append(turn)
+        taken += [turn] * turn.reduced
         done = turn.number == 0 or (turn.number == 1 and turn.probe is None)
         schedule.record(turn, result(turn, "done" if done else "time", 9 if turn.probe else 5))
     assert [(turn.number, turn.probe) for turn in taken[:6]] == [

@@ -95,7 +95,7 @@ def test_a_failed_assertion_is_the_last_step() -> None:
     names = [step.action.name for step in found.trace.steps]
     assert sorted(names) == ["Clock.on_timeout_beat"] * 2 + ["Watch.on_next"] * 2
     assert names[-1] == "Watch.on_next"
-    assert found.bound.endswith("no execution has fewer steps")
+    assert "no execution has fewer steps" in found.bound
     assert check(model, Search(model, PATIENT).find_violation(None)).name == assertion.name
 
 

@@ -188,9 +188,6 @@ class Turn:
         begun = time.monotonic()
         until = None if self.seconds == math.inf else begun + self.seconds
         if not self.reduced:
-            plain = untimed(model, claims(model)) or model
-            if not (has_ticks(plain) or few_values(plain, self.scope).missing):
-                return Seen(Visited(self.scope, 0, 0, 0, False), "done")
             whole = dataclasses.replace(options, saved=None, reduced=False)
             return look(model, self.scope, whole, until, watch, _UNREDUCED_SECONDS)
         if self.probe is None:
@@ -285,8 +282,8 @@ class Schedule:
         }
         lemmas = {p.name for p in model.properties if p.kind == "invariant"}
         self._needs = [asked[name] for name in asked if name not in lemmas] or [*asked.values()]
-        plain = untimed(model, claims(model)) or model
-        self._agenda = Agenda(plain, self._numbered(), self._needs, options.sizes or {})
+        self._plain = untimed(model, claims(model)) or model
+        self._agenda = Agenda(self._plain, self._numbered(), self._needs, options.sizes or {})
 
     def turns(self) -> Iterator[Turn]:
         """Yield turns until a recorded result ends the search."""
@@ -314,8 +311,9 @@ class Schedule:
                 yield Turn(number, scope, self._deadline.remaining)
 
     def _unreduced(self, scope: Scope) -> Iterator[Turn]:
-        if not self._stopped and (seconds := self._deadline.remaining) > 0:
-            yield Turn(2 * _LEAN, scope, seconds, reduced=False)
+        due = not self._stopped and self._deadline.remaining > 0
+        if due and (has_ticks(self._plain) or few_values(self._plain, scope).missing):
+            yield Turn(2 * _LEAN, scope, self._deadline.remaining, reduced=False)
 
     def _numbered(self) -> Iterator[Scope]:
         for number, scope in enumerate(self._planned()):
