@@ -55,9 +55,9 @@ def whole(report: Data) -> str:
     errors = [f["message"] for f in report["findings"] if f["severity"] == "error"]
     if errors:
         return f"{title}: {errors[0]}"
-    title += _resting(report["rests_on"]) * (title == "proved")
+    title = f"{title}{_resting(report['rests_on'])}" if title == "proved" else str(title)
     skipped = ", ".join(f["name"] for f in report["findings"] if f["kind"] == "on_demand")
-    return f"{title}; not checked (on demand): {skipped}" if skipped else str(title)
+    return f"{title}; not checked (on demand): {skipped}" if skipped else title
 
 
 def _title(result: Data) -> str:

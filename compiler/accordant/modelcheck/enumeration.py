@@ -167,8 +167,8 @@ def growing_scopes(
     ranges = []
     for kind, low, high in zip(Sizes._fields, LEAST, GREATEST, strict=True):
         # Numbers that `needs` makes alike count as one, or else their kind would grow late.
-        sizes = {n: LEAST._replace(**{kind: n}) for n in range(low, high + 1)}
-        named = {n: _enlarged(_named(model, one, given), needs) for n, one in sizes.items()}
+        grown = {n: LEAST._replace(**{kind: n}) for n in range(low, high + 1)}
+        named = {n: _enlarged(_named(model, one, given), needs) for n, one in grown.items()}
         ranges.append(range(max(n for n in named if named[n] == named[low]), high + 1))
     tried = set[_Named]()
     for numbers in sorted(product(*ranges), key=sum):  # there can be 100,000, so name them lazily

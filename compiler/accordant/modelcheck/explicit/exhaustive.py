@@ -445,7 +445,7 @@ def _look(
         unsure.update(visit.unsure)
         states, distinct = states + progress.all_states, distinct + progress.states
         depth, limits = max(depth, progress.depth), limits | progress.limited
-        narrowed = progress.narrowed
+        narrowed = bool(progress.narrowed)
         if ending != "done":
             break
     if instance.zoned and without is not None:  # the state was too large after all
