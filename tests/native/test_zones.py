@@ -149,7 +149,7 @@ def test_a_lease_for_the_wrong_duration_fails_in_the_instance_that_its_fix_finis
     assert (fixed.ending, fixed.unsure, instance.missing, instance.limited) == (
         "done",
         (),
-        None,
+        "other values of Elector.duration",
         False,
     )
     assert "Elector.duration 5000 or 10000" in instance.description
