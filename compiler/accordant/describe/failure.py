@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import math
-import os
-import shlex
-import subprocess
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from accordant.describe import common
 from accordant.describe.graph import Node, needed_by, proof_graph, results_of
 from accordant.model.system import Model
 from accordant.prove.obligations import uses_sums
@@ -51,9 +49,7 @@ def failure_of(report: Report, path: str) -> Failure | None:
     nodes = proof_graph(report)
     chosen = _chosen(report, nodes)
     advice, command, *options = _next(report, chosen)
-    spec = f"./{path}" if path.startswith("-") else path
-    words = ["accordant", command, spec, *options]
-    line = subprocess.list2cmdline(words) if os.name == "nt" else shlex.join(words)
+    line = common.command(command, path, *options)
     return Failure(report, nodes, chosen, *_search(report), advice, line)
 
 
@@ -109,8 +105,8 @@ def _next(report: Report, chosen: ObligationResult | None) -> tuple[str, ...]:
         advice = "The proof needs a `fact` about these quorums. What follows is proved from the"
         return f"{advice} thresholds, and closes an open obligation. Add it, then run:", "verify"
     if report.inferred.nearly:
-        advice = "The lemmas below hold in all sampled states and the proof would use them, but"
-        advice += " they are not inductive yet. Add those that you believe, to see the step that"
+        advice = "The proof would use the lemmas below. A short search did not refute them, but"
+        advice += " they may be false. Add those that you believe, to see the step that"
         advice += " each one fails in."
         if report.inferred.exhausted:
             return f"{advice} Inference continues from there:", "verify"

@@ -69,6 +69,17 @@ class Claim(Record, frozen=True):
     object: str | None = None
 
 
+class Finding(Record, frozen=True):
+    """An error, such as vacuity, or a note. One that is `undecided` keeps the spec from passing."""
+
+    severity: Literal["error", "note"]
+    kind: str
+    name: str
+    message: str
+    place: Place | None
+    undecided: bool
+
+
 class Action(Record, frozen=True):
     """An action of the model: a handler, or an event such as a crash."""
 
@@ -103,7 +114,7 @@ class Step(Event, frozen=True, kw_only=True):
 
 
 class Exclusion(Record, frozen=True):
-    """A link declaration under which an execution cannot happen, because of its `step`."""
+    """A link declaration or `clocks`, which would exclude an execution because of its `step`."""
 
     declaration: str
     step: int

@@ -2,21 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from time import monotonic
 
 from accordant.cache import default_directory
+from accordant.deadline import Deadline
 from accordant.describe.explore import exploration, unchecked
 from accordant.document import runs
 from accordant.errors import UsageError
-from accordant.finite.integers import needs_range
 from accordant.frontend import Compiled, compile_within
 from accordant.model.system import Model
+from accordant.modelcheck.armed import preferring_armed, with_armed_timers
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.explicit import exhaustive
 from accordant.modelcheck.explicit.exhaustive import Exploration, ExploreOptions
-from accordant.modelcheck.scope import Scope, length_names, sized_sorts
+from accordant.modelcheck.scope import Scope
 from accordant.native.engine import Progress
 from accordant.options.settings import ExploreSettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
@@ -26,6 +27,9 @@ from accordant.pipeline.sizes import instance_sizes
 
 _SECONDS = 60.0
 """How long instances grow, if neither a time nor sizes are given."""
+
+_ARMED_SECONDS = 10.0
+"""How long to search for a counterexample in which only armed timers fire."""
 
 
 def explore(path: Path, settings: ExploreSettings, call: Call) -> runs.Exploration:
@@ -43,9 +47,17 @@ def explore(path: Path, settings: ExploreSettings, call: Call) -> runs.Explorati
         saved=default_directory(),
         resume=settings.resume,
     )
+    deadline = Deadline(options.seconds)
     found = _explored(one.model, options, settings.workers, call)
+    if (first := found.found) is not None:
+        seconds = min(_ARMED_SECONDS, deadline.remaining)
+        again = replace(options, seconds=seconds, claims=[first.name], saved=None, resume=False)
+        better = preferring_armed(
+            one.model, first, lambda: exhaustive.explore(with_armed_timers(one.model), again).found
+        )
+        found = replace(found, found=better)
     confirmed(one.model, found.found)
-    document = exploration(one, found, _status(one, found, sizes), operations)
+    document = exploration(one, found, _status(one, found), operations)
     call.report(document, Extras(one.source, warnings))
     if found.found is not None:
         save(settings, one, [(found.found.name, found.found)], call.warn)
@@ -76,16 +88,8 @@ def _explored(
         return explore_shared(pool, model, options, lambda n: call.advance(n, None, "instances"))
 
 
-def _status(one: Compiled, found: Exploration, sizes: Mapping[str, int]) -> str:
+def _status(one: Compiled, found: Exploration) -> str:
     if found.found is not None or found.is_vacuous:
         return "vacuous" if found.found is None else "refuted"
-    model, path = one.model, one.source.path
-    growing = (
-        not sizes
-        and bool(sized_sorts(model) or needs_range(model) or length_names(model))
-        and found.ending != "interrupted"
-    )
-    complete = any(instance.complete and instance.states for instance in found.visited)
-    gap = unchecked(model, path, found)
-    holds = not gap and (found.ending == "done" or (growing and complete))
+    holds = found.ending == "done" and not unchecked(one.model, one.source.path, found)
     return "holds" if holds else "unknown"
