@@ -32,7 +32,11 @@ ITEM = re.compile(
     r"|```console\n(?P<console>.*?)```\n",
     re.DOTALL,
 )
-TIMES = re.compile(r"\(?\d[\d,.]* (s\b|per second per process|inferred invariants\b)\)?")
+TIMES = re.compile(
+    r"\(?\d[\d,.]* (s\b|per second per process|inferred invariants\b)\)?"
+    r"|no execution has fewer steps|no single step can be removed"
+)
+"""What depends on the speed of the machine."""
 MORE = "…\n"
 
 

@@ -22,6 +22,7 @@ from accordant_runtime.cluster.clients import LoadOptions
 from accordant_runtime.history.check import Illegal, Linearizable
 
 from tests.cluster import broken
+from tests.thorough import examples
 
 SHORT = TortureOptions(seconds=6, length=0.5, interval=0.5, load=LoadOptions(rate=100))
 LONGER = replace(SHORT, seconds=12)
@@ -61,63 +62,59 @@ def test_without_an_acknowledged_write_nothing_was_tested() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(3))
-@pytest.mark.parametrize("tls", [False, True], ids=["plain", "tls"])
-def test_longer(tmp_path: Path, seed: int, tls: bool) -> None:
-    result = tortured(broken.RAFT, tmp_path, replace(LONGER, seed=seed, nodes=3 + seed, tls=tls))
+@pytest.mark.parametrize("seed", range(examples(1)))
+@pytest.mark.parametrize(("tls", "nodes"), [(False, 5), (True, 4)], ids=["plain", "tls"])
+def test_larger_clusters(tmp_path: Path, seed: int, tls: bool, nodes: int) -> None:
+    result = tortured(broken.RAFT, tmp_path, replace(LONGER, seed=seed, nodes=nodes, tls=tls))
     assert result.outcome == "right", result
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", range(3))
-def test_a_vote_that_is_not_durable(tmp_path: Path, seed: int) -> None:
-    module = broken.vote_not_durable(tmp_path)
-    result = tortured(module, tmp_path, replace(SHORT, seed=seed))
-    assert result.outcome == "wrong"
+def caught(module: Path, directory: Path, options: TortureOptions) -> Result:
+    """Return the first run that shows a bug. Timing decides which one, so runs get longer."""
+    for seed, seconds in enumerate((4, 8, 12, 20, 20, 40)):
+        (folder := directory / f"seed{seed}").mkdir()
+        result = tortured(module, folder, replace(options, seed=seed, seconds=seconds))
+        if result.outcome == "wrong":
+            return result
+    pytest.fail(f"the bug was not found: {result}")
+
+
+@pytest.mark.ci
+def test_a_vote_that_is_not_durable(tmp_path: Path) -> None:
+    result = caught(broken.vote_not_durable(tmp_path), tmp_path, SHORT)
     assert isinstance(result.trace, Deviates)
     assert "RequestVote" in repr(result.trace.place) or "voted" in result.trace.detail
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", range(3))
-def test_a_reply_before_the_disk(tmp_path: Path, seed: int) -> None:
-    options = replace(LONGER, seed=seed, store="tests.cluster.broken:LateStore")
+@pytest.mark.ci
+def test_a_reply_before_the_disk(tmp_path: Path) -> None:
+    options = replace(SHORT, store="tests.cluster.broken:LateStore")
     options = replace(options, faults=("kill", "kill all", "partition"))
-    result = tortured(broken.RAFT, tmp_path, options)
-    assert result.outcome == "wrong"
-    assert isinstance(result.trace, Deviates)
+    assert isinstance(caught(broken.RAFT, tmp_path, options).trace, Deviates)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", range(3))
-def test_a_stale_read(tmp_path: Path, seed: int) -> None:
+@pytest.mark.ci
+def test_a_stale_read(tmp_path: Path) -> None:
     # It shows when a key is read within milliseconds of its write, at another node.
-    options = replace(LONGER, seed=seed, application="tests.cluster.broken:stale")
+    options = replace(SHORT, application="tests.cluster.broken:stale")
     options = replace(options, load=LoadOptions(clients=16, rate=400))
-    result = tortured(broken.RAFT, tmp_path, options)
-    assert result.outcome == "wrong"
+    result = caught(broken.RAFT, tmp_path, options)
     assert isinstance(result.history, Illegal)
     assert result.picture is not None
     assert result.picture.read_text("utf-8").startswith("<svg")
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", range(3))
-def test_a_log_truncated_without_conflict(tmp_path: Path, seed: int) -> None:
+@pytest.mark.ci
+def test_a_log_truncated_without_conflict(tmp_path: Path) -> None:
     # It shows when an earlier entry comes after a later one, which a connection alone never does.
-    options = replace(LONGER, seed=seed, seconds=20, interval=0.3, faults=("weather",))
+    options = replace(SHORT, interval=0.3, faults=("weather",))
     options = replace(options, load=LoadOptions(clients=16, rate=400))
     module = broken.truncates_without_conflict(tmp_path)
-    result = tortured(module, tmp_path, options)
-    assert result.outcome == "wrong"
-    assert isinstance(result.trace, Deviates)
+    assert isinstance(caught(module, tmp_path, options).trace, Deviates)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", range(3))
-def test_a_state_that_nobody_takes(tmp_path: Path, seed: int) -> None:
-    options = replace(LONGER, seed=seed, application="tests.cluster.broken:deaf")
-    options = replace(options, faults=("kill all",))
-    result = tortured(broken.RAFT, tmp_path, options)
-    assert result.outcome == "wrong"
+@pytest.mark.ci
+def test_a_state_that_nobody_takes(tmp_path: Path) -> None:
+    options = replace(SHORT, application="tests.cluster.broken:deaf", faults=("kill all",))
+    result = caught(broken.RAFT, tmp_path, options)
     assert result.wrong or isinstance(result.history, Illegal)

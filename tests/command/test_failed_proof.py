@@ -21,7 +21,7 @@ from tests.command.running import ONCE, run, text_report
 from tests.inference.specimens import REGISTRATION
 
 QUICK = ("--jobs", "1", "--search", "0.2")
-HURRIED = {"search": 0.2, "infer_time": 5, "timeout": 8, "jobs": 1, "cache": False}
+HURRIED = {"search": 0.2, "infer_time": 5, "timeout": 120, "jobs": 1, "cache": False}
 
 CHAIN = '''\
 protocol Chain

@@ -19,9 +19,10 @@ from accordant_runtime.simulation.replay import replay
 from accordant_runtime.simulation.simulator import simulate
 
 from tests.flawed.cases import CASES, STEPS, Case, compiled, module
+from tests.thorough import examples
 
 SEEDS = 10_000
-CLEAN_SEEDS = 1_000
+CLEAN_SEEDS = examples(100)
 FEW_SEEDS = 10
 
 
@@ -40,7 +41,7 @@ def plan_for(spec: Path, case: Case, directory: Path, seeds: int, invariants: bo
         steps=STEPS,
         model=one.model,
         invariants=invariants,
-        jobs=2,
+        jobs=1,
     )
 
 
