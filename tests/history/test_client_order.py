@@ -17,6 +17,13 @@ def test_a_client_reads_its_own_write():
         assert isinstance(check(MODEL, [read, write]), verdict)
 
 
+def test_an_indeterminate_operation_keeps_its_place_within_an_instant():
+    write = Operation("a", "set", ("k", "v"), 1)
+    read = Operation("a", "get", ("k",), 1, 1, "v")
+    assert isinstance(check(MODEL, [write, read]), Linearizable)
+    assert isinstance(check(MODEL, [read, write]), Illegal)
+
+
 def test_keys_that_are_linearizable_only_apart():
     history = [
         Operation("a", "set", ("x", "v"), 1, 2, True),

@@ -253,3 +253,7 @@ def test_text_stays_text():
         check([{**history[0], "f": odd}], model="register")
     for text in (result.text, str(refusal.value)):
         assert not any(part in text for part in ("\x1b", "\uffff", "\n::"))
+
+
+def test_a_clojure_var_is_not_a_tag():
+    assert shown(edn.value("[#'db/read 1]", 0)[0][1]) == "1"

@@ -47,7 +47,7 @@ def value(text: str, at: int) -> tuple[Any, int]:
     while match := _TOKEN.match(text, at):
         token, start, at = match[1], match.start(1), match.end()
         try:
-            if token in _CLOSERS or (token[0] == "#" and not token.startswith(("##", '#"'))):
+            if token in _CLOSERS or (token[0] == "#" and not token.startswith(("##", '#"', "#'"))):
                 if len(begun) == DEEPEST:
                     raise ValueError(f"this value is nested too deeply: over {DEEPEST} levels")
                 begun.append((token, start, []))

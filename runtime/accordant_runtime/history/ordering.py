@@ -65,10 +65,10 @@ def ties(operations: Sequence[Operation]) -> dict[int, list[int]]:
     found = {}
     for instantaneous in (True, False):
         for index, one in enumerate(operations):
-            if (one.responded == one.invoked) == instantaneous:
+            if (one.responded in (None, one.invoked)) == instantaneous:  # as far as is known
                 if earlier := completed.get((one.client, one.invoked)):
                     found[index] = earlier
-                if instantaneous:
+                if one.responded == one.invoked:
                     completed[one.client, one.invoked] = [index]
     return found
 
