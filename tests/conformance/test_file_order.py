@@ -40,6 +40,20 @@ def test_the_files_are_read_oldest_first(names, seconds, stamp, warns):
     assert "oldest part" not in check([f"logs/{name}" for name in names.split()]).warnings
 
 
+@pytest.mark.parametrize(
+    "fields",
+    [
+        [f'"ts": {n}' for n in (50, 3, 70)],  # an uptime
+        [f'"due": "2026-03-0{n}T09:00:00"' for n in (5, 1, 3)],
+    ],
+)
+def test_other_numbers_and_dates_do_not_reverse_the_files(fields):
+    for n, name in enumerate(["shop.log.2", "shop.log.1", "shop.log"]):
+        path = write(name, LINES[n].replace("{", f"{{{fields[n]}, ", 1))
+        os.utime(path, (10**9 + 1000 * n,) * 2)
+    assert check().status == "conforms"
+
+
 def test_a_deviation_names_an_order_that_no_time_confirms():
     rotate(LOG4J, 0)
     result = check()

@@ -28,7 +28,7 @@ _BEFORE: Final = re.compile(rf"(?P<stem>.+?)\.?{_STAMP}\.?(?P<ext>{_TEXT})", re.
 _BARE: Final = re.compile(rf"(?P<stem>[^.]+?){_STAMP}(?P<ext>)", re.I)
 _TIME: Final = re.compile(
     rb"(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d):(\d\d):(\d\d)(?:[.,](\d{1,9}))?"
-    rb'|"(?:ts|time|timestamp|timeMillis|epochSecond)"\s*:\s*(\d{1,20})(?:\.(\d{1,9}))?'
+    rb'|"(?:ts|time|timestamp|timeMillis|epochSecond)"\s*:\s*(\d{10,20})(?:\.(\d{1,9}))?'
 )
 
 
@@ -157,10 +157,11 @@ def _ordered(group: list[LogFile], found: Listing) -> list[LogFile]:
 def is_oldest_first(files: list[LogFile], live: Sequence[LogFile] = (), span: float = 0) -> bool:
     """Whether the times in the files' first lines rise, or else their modification times.
 
-    The latter count only if they cover a `span` of seconds, and no `live` file is older.
+    Either count only if no `live` file is older, and the latter if they cover a `span` of seconds.
     """
     written = [time for file in files if (time := _first_time(file))]
     if len(set(written)) == len(files):
+        written += sorted(filter(None, map(_first_time, live)))
         return written == sorted(written)
     times = [*map(_modified, files)]
     rise = all(a < b for a, b in pairwise(times)) and times[-1] - times[0] >= span
