@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import enum
+import re
+from dataclasses import make_dataclass
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import attrs
@@ -11,7 +14,7 @@ import pydantic
 import pytest
 from accordant_runtime import replicated
 from accordant_runtime.payloads import PayloadError
-from accordant_runtime.replicated import object_service, proxy, state
+from accordant_runtime.replicated import audit, object_service, proxy, state
 from accordant_runtime.replicated.batch import Header, pack
 from accordant_runtime.replicated.classes import Class, versions
 from accordant_runtime.replicated.objects import UPGRADE, ObjectMachine
@@ -42,7 +45,7 @@ def renamed(*lines: str) -> type:
     scope: dict[str, Any] = {}
     exec(
         "class Next:\n def __init__(self): self.balance, self.orders = 0, {}\n"
-        f" def upgrade(self, old): {'; '.join(lines)}",
+        " def upgrade(self, old):\n  " + "\n  ".join(lines),
         scope,
     )
     return replicated.version(2, previous=Shop)(scope["Next"])
@@ -65,6 +68,9 @@ def try_upgrade(class_: type, *dropped: str) -> None:
         ([BALANCE, "self.count = len(old.orders)"], "orders"),
         ([BALANCE, "self.orders['new'] = 1"], "orders"),
         ([BALANCE, "self.orders.update(old.orders if old.cents < 0 else {})"], "orders"),
+        ([BALANCE, "self.orders = {k: 2 * v for k, v in self.orders.items()}"], "orders"),
+        ([BALANCE, "if old.cents < 0: self.orders = old.orders"], "orders"),
+        ([ORDERS, "if not old.orders: self.balance = old.cents"], "cents"),
     ],
 )
 def test_an_upgrade_that_loses_data_is_refused(lines: list[str], lost: str) -> None:
@@ -78,6 +84,7 @@ def test_an_upgrade_that_loses_data_is_refused(lines: list[str], lost: str) -> N
     [
         [BALANCE, ORDERS],
         [BALANCE, "self.orders = {}"],
+        [BALANCE, "self.orders = self.orders | {k: 2 * v for k, v in old.orders.items()}"],
         [ORDERS, "del old.cents"],
         [ORDERS, "self.balance = old.euros()"],
         [BALANCE, "self.orders.update({k: 2 * v for k, v in old.orders.items()})"],
@@ -86,6 +93,29 @@ def test_an_upgrade_that_loses_data_is_refused(lines: list[str], lost: str) -> N
 )
 def test_an_upgrade_may_keep_convert_or_drop(lines: list[str]) -> None:
     try_upgrade(renamed(*lines))
+
+
+@pytest.mark.parametrize(
+    ("make", "part"), [(dict, "data['{}']"), (SimpleNamespace, "data.{}")], ids=["dict", "instance"]
+)
+def test_an_upgrade_accounts_for_each_part_of_an_initial_value(make: Any, part: str) -> None:
+    class Old:
+        def __init__(self) -> None:
+            self.data = make(orders=[], users=[], unused=[])
+
+    def upgrade_with(code: str) -> None:
+        class New(Old):
+            def upgrade(self, old: Old) -> None:
+                exec(f"self.{orders} = old.{orders}; {code}", {"self": self, "old": old})
+
+        (old := Old()).data = make(orders=[1], users=[2], unused=[])
+        Class(replicated.version(2)(New)).try_upgrade(old, Class(Old), 0)
+
+    orders, users = part.format("orders"), part.format("users")
+    upgrade_with(f"self.{users} = []")
+    upgrade_with(f"self.{users} += map(str, old.{users})")
+    with pytest.raises(PayloadError, match=f"data: for `{re.escape(users)}`[^;]*$"):
+        upgrade_with("pass")
 
 
 def test_an_overridden_upgrade_does_not_count() -> None:
@@ -194,6 +224,42 @@ def test_the_settings_of_a_library_cause_no_warning() -> None:
             return user()
 
     assert Class(Users).unsaved() == []
+
+
+def test_a_replay_notices_a_changed_default() -> None:
+    def replayed(**defaults: int) -> ObjectMachine:
+        item = make_dataclass("Item", [(name, int, one) for name, one in defaults.items()])
+
+        class Items(Shop):
+            def add(self) -> None:
+                self.orders[0] = item()
+
+        call(machine := ObjectMachine(versions(Items)), "add")
+        return machine
+
+    record = audit.record_of(replayed(price=5), b"code")
+    assert audit.replayed(replayed(price=5, added=1), record) == []
+    assert audit.replayed(replayed(price=7), record) == ["Item.price"]
+
+
+@pytest.mark.parametrize(
+    "call",
+    ["cached()", "TABLE['a']()", "bound()", "self._size()", "getattr(self, f'_on_{kind}')()"],
+)
+def test_a_fingerprint_covers_indirect_calls(call: str) -> None:
+    def fingerprint(fee: int, other: int) -> bytes:
+        scope: dict[str, Any] = {"__name__": __name__}
+        exec(
+            f"from functools import cache, partial\ndef fee(): return {fee}\n"
+            "cached, bound, TABLE = cache(fee), partial(fee), {'a': fee}\n"
+            f"class Fees:\n def pay(self, kind): {call}\n def other(self): return {other}\n"
+            f" def _on_a(self): return {fee}\n @cache\n def _size(self): return {fee}",
+            scope,
+        )
+        return Class(scope["Fees"]).fingerprint("pay")[0]
+
+    assert fingerprint(1, 1) == fingerprint(1, 2) != fingerprint(2, 1)
+    assert fingerprint(1, 1)[:16] == fingerprint(2, 1)[:16]  # as earlier releases have stored it
 
 
 class Cheaper(Shop):

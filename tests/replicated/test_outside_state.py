@@ -10,7 +10,8 @@ import re
 import subprocess
 import sys
 import time
-from functools import cache, partial
+from datetime import UTC, datetime
+from functools import cache, cached_property, partial
 from pathlib import Path
 from typing import Any
 from unittest import mock
@@ -173,6 +174,48 @@ class Faulty(Tags):
     @replicated.read
     def peek(self) -> None:
         self.limit += 1
+
+
+class Cart:
+    size = 0
+
+    @cached_property
+    def price(self) -> int:
+        return 5 * self.size
+
+
+class Till:
+    def __init__(self) -> None:
+        self.cart, self.noted = Cart(), 0
+
+    def add(self) -> None:
+        self.cart.size += 1
+
+    def pay(self) -> None:
+        self.noted = self.cart.price
+
+    def note_day(self) -> None:
+        self.noted = int(time.time()) // 86400
+
+    def note_year(self) -> None:
+        self.noted = datetime.now(UTC).year
+
+    @replicated.read
+    def price(self) -> int:
+        return self.cart.price
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("calls", [[("note_day",)], [("add",), ("price",), ("add",), ("pay",)]])
+def test_copies_run_at_another_time_and_without_reads(calls: Any) -> None:
+    with pytest.raises(replicated.CheckFailed, match="differ in `noted`"):
+        replicated.check(Till, calls)
+
+
+@pytest.mark.ci
+def test_a_class_that_passes_is_warned_of_its_clocks() -> None:
+    with pytest.warns(UserWarning, match=r"(time\.time|datetime\.now) at .*state.py:\d+"):
+        replicated.check(Till, [("add",), ("price",), ("pay",)])
 
 
 @pytest.mark.ci

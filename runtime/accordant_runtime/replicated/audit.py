@@ -16,7 +16,8 @@ from typing import Final, TypeAlias
 import msgspec
 from accordant_common.files import write_atomically
 
-from accordant_runtime.payloads import PayloadError, encode
+from accordant_runtime.payloads import PayloadError, encode, name_of
+from accordant_runtime.replicated import state
 from accordant_runtime.replicated.errors import encoding
 from accordant_runtime.replicated.objects import ObjectMachine
 from accordant_runtime.replicated.shapes import ATOMS, STANDARD
@@ -39,16 +40,22 @@ class Record(msgspec.Struct):
     diverged: str = ""  # why the replica was stopped
     changed: dict[str, bool] = {}  # see `Class.changed`
     code: bytes = b""  # the fingerprint of the class; empty if the digests are those of payloads
+    defaults: dict[str, bytes] = {}  # by `Class.field`: digests of those that `digests` leave out
 
 
 def record_of(machine: ObjectMachine, code: bytes) -> Record:
     """Return the record of an object; `PayloadError` if it cannot be encoded."""
     class_ = machine.class_
+    omitted: state.Omitted = {}
     with encoding():
-        saved = class_.save(machine.instance, comparing=True)
+        saved = class_.save(machine.instance, comparing=True, omitted=omitted)
+    defaults = {}
+    for (kind, name), one in omitted.items():
+        with suppress(PayloadError):  # such a state is reported when a snapshot is taken
+            defaults[f"{name_of(kind)}.{name}"] = _digest(state.save({"": one}, comparing=True)[""])
     digests = {name: (_digest(one), name in class_.initial) for name, one in saved.items()}
     changed = class_.changed(saved, comparing=True)
-    return Record(machine.index, machine.time, digests, "", changed, code)
+    return Record(machine.index, machine.time, digests, "", changed, code, defaults)
 
 
 def _digest(data: bytes) -> bytes:
@@ -62,7 +69,8 @@ def replayed(machine: ObjectMachine, record: Record) -> list[str]:
     """
     class_ = machine.class_
     class_.check_takes(record.changed)
-    found = record_of(machine, b"").digests
+    now = record_of(machine, b"")
+    found = now.digests
     if not record.code:  # such digests can be reproduced for trees of standard types only
         attributes = class_.attributes(machine.instance)
         trees = survey(attributes.values()).is_tree
@@ -72,7 +80,10 @@ def replayed(machine: ObjectMachine, record: Record) -> list[str]:
                 if (trees or type(attributes[name]) in ATOMS) and _is_built_in(attributes[name]):
                     found[name] = _digest(encode(attributes[name], keep_order=True)), True
     gone = class_.dropped - class_.declared
-    return [name for name in differences(record.digests, found) if name not in gone]
+    fields = sorted(
+        name for name, one in now.defaults.items() if record.defaults.get(name, one) != one
+    )
+    return [name for name in differences(record.digests, found) if name not in gone] + fields
 
 
 def _is_built_in(value: object) -> bool:

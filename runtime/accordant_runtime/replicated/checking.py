@@ -12,6 +12,7 @@ import os
 import pickle
 import subprocess
 import sys
+import time
 import traceback
 import warnings
 from collections.abc import Callable, Iterable, Sequence
@@ -45,6 +46,10 @@ _RESTORES: Final = 20
 """At most so many snapshots of one run are restored."""
 _START: Final = 1_800_000_000_000
 """The log's time of the first call. Each later one is a second later."""
+_AHEAD: Final = 40_000_000
+"""Seconds by which `time.time` is ahead in each further interpreter: over a year."""
+_NO_CALL: Final = "", b"", ""
+"""Stands for a read that another replica has answered."""
 _ANSWERED: Final = 99
 """The exit code of a fork, unless the user's code has ended it."""
 _IMPORTABLE: Final = "define the class, or the function that makes it, at the top level of a module"
@@ -89,6 +94,9 @@ def check(class_: Callable[[], object], calls: Any = None, *, examples: int = 50
             problem = _search(comparison, newest, calls, examples)
     if problem:
         raise CheckFailed(problem)
+    for place, name, instead in newest.hazards():
+        advice = f"replicas diverge if it affects their state; use {instead}"
+        warnings.warn(f"{name} at {place} is not deterministic: {advice}", stacklevel=2)
     if untested := sorted(name for name, returned in comparison.returned.items() if not returned):
         advice = "pass `calls` with arguments that fit"
         warnings.warn(f"every call of {', '.join(untested)} raised; {advice}", stacklevel=2)
@@ -128,12 +136,16 @@ class _Comparison:
                 self.returned[name] = self.returned.get(name, False) or not step.raised
         if steps[-1].problem:
             return _report(steps[-1].problem, calls[: len(steps) - 1], None, steps[-1])
-        for start in sorted(starts):
-            for run in [self._copies[start % 2]] if start else self._copies:
-                copy = run(steps[start].snapshot if start else b"", start, calls)
-                for end, (one, other) in enumerate(zip(steps[start:], copy, strict=False), start):
-                    if problem := _difference(one, other, end > start):
-                        return _report(problem, calls[:end], start, one)
+        writes = [call if call[0] in self._class.writes else _NO_CALL for call in calls]
+        runs = [(0, run, calls) for run in self._copies]
+        runs += ((start, self._copies[start % 2], calls) for start in sorted(starts - {0}))
+        runs.append((0, self._original, writes))
+        for start, run, own in runs:
+            copy = run(steps[start].snapshot if start else b"", start, own)
+            for end, (one, other) in enumerate(zip(steps[start:], copy, strict=False), start):
+                if problem := _difference(one, other, end > start and own[end - 1] != _NO_CALL):
+                    problem += " (the copy answers no reads)" * (own is writes)
+                    return _report(problem, calls[:end], start, one)
         return None
 
 
@@ -231,6 +243,8 @@ def main() -> None:
     """Import a class, and answer each request on standard input in a fork."""
     answers, requests = pipe_for_answers(), os.fdopen(os.dup(0), "rb")
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # the user's module must not read the requests
+    ahead, clock = _SEEDS.index(int(os.environ["PYTHONHASHSEED"])) * _AHEAD * 10**9, time.time_ns
+    time.time_ns, time.time = lambda: clock() + ahead, lambda: (clock() + ahead) / 10**9
     snapshots: ObjectSnapshots | str
     try:
         snapshots = ObjectSnapshots(versions(_imported(*pickle.load(requests))))
@@ -285,12 +299,12 @@ def _run(
         for index, (name, arguments, _) in enumerate(calls[start:], start + 1):
             steps.append(step := _Step())
             command = [INVOKE, b"%d" % class_.version, name.encode(), arguments]
-            time = _START + 1000 * index
+            now = _START + 1000 * index
             if writes := name in class_.writes:
-                body = pack(Header("", 1, index, index, time), [command])
+                body = pack(Header("", 1, index, index, now), [command])
                 [reply] = machine.apply(index, body, None, None) or []
             else:
-                [reply] = machine.read([command], time)
+                [reply] = machine.read([command], now)
             step.result, step.outside = reply, dict(class_.outside.found)
             try:
                 step.shown = f"{(value := outcome(reply))!r:.200}"

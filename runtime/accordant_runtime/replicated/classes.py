@@ -5,13 +5,13 @@ from __future__ import annotations
 import inspect
 import re
 from collections import deque
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from enum import Enum
 from functools import cached_property, lru_cache
 from hashlib import sha256
 from inspect import Parameter
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias, TypeVar
 
 from accordant_runtime.payloads import PayloadError, blank
 from accordant_runtime.replicated import determinism, shapes, source, state
@@ -21,6 +21,10 @@ from accordant_runtime.replicated.outside import Outside
 
 _F = TypeVar("_F", bound=Callable[..., Any])
 _C = TypeVar("_C", bound=type)
+_Path: TypeAlias = tuple[Any, ...]
+"""Attributes and keys that lead from an instance to a value."""
+_DEEPEST: Final = 4
+"""The longest path at which an upgrade is checked."""
 
 Parameters: TypeAlias = tuple[tuple[str, int, bool], ...]
 """Of a method: the name and kind of each parameter, and whether it has a default."""
@@ -188,11 +192,17 @@ class Class:
         written = [
             f for f in functions if not re.match("<(?!string|stdin)", f.__code__.co_filename)
         ]
-        return source.digest(written), sha256(b"".join(sorted(constants))).digest()[:16]
+        # The first half is what earlier releases have stored.
+        direct = set(source.called(self.kind, method, indirectly=False)).intersection(written)
+        code = source.digest(direct) + source.digest(written)
+        return code, sha256(b"".join(sorted(constants))).digest()[:16]
 
-    def save(self, instance: object, *, comparing: bool = False) -> dict[str, bytes]:
+    def save(
+        self, instance: object, *, comparing: bool = False, omitted: state.Omitted | None = None
+    ) -> dict[str, bytes]:
         """Encode each attribute; one that was deleted is empty. Raises `PayloadError`."""
-        saved = state.save(self.attributes(instance), comparing=comparing, owner=instance)
+        attributes = self.attributes(instance)
+        saved = state.save(attributes, comparing=comparing, owner=instance, omitted=omitted)
         return saved | dict.fromkeys(sorted(self.initial - saved.keys()), b"")
 
     def changed(self, saved: Mapping[str, bytes], *, comparing: bool = False) -> dict[str, bool]:
@@ -284,35 +294,70 @@ class Class:
         """Upgrade copies of an instance. Raises what `upgrade` does, or that it would lose data."""
         changed = previous.changed(saved := previous.save(old))
 
-        def trial(without: str | None = None) -> dict[str, bytes]:
+        def trial(without: str | None = None) -> tuple[object, dict[str, bytes]]:
             with determinism.at(time):
                 copy = previous.restore(saved, changed)
                 if without is not None:
                     object.__delattr__(copy, without)
-                return self.save(self.upgraded(copy, previous), comparing=True)
+                instance = self.upgraded(copy, previous)
+                return instance, self.save(instance, comparing=True)
 
         def is_used(name: str) -> bool:
             try:
-                return trial(without=name) != result
+                return trial(without=name)[1] != result
             except Exception:
                 return True
 
         if not self.migrates:
             self.check_takes(changed)
-        result = trial()
+        new, result = trial()
         if not self.migrates:
             return
-        code = list(source.functions(source.members(self.kind)["upgrade"]))
-        named = {name for function in code for name in source.names(function)}
+
+        def is_assigned(path: _Path) -> bool:
+            """Whether `upgrade` replaces an initial value, and does not depend on it."""
+            holder = instance = self.restore(self._new[False], {})
+            for key in path[:-1]:
+                holder = _parts(holder)[key]
+            mark = object()
+            if type(holder) is dict:
+                holder[path[-1]] = mark
+            else:
+                shapes.assign(holder, path[-1], mark)
+            with determinism.at(time), suppress(Exception):
+                instance.upgrade(previous.restore(saved, changed))
+                return _at(instance, path) is not mark
+            return False
+
+        def lost_parts(path: _Path, text: str) -> Iterator[str]:
+            """Yield the parts of an initial value that stay initial although they had data."""
+            for key in _parts(holder := _at(fresh, path)) if len(path) < _DEEPEST else ():
+                inner = *path, key
+                name = f"{text}[{key!r}]" if type(holder) is dict else f"{text}.{key}"
+                had, has = _saved_at(old, inner), _saved_at(new, inner)
+                # pydantic's `__pydantic_fields_set__` and the like are no data.
+                if had in (None, has, _saved_at(unused, inner)) or name.endswith("__"):
+                    continue
+                if has != _saved_at(fresh, inner):
+                    yield from lost_parts(inner, name)
+                elif not is_assigned(inner):
+                    yield name
+
+        assigned = source.assigned_in(source.functions(source.members(self.kind)["upgrade"]))
+        fresh, unused = (one.restore(one._new[False], {}) for one in (self, previous))
         before, lost = previous.save(old, comparing=True), []
-        for name in sorted(previous.holding_data(old) - self.dropped - source.assigned_in(code)):
+        for name in sorted(previous.holding_data(old) - self.dropped):
             if name not in self.declared:
-                if name not in named and not is_used(name):
+                if not is_used(name):
                     lost.append(f"for `{name}`, convert `old.{name}` or write `del old.{name}`")
-            elif result.get(name) != before[name] and (
-                result.get(name) == self._new[True].get(name) or not is_used(name)
+            elif result.get(name) != before[name] and not (
+                name in assigned and is_assigned((name,))
             ):
-                lost.append(f"for `{name}`, write `self.{name} = old.{name}` or assign a new value")
+                whole = result.get(name) == self._new[True].get(name) or not is_used(name)
+                lost += (
+                    f"for `{one}`, write `self.{one} = old.{one}` or assign a new value"
+                    for one in ([name] if whole else lost_parts((name,), name))
+                )
         if lost:
             raise PayloadError(f"{self.name}.upgrade would lose data: {'; '.join(lost)}")
 
@@ -337,6 +382,30 @@ class Class:
             if name in self._slots or hasattr(instance, "__dict__"):
                 shapes.assign(instance, name, value)
         return instance
+
+
+def _parts(value: object) -> dict[Any, Any]:
+    """Return the items of a dict, or the attributes of an instance."""
+    if type(value) is dict:
+        return value
+    if type(value) in shapes.ATOMS or isinstance(value, Enum | type):
+        return {}
+    names = () if type(value) in shapes.STANDARD else shapes.slots_of(type(value))
+    slots = {name: getattr(value, name) for name in names if hasattr(value, name)}
+    return {**getattr(value, "__dict__", {}), **slots}
+
+
+def _at(value: object, path: _Path) -> object:
+    """Return the value at a path, or `Parameter.empty`."""
+    for key in path:
+        value = _parts(value).get(key, Parameter.empty)
+    return value
+
+
+def _saved_at(instance: object, path: _Path) -> dict[str, bytes] | None:
+    if (value := _at(instance, path)) is Parameter.empty:
+        return None
+    return state.save({"": value}, comparing=True, owner=instance)
 
 
 def _leads_to(attributes: Mapping[str, object], owner: object) -> bool:

@@ -9,7 +9,7 @@ import inspect
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from functools import cache
+from functools import cache, partial, partialmethod
 from hashlib import sha256
 from types import CodeType, FunctionType, MemberDescriptorType, ModuleType
 from typing import Any
@@ -184,7 +184,23 @@ def all_functions(kind: type) -> list[FunctionType]:
     return list(dict.fromkeys([*own, *helpers]))
 
 
-def called(kind: type, method: str) -> list[FunctionType]:
+def _indirect(function: FunctionType, classes: list[type]) -> Iterator[FunctionType]:
+    """Yield what a function may call through a cache, a partial, a table or `getattr`."""
+    named, values = names(function), [value for value, _ in references(function)]
+    texts = (one for code in codes(function.__code__) for one in code.co_consts)
+    starts = tuple(one for one in texts if one and type(one) is str and "getattr" in named)
+    for kind in classes:
+        values += (one for n, one in members(kind).items() if n in named or n.startswith(starts))
+    for value in values:
+        table = (
+            value.values() if type(value) is dict else value if type(value) is tuple else [value]
+        )
+        for one in list(table):
+            wrapped = getattr(one, "__wrapped__", None) if hasattr(type(one), "cache_info") else one
+            yield from functions(one.func if isinstance(one, partial | partialmethod) else wrapped)
+
+
+def called(kind: type, method: str, *, indirectly: bool = True) -> list[FunctionType]:
     """Return the user's functions that a method may run, judging by the names in their code."""
     own, classes, found = own_methods(kind), used_classes(kind), list(methods(kind, method))
     for function in found:  # which grows
@@ -193,6 +209,8 @@ def called(kind: type, method: str) -> list[FunctionType]:
             if isinstance(value, type) and value in classes and not issubclass(kind, value):
                 more += (one for one in methods(value) if one.__name__.startswith("__"))
             more += functions(value)
+        if indirectly:
+            more += _indirect(function, classes)
         for one in dict.fromkeys(more):
             if one not in found and not is_library(one.__module__ or "", own):
                 found.append(one)

@@ -22,7 +22,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import cached_property
 from hashlib import sha256
-from typing import Any, Final, cast
+from typing import Any, Final, TypeAlias, cast
 
 import msgspec
 
@@ -34,6 +34,9 @@ from accordant_runtime.replicated.shapes import ATOMS, OPTIONAL, STANDARD, Shape
 
 DEEPEST: Final = 100
 """How deeply tuples and other immutable values may be nested directly."""
+
+Omitted: TypeAlias = dict[tuple[type, str], object]
+"""By class and field: the defaults that an encoding for comparing has left out."""
 
 _MARK: Final = b"\xc1"  # which begins no payload
 _PAYLOAD: Final = _MARK * 2
@@ -56,6 +59,7 @@ class _Writer:
         self._owner, self._comparing, self._sentinels = owner, comparing, sentinels
         self._numbers: dict[int, tuple[str, int]] = {}
         self._digests: dict[tuple[int, int], bytes] = {}  # by id and `blind`
+        self.omitted: Omitted = {}
         self._careful = False  # about atoms that MessagePack lacks
 
     def write(self, name: str, value: object) -> bytes:
@@ -148,7 +152,7 @@ class _Writer:
             parts, attributes = (), dict(zip(kind._fields, value, strict=True)) | (attributes or {})
         if attributes:
             if self._comparing:
-                attributes = dict(_compared(kind, attributes))
+                attributes = dict(_compared(kind, attributes, self.omitted))
             encoded = self._values([*attributes.values()], room, blind)
             attributes = dict(zip(attributes, encoded, strict=True))
         if self._comparing and kind in (set, frozenset):
@@ -196,12 +200,18 @@ def _atom(value: object) -> object:
     return value
 
 
-def _compared(kind: type, attributes: Mapping[str, object]) -> Iterator[tuple[str, object]]:
+def _compared(
+    kind: type, attributes: Mapping[str, object], omitted: Omitted
+) -> Iterator[tuple[str, object]]:
     defaults, cached = shapes.declared(kind), shapes.caches(kind)
     for name in sorted(attributes):
         part, default = attributes[name], defaults.get(name, REQUIRED)
-        if name not in cached and (type(part) is not type(default) or part != default):
+        if name in cached:
+            continue
+        if type(part) is not type(default) or part != default:
             yield name, part
+        else:
+            omitted[kind, name] = default
 
 
 class _Reader:
@@ -376,7 +386,11 @@ def _errors(prefix: str = "") -> Iterator[None]:
 
 
 def save(
-    attributes: Mapping[str, object], *, comparing: bool = False, owner: object = None
+    attributes: Mapping[str, object],
+    *,
+    comparing: bool = False,
+    owner: object = None,
+    omitted: Omitted | None = None,
 ) -> dict[str, bytes]:
     """Encode each attribute of `owner`; `PayloadError` names one that cannot be encoded."""
     writer = _Writer(owner, comparing, shapes.sentinels(owner))
@@ -384,6 +398,8 @@ def save(
     for name in sorted(attributes):
         with _errors(f"the attribute `{name}` cannot be saved: "):
             saved[name] = writer.write(name, attributes[name])
+    if omitted is not None:
+        omitted |= writer.omitted
     return saved
 
 
