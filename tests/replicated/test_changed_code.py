@@ -259,7 +259,6 @@ def test_a_fingerprint_covers_indirect_calls(call: str) -> None:
         return Class(scope["Fees"]).fingerprint("pay")[0]
 
     assert fingerprint(1, 1) == fingerprint(1, 2) != fingerprint(2, 1)
-    assert fingerprint(1, 1)[:16] == fingerprint(2, 1)[:16]  # as earlier releases have stored it
 
 
 class Cheaper(Shop):

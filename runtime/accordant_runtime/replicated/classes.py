@@ -192,10 +192,7 @@ class Class:
         written = [
             f for f in functions if not re.match("<(?!string|stdin)", f.__code__.co_filename)
         ]
-        # The first half is what earlier releases have stored.
-        direct = set(source.called(self.kind, method, indirectly=False)).intersection(written)
-        code = source.digest(direct) + source.digest(written)
-        return code, sha256(b"".join(sorted(constants))).digest()[:16]
+        return source.digest(written), sha256(b"".join(sorted(constants))).digest()[:16]
 
     def save(
         self, instance: object, *, comparing: bool = False, omitted: state.Omitted | None = None

@@ -107,9 +107,9 @@ class Replay:
                 method, running = method_of(command) or "", version or int(command[1])
                 before = self._killed.get(running, {}).get(method)
                 now = self._methods.get(running, {}).get(method)
-                if not (before and now) or (now[0].startswith(before[0]) and before[1] == now[1]):
+                if not (before and now) or before == now:
                     continue
-                if now[0].startswith(before[0]):  # a value such as a process id differs in each run
+                if before[0] == now[0]:  # a value such as a process id differs in each run
                     self._node.logger.error(
                         "a call is replayed with other constants",
                         index=index,

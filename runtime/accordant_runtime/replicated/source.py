@@ -200,7 +200,7 @@ def _indirect(function: FunctionType, classes: list[type]) -> Iterator[FunctionT
             yield from functions(one.func if isinstance(one, partial | partialmethod) else wrapped)
 
 
-def called(kind: type, method: str, *, indirectly: bool = True) -> list[FunctionType]:
+def called(kind: type, method: str) -> list[FunctionType]:
     """Return the user's functions that a method may run, judging by the names in their code."""
     own, classes, found = own_methods(kind), used_classes(kind), list(methods(kind, method))
     for function in found:  # which grows
@@ -209,8 +209,7 @@ def called(kind: type, method: str, *, indirectly: bool = True) -> list[Function
             if isinstance(value, type) and value in classes and not issubclass(kind, value):
                 more += (one for one in methods(value) if one.__name__.startswith("__"))
             more += functions(value)
-        if indirectly:
-            more += _indirect(function, classes)
+        more += _indirect(function, classes)
         for one in dict.fromkeys(more):
             if one not in found and not is_library(one.__module__ or "", own):
                 found.append(one)
