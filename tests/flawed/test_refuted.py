@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from accordant.cache import Cache
 from accordant.conformance import Monitor
+from accordant.model.sorts import SetSort
 from accordant.model.system import Model
 from accordant.modelcheck.search import Search, SearchOptions
 from accordant.pipeline.claims import VerifyOptions, verify
@@ -104,7 +105,8 @@ def refuted_on_the_code(case: Case, execution: object) -> None:
     assert case.breaks in [violation.name for violation in monitor.violations]
 
     # The solver's last state and the code's hold equally many facts of each kind; the names of
-    # ordered values differ.
+    # ordered values differ. In a model, several sets may have the same elements.
+    sets = {declared.sort for declared in model.sorts_of(SetSort)}
     for symbol, rows in trace.states[-1].relations.items():
-        if symbol.mutable and symbol in model.symbols:
+        if symbol.mutable and symbol in model.symbols and sets.isdisjoint(symbol.arguments):
             assert len(rows) == len(monitor.structure.relations[symbol]), symbol.name
