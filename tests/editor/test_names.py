@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
 from accordant.editor.analysis import Analysis, analyse
 from accordant.editor.documents import View
+from accordant.editor.entities import Kind
 from accordant.editor.names import RefusedError, hover, mentions, renamed
 from accordant.editor.text import Text
 from lsprotocol import types
@@ -78,15 +80,25 @@ def test_a_spec_means_the_same_with_all_its_names_changed(path: Path) -> None:
     analysis = known(path.read_text("utf-8"))
     assert analysis.protocol is not None
     source = analysis.text.source.text
+    identifiers = re.findall(r"(?m)^linearizable .* by (\w+)", source)  # see the next test
     places = [(place, e) for e, ps in analysis.mentions.items() for place in ps]
     for number, (place, declared) in enumerate(sorted(places, reverse=True)):
         offset = analysis.text.offset(place)
         name = analysis.entities[declared].name
         assert source[offset : offset + len(name)] == name, number
+        if analysis.entities[declared].kind is Kind.FIELD and name in identifiers:
+            continue
         source = f"{source[: offset + len(name)]}_x{source[offset + len(name) :]}"
     again = known(source)
     assert again.protocol is not None, again.diagnostics[0]
     assert len(again.entities) == len(analysis.entities)
+
+
+def test_the_field_that_identifies_operations_is_not_renamed_in_one_place() -> None:
+    spec = (ROOT / "tests/features/linearizability/specs/key_value.accord").read_text("utf-8")
+    text, position = at(re.sub(r"(?m)^(request Put.*\bi)d:", r"\1¦d:", spec))
+    with pytest.raises(RefusedError, match="has no field `id`"):
+        renamed(known(text), position, "identifier")
 
 
 @pytest.mark.parametrize(

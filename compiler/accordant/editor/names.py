@@ -128,7 +128,8 @@ def renamed(analysis: Analysis, position: types.Position, name: str) -> list[typ
         end = offset + len(entity.name)
     changed = "".join((*parts, text.source.text[end:]))
     taken = name in declarations.RESERVED or name.upper() in WORD_TYPES
-    if taken or re.search(rf"\b{name}\b", text.source.text):
+    # `linearizable … by` needs a field of one name in several declarations.
+    if taken or entity.kind is Kind.FIELD or re.search(rf"\b{name}\b", text.source.text):
         _require_same(analysis, analyse(Text(text.source.path, changed)), name)
     return [types.TextEdit(text.span(_span(entity, place)), name) for place in places]
 
