@@ -12,9 +12,11 @@ from msgspec.structs import replace
 
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
+from accordant.model.answers import new_answers, well_typed
 from accordant.model.forms import numbered, rename
 from accordant.model.system import (
     Action,
+    Choice,
     FieldParameters,
     Forged,
     Model,
@@ -23,8 +25,10 @@ from accordant.model.system import (
     TimedOut,
 )
 from accordant.model.term import (
+    Term,
     Var,
     conjunction,
+    conjuncts,
     equal,
     exists,
     free_variables,
@@ -68,31 +72,58 @@ def refused(actions: Sequence[Action], last: Action, asking: bool = True) -> Act
     `asking`, the guard says what `Rivals` would see to.
     """
     event = (last.node, *event_inputs(last))
-    guard, choices = [last.guard], list(last.choices)
+    guard, choices, asked = [last.guard], list[Choice](), dict[Hashable, Choice]()
+    new_answers(last, {p: p for p in last.parameters}, asked)
     for handler in actions:
-        asked = [choice for choice in handler.choices if choice.kind == "ask"]
-        if bool(asked) != asking or (handler.role, event_key(handler)) != (
-            last.role,
-            event_key(last),
-        ):
+        if asks(handler) != asking or not same_event(handler, last):
             continue
         own = {p: Var(f"{p.name} of {handler.name}", p.sort) for p in handler.parameters}
         own |= zip((handler.node, *event_inputs(handler)), event, strict=True)
-        choices += (replace(c, variables=tuple(own[v] for v in c.variables)) for c in asked)
-        given = {*event, *(v for choice in choices for v in choice.variables)}
+        choices += new_answers(handler, own, asked)
+        given = {*event, *(v for choice in asked.values() for v in choice.variables)}
         for taker in handler.takers:
-            options = [content for content in taker.contents if content.value is None]
-            shared = taker.definitions_in(taker.guard, *(content.formula for content in options))
-            parts = [implication(exists(c.variables, c.formula), c.formula) for c in options]
-            body = conjunction((taker.guard, *parts, *map(equal, shared, shared.values())))
-            read = free_variables(body)
-            accepts = exists(
-                [p for p in taker.parameters if p in read and own[p] not in given], body
-            )
+            accepts = enabling(taker, [p for p in taker.parameters if own[p] not in given])
             guard.append(negation(rename(accepts, numbered(f"{handler.name} {len(guard)}."), own)))
-    answers = (v for choice in choices[len(last.choices) :] for v in choice.variables)
-    parameters = (*last.parameters, *answers)
-    return replace(last, choices=tuple(choices), parameters=parameters, guard=conjunction(guard))
+    return replace(
+        last,
+        choices=(*last.choices, *choices),
+        parameters=(*last.parameters, *(v for choice in choices for v in choice.variables)),
+        guard=conjunction((*guard, well_typed(choices))),
+    )
+
+
+def after_questions(actions: Sequence[Action], action: Action) -> Action:
+    """Return one of the `actions` for the case that the earlier handlers that ask can decline.
+
+    With `Rivals` for the others, it then has only the steps that generated code can take.
+    """
+    if action.span is None or action.skips:  # no handler; its guard says so already
+        return action
+    whole = refused(actions[: actions.index(action)], action)
+    own = conjuncts(action.guard)
+    declined = conjunction(part for part in conjuncts(whole.guard) if part not in own)
+    answers = whole.parameters[len(action.parameters) :]
+    return replace(action, guard=conjunction((action.guard, exists(answers, declined))))
+
+
+def enabling(action: Action, hidden: Sequence[Var]) -> Term:
+    """Return that an action is enabled for some values of its `hidden` parameters."""
+    options = [content for content in action.contents if content.value is None]
+    shared = action.definitions_in(action.guard, *(content.formula for content in options))
+    parts = [implication(exists(c.variables, c.formula), c.formula) for c in options]
+    body = conjunction((action.guard, *parts, *map(equal, shared, shared.values())))
+    read = free_variables(body)
+    return exists([p for p in hidden if p in read], body)
+
+
+def asks(action: Action) -> bool:
+    """Whether a step has answers of the application among its parameters."""
+    return any(choice.kind == "ask" for choice in action.choices)
+
+
+def same_event(one: Action, other: Action) -> bool:
+    """Whether two actions are for the same kind of event at the same role."""
+    return one.role == other.role and event_key(one) == event_key(other)
 
 
 def event_fields(action: Action) -> tuple[FieldParameters, ...]:
@@ -104,13 +135,7 @@ def event_fields(action: Action) -> tuple[FieldParameters, ...]:
 def _earlier(model: Model, action: Action) -> tuple[Action, ...]:
     """Return the earlier handlers of the same event that do not depend on an answer."""
     earlier = model.actions[: model.actions.index(action)]
-    return tuple(
-        other
-        for other in earlier
-        if other.role == action.role
-        and event_key(other) == event_key(action)
-        and not any(choice.kind == "ask" for choice in other.choices)
-    )
+    return tuple(other for other in earlier if same_event(other, action) and not asks(other))
 
 
 def event_key(action: Action) -> Hashable:

@@ -44,12 +44,12 @@ from accordant.lower.skips import disabled
 from accordant.lower.storage import Storage, set_member, set_sort
 from accordant.lower.temporal import unused_names
 from accordant.lower.values import Names, Scalar
+from accordant.model.answers import well_typed
 from accordant.model.clocks import REAL_TIME, ClockLayout, Ticked
 from accordant.model.layout import Leaf
 from accordant.model.sorts import EnumSort, SetSort
 from accordant.model.substitute import substitute
 from accordant.model.system import Action, Axiom, Crashed, Model, TimedOut, TimerLayout, Update
-from accordant.model.tags import padded
 from accordant.model.term import (
     BOOL,
     FALSE,
@@ -222,11 +222,9 @@ def _ignored_timeouts(
             scope.guard.append(equal(phase.term, Element("Up", phase.term.sort)))
         columns = tuple(v for field in fields for v in field.variables)
         takers = [*_takers(handlers, node, columns, scope.guard)]
-        if any(taker.guard == TRUE for taker in takers):
+        if any(taker.guard == TRUE for taker, _ in takers):
             continue
-        blocked = [disabled(scope, taker) for taker in takers]
-        results = {question.name: question.result for question in protocol.questions}
-        answers = [padded(storage.shapes.of(results[c.name]), c.variables) for c in scope.choices]
+        blocked = [disabled(scope, taker, given) for taker, given in takers]
         found.append(
             Action(
                 name=f"{role.type.name}.skip_timeout_{timer.name}",
@@ -237,7 +235,7 @@ def _ignored_timeouts(
                 choices=tuple(scope.choices),
                 contents=(),
                 parameters=tuple(scope.parameters),
-                guard=conjunction((*scope.guard, *answers, *blocked)),
+                guard=conjunction((*scope.guard, well_typed(scope.choices), *blocked)),
                 updates=(),
                 assertions=(),
                 span=timer.span,
@@ -249,19 +247,11 @@ def _ignored_timeouts(
 
 def _takers(
     handlers: Sequence[Action], node: Var, columns: Sequence[Var], known: Sequence[Term]
-) -> Iterator[Action]:
-    """Yield the takers of one node's timeout with given fields, without the `known` conjuncts."""
+) -> Iterator[tuple[Action, dict[Var, Var]]]:
+    """Yield the takers of a timeout without the `known` conjuncts, each with its inputs."""
     for taker in (taker for handler in handlers for taker in handler.takers):
         assert isinstance(taker.trigger, TimedOut)
         own = (taker.node, *(v for field in taker.trigger.fields for v in field.variables))
         given = dict(zip(own, (node, *columns), strict=True))
-        parts = conjuncts(substitute(taker.guard, given))
-        yield replace(
-            taker,
-            node=node,
-            parameters=tuple(p for p in taker.parameters if p not in given),
-            contents=tuple(
-                replace(c, formula=substitute(c.formula, given)) for c in taker.contents
-            ),
-            guard=conjunction(part for part in parts if part not in known),
-        )
+        parts = (p for p in conjuncts(taker.guard) if substitute(p, given) not in known)
+        yield replace(taker, guard=conjunction(parts)), given

@@ -64,7 +64,6 @@ from accordant.model.term import (
     Term,
     Var,
     conjunction,
-    conjuncts,
     disjunction,
     equal,
     exists,
@@ -146,10 +145,7 @@ class HandlerScope(StepScope):
                 holds = self.bound_condition(condition, always=path == TRUE)
                 self.decide(implication(path, holds), condition.span)
             case checked.Assume(condition=condition):
-                assumed = implication(path, self.formula(condition))
-                tested = set(conjuncts(conjunction(self.guard)))  # code still looks at these
-                self.decide(assumed, condition.span)
-                self.assumptions += (part for part in conjuncts(assumed) if part not in tested)
+                self.assume(implication(path, self.formula(condition)), condition.span)
             case checked.Assert(condition=condition, span=span):
                 asserted = implication(path, self.formula(condition))
                 self._oblige()

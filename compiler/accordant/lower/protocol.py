@@ -297,7 +297,7 @@ def _lowered(
         updates=tuple(scope.updates()),
         assertions=tuple(scope.obligations.take()),
         span=handler.span,
-        assumption=conjunction(scope.assumptions),
+        assumption=scope.assumption,
         conditions=tuple(scope.conditions.items()),
         sets=conjunction(scope.sets),
         fresh=tuple(scope.fresh),

@@ -16,12 +16,12 @@ from accordant.lower.values import (
     Scalar,
 )
 from accordant.model import system
+from accordant.model.answers import new_answers, well_typed
 from accordant.model.substitute import bound_variables, exists_conjunction, substitute
 from accordant.model.system import (
     Action,
     Trigger,
 )
-from accordant.model.tags import padded
 from accordant.model.term import (
     FALSE,
     Element,
@@ -62,7 +62,7 @@ def skip_actions(
         if negation(due) in blocked:
             continue  # a handler that takes the event whatever the state is
         scope.now[place] = Scalar(Element("Up", present.term.sort))
-        yield _skip(scope, protocol, role, f"skip_{event}", trigger, (due,), blocked)
+        yield _skip(scope, role, f"skip_{event}", trigger, (due,), blocked)
     taken = {"skip_start", "skip_recover", *(f"skip_timeout_{t.name}" for t in role.timers)}
     receiving: defaultdict[tuple[str, Sort], _Receivers] = defaultdict(list)
     for action in handled:
@@ -75,7 +75,7 @@ def skip_actions(
             if channel.receiver == role.type:
                 origin = Sort(channel.sender.name)
                 receivers = receiving[message.name, origin]
-                if skip := _skip_message(storage, protocol, role, message, origin, receivers):
+                if skip := _skip_message(storage, role, message, origin, receivers):
                     while skip.handler in taken:  # a message may be called `start`
                         skip = replace(skip, name=f"{skip.name}_", handler=f"{skip.handler}_")
                     taken.add(skip.handler)
@@ -84,7 +84,6 @@ def skip_actions(
 
 def _skip_message(
     storage: Storage,
-    protocol: checked.Protocol,
     role: checked.Role,
     message: checked.Message,
     origin: Sort,
@@ -113,7 +112,7 @@ def _skip_message(
         return None
     several = sum(channel.receiver == role.type for channel in message.channels) > 1
     name = f"skip_{message.name}" + (f"_from_{origin}" if several else "")
-    return _skip(scope, protocol, role, name, own, scope.guard, blocked)
+    return _skip(scope, role, name, own, scope.guard, blocked)
 
 
 def _inputs(trigger: system.Received) -> Iterator[Var]:
@@ -133,15 +132,12 @@ def _scope(storage: Storage, role: checked.Role, handlers: Sequence[Action]) -> 
 
 def _skip(
     scope: HandlerScope,
-    protocol: checked.Protocol,
     role: checked.Role,
     name: str,
     trigger: Trigger,
     due: Sequence[Term],
     blocked: Sequence[Term],
 ) -> Action:
-    results = {question.name: question.result for question in protocol.questions}
-    answers = [padded(scope.shapes.of(results[c.name]), c.variables) for c in scope.choices]
     return Action(
         name=f"{role.type.name}.{name}",
         role=role.type.name,
@@ -151,7 +147,7 @@ def _skip(
         choices=tuple(scope.choices),
         contents=(),
         parameters=tuple(scope.parameters),
-        guard=conjunction((*due, *answers, *blocked)),
+        guard=conjunction((*due, well_typed(scope.choices), *blocked)),
         updates=tuple(scope.updates()),
         assertions=(),
         span=role.span,
@@ -165,14 +161,11 @@ def disabled(scope: HandlerScope, action: Action, given: Mapping[Var, Var] | Non
     """
     known = {action.node: scope.stepping, **(given or {})}
     fresh = {v: scope.names.fresh(v.name, v.sort) for v in action.parameters if v not in known}
-    renamed: dict[Var, Term] = {**known, **fresh}
-    asked: set[Var] = set()
-    for choice in action.choices:
-        if choice.kind == "ask":
-            variables = tuple(fresh[v] for v in choice.variables)
-            scope.parameters.extend(variables)
-            scope.choices.append(system.Choice("ask", choice.name, variables))
-            asked.update(variables)
+    own = {**known, **fresh}
+    for choice in new_answers(action, own, scope.asked):
+        scope.parameters.extend(choice.variables)
+        scope.choices.append(choice)
+    renamed: dict[Var, Term] = {**own}
     conditions = [substitute(action.guard, renamed)]
     needed = action.definitions_in(action.guard)
     for content in action.contents:
@@ -182,5 +175,6 @@ def disabled(scope: HandlerScope, action: Action, given: Mapping[Var, Var] | Non
         others = {fresh[v]: scope.names.fresh(v.name, v.sort) for v in content.variables}
         some = exists(others.values(), substitute(formula, others))
         conditions.append(disjunction((formula, negation(some))))
-    chosen = [v for v in fresh.values() if v not in asked]
+    asked = {v for choice in action.choices if choice.kind == "ask" for v in choice.variables}
+    chosen = [new for v, new in fresh.items() if v not in asked]
     return negation(exists_conjunction(chosen, conditions))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import ChainMap
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
 
 from accordant.diagnostics import Span
@@ -87,11 +87,12 @@ class StepScope(Scope):
         self._matched: list[Content] = []  # parameters that the present decision will fix
         self._checked: list[Term] = []  # what the actions for `raising` show
         self._stored: dict[Term, tuple[Var, ...]] = {}  # contents of options, by their formulas
-        self.assumptions: list[Term] = []
+        self._assumed: set[int] = set()  # the indices in `guard` of what code does not test
         self.sets: list[Term] = []
         self.fresh: list[Var] = []
         self.above: list[Term] = []
         self.answers: dict[str, SymbolicValue] = {}
+        self.asked: dict[Hashable, Choice] = {}  # by the handlers that decline the event
         self.effects = Effects(node, names)
         self.questions = Effects(node, names)
         self.computes = self.executes = True
@@ -112,6 +113,19 @@ class StepScope(Scope):
         self.guard.append(condition)
         for part in condition.operands if isinstance(condition, And) else (condition,):
             self.conditions.setdefault(part, span)
+
+    def assume(self, condition: Term, span: Span) -> None:
+        """Add to the guard what the environment guarantees."""
+        self.decide(condition, span)
+        self._assumed.add(len(self.guard) - 1)
+
+    @property
+    def assumption(self) -> Term:
+        """The conjuncts of the guard that code does not test, before or after their `assume`."""
+        tested, assumed = list[Term](), list[Term]()
+        for index, condition in enumerate(self.guard):
+            (assumed if index in self._assumed else tested).extend(conjuncts(condition))
+        return conjunction(part for part in assumed if part not in tested)
 
     def _is_there(
         self, condition: Term, variable: Var | None = None, span: Span | None = None
@@ -143,7 +157,7 @@ class StepScope(Scope):
             variables = self.names.for_shape(shape, name)
             self.guard += conjuncts(padded(shape, variables))
             self.parameters.extend(variables)
-            self.choices.append(Choice("ask", name, variables))
+            self.choices.append(Choice("ask", name, variables, shape=shape))
             self.answers[name] = self.unpack(shape, variables)
         return self.answers[name]
 

@@ -30,6 +30,7 @@ from graphlib import CycleError, TopologicalSorter
 from msgspec.structs import replace
 
 from accordant.model import forms
+from accordant.model.answers import may_decline
 from accordant.model.layout import Flat, History, leaves
 from accordant.model.substitute import exists_conjunction
 from accordant.model.system import (
@@ -334,7 +335,7 @@ class Fairness:
                 )
                 for action in self._actions
                 for own, given in self._taken(action).items()
-                if own.symbol == event.symbol and not _asks(action)
+                if own.symbol == event.symbol and not may_decline(action)
                 for taker in action.takers
             )
             there: Term = TRUE
@@ -420,11 +421,5 @@ def _contents(action: Action) -> Iterator[Term]:
         )
 
 
-def _asks(action: Action) -> bool:
-    """Whether the application's answer decides if a handler accepts its event."""
-    answers = {v for choice in action.choices if choice.kind == "ask" for v in choice.variables}
-    return any(answers & free_variables(term) for term in action.unfolded(action.guard))
-
-
 def _may_wait(action: Action) -> bool:
-    return action.assumption != TRUE or _asks(action)
+    return action.assumption != TRUE or may_decline(action)

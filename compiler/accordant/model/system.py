@@ -30,7 +30,7 @@ from accordant.diagnostics.placed import Placed
 from accordant.model.clocks import ClockLayout as ClockLayout
 from accordant.model.clocks import Ticked as Ticked
 from accordant.model.clocks import TimerLayout as TimerLayout
-from accordant.model.layout import RoleLayout, SignatureLayout
+from accordant.model.layout import Flat, RoleLayout, SignatureLayout
 from accordant.model.links import LinkLayout as LinkLayout
 from accordant.model.objects import Stage
 from accordant.model.scenarios import GivenField as GivenField
@@ -211,12 +211,14 @@ class Choice(Struct, frozen=True):
     """A `pick` (chosen by the node) or an `ask` (answered by the application).
 
     `among`: the list that is picked from, in whose order generated code tries the candidates.
+    `shape`: that of an answer.
     """
 
     kind: Literal["pick", "ask"]
     name: str
     variables: tuple[Var, ...]
     among: Term | None = None
+    shape: Flat | None = None
 
 
 class Elements(Struct, frozen=True):

@@ -13,9 +13,10 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from accordant.finite.priority import event_inputs, event_key
+from accordant.finite.priority import event_inputs, refused, same_event
+from accordant.model.answers import may_decline
 from accordant.model.forms import numbered, rename
-from accordant.model.system import Action, Elements, Model
+from accordant.model.system import Action, Elements, Model, Requested
 from accordant.model.term import (
     Apply,
     Sort,
@@ -29,7 +30,7 @@ from accordant.model.term import (
     implication,
     negation,
 )
-from accordant.modelcheck.liveness.links import channels, ignoring, link_of
+from accordant.modelcheck.liveness.links import channels, ignoring, link_of, phase_is
 
 
 class Answer(NamedTuple):
@@ -47,22 +48,39 @@ class Answer(NamedTuple):
 
 
 def with_refusals(model: Model, fair: Collection[str]) -> Model:
-    """Return the model with steps that ignore a message on default links after a fair question."""
+    """Return the model with steps that ignore a message on default links after a question.
+
+    Such a step takes its event, so an event can be awaited whatever the answers are.
+    """
     refusals = (
         ignoring(model, handlers, lambda h, row: Apply(h, tuple(row[: len(h.arguments)])))
         for handlers in channels(model).values()
         if link_of(model, handlers[0]) is None
-        if any(question.name in fair for one in handlers for question in one.questions)
+        if any(may_decline(one) or any(q.name in fair for q in one.questions) for one in handlers)
     )
-    return replace(model, actions=(*model.actions, *refusals))
+    return replace(model, actions=(*model.actions, *refusals, *refused_requests(model, fair)))
+
+
+def refused_requests(model: Model, fair: Collection[str]) -> Iterator[Action]:
+    """Yield the steps that ignore a fair request, if that can depend on an answer."""
+    firsts = {
+        (action.role, action.trigger.request): action
+        for action in reversed(model.actions)
+        if isinstance(action.trigger, Requested) and action.trigger.request in fair
+        if may_decline(action)
+    }
+    for (role, request), first in firsts.items():
+        name, node, event = f"ignore_{request}", first.node, (first.node, *event_inputs(first))
+        up = phase_is(model, node, "Up")
+        idle = Action(f"{role}.{name}", role, name, node, first.trigger, (), (), event, up, (), ())
+        yield refused(model.actions, idle)
 
 
 def answered(actions: Sequence[Action], action: Action, fair: Collection[str]) -> Iterator[Answer]:
     """Yield what the steps of one of the `actions` say of each fair question."""
     if not fair:
         return
-    event = (action.role, event_key(action))
-    handlers = [a for a in actions[: actions.index(action) + 1] if (a.role, event_key(a)) == event]
+    handlers = [a for a in actions[: actions.index(action) + 1] if same_event(a, action)]
     for name in fair:
         found = [one for handler in handlers for one in _answers(handler, action, name)]
         if found:

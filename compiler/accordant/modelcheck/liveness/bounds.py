@@ -20,7 +20,7 @@ from itertools import product
 
 from accordant.deadline import Deadline
 from accordant.model.term import Sort
-from accordant.modelcheck.liveness.fairness import FULL
+from accordant.modelcheck.liveness.fairness import CHOICES, FULL
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.links import stalls
 from accordant.modelcheck.liveness.livelock import raised_sorts, shiftable
@@ -74,7 +74,11 @@ def _meets_bound(
     every_step = len(shiftable(asked)) < len(raised_sorts(asked))
     further = zip(asked.model.actions[asked.actions :], asked.lacks, strict=True)
     lacking = {update.symbol for action, sorts in further if sorts for update in action.updates}
-    events = (e for e in asked.events if every_step or e.awaited or e.history is not None)
+    events = (
+        e
+        for e in asked.events
+        if every_step or e.awaited or e.history is not None or e.name.startswith(CHOICES)
+    )
     watched = sum(map(instance.rows_of, lacking.intersection(e.symbol("can") for e in events)))
     full = instance.rows_of(FULL.symbol("can")) if FULL in asked.events else 0
     names = {symbol.name for symbol in stalls(asked.model)}

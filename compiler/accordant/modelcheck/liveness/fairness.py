@@ -13,6 +13,8 @@ when no handler accepts it is gone.
 
 An event that is accepted, but for a value that the instance lacks (see `Action.takers`), can be
 taken as well: no step takes it, so no loop is fair to it, and it is a `lack` of the instance.
+If other answers or picks take the same event without that value, the step that lacks it has an
+event of its own, which is never taken (see `_lacking`).
 
 The delivery of a reliable message is awaited, like a timer; see `links`. So is a request that the
 property calls fair. For a fair question, see `answers`.
@@ -37,8 +39,17 @@ from msgspec.structs import replace
 from accordant.finite.integers import has_integers
 from accordant.finite.links import blocked, new_positions, unblocked
 from accordant.finite.normal import assume
-from accordant.finite.priority import event_inputs, refused
+from accordant.finite.priority import (
+    after_questions,
+    asks,
+    enabling,
+    event_inputs,
+    refused,
+    same_event,
+)
 from accordant.finite.ranges import collection_sorts, computed_sorts
+from accordant.model.answers import answers_in
+from accordant.model.forms import numbered, rename
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
 from accordant.model.system import (
@@ -68,7 +79,6 @@ from accordant.model.term import (
     Var,
     conjunction,
     equal,
-    free_variables,
     negation,
     symbols_of,
 )
@@ -90,6 +100,9 @@ from accordant.modelcheck.untimed import lost_timers, with_arming
 
 GROUPS: Final = ("can", "took", "sent")
 """What is said of every event, in the order in which its bits lie."""
+
+CHOICES: Final = "choices of"
+"""Begins the names of the events in which one way to take a required event lacks a value."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -216,7 +229,9 @@ def with_labels(
     }
     events = (*_first_events(model), *dict.fromkeys(one.event for found in marked for one in found))
     stalled = {Event(s.name, s.arguments, awaited=False): s for s in stalls(model)}
-    events += (*stalled, *questions.values(), *flags)
+    lacking = {a.name: _lacking(model, counted, a, enabled[a.name]) for a in counted}
+    choices = dict.fromkeys(event for found in lacking.values() for event, _ in found)
+    events += (*stalled, *questions.values(), *flags, *choices)
     events += (FULL,) * (model.positions is not None)
     computed = computed_sorts(model)
     inside = [Apply(in_range(v.sort), (v,)) for v in eventuality.variables if v.sort in computed]
@@ -224,10 +239,12 @@ def with_labels(
     columns = tuple(variable.sort for variable in eventuality.variables)
     before, after = (Symbol(name, columns, BOOL, mutable=True) for name in ("before", "after"))
     actions, further, lacks = [], [], list[tuple[Sort, ...]]()
+    others = [action for action in model.actions if action.name not in taken]
     for action in model.actions:
         if action.name not in taken:
-            actions.append(replace(action, assertions=()))
+            actions.append(replace(after_questions(others, action), assertions=()))
             continue
+        step = after_questions(counted, action)
         can = tuple(one.says("can") for one in enabled[action.name])
         labels = [*can, *(one.says("took") for one in taken[action.name])]
         labels += _sent(action, events)
@@ -238,18 +255,22 @@ def with_labels(
             sender, receiver = ends = _ends(event)
             if (sends := sends_on(model, action, sender, receiver)) != FALSE:
                 labels.append(Update(event.symbol("sent"), ends, sends))
-        actions.append(replace(action, updates=(*action.updates, *labels), assertions=()))
+        actions.append(replace(step, updates=(*action.updates, *labels), assertions=()))
         if new_positions(model, action):
             waiting = blocked(model, action)
             full = Update(FULL.symbol("can"), (), TRUE)
             further.append(_silent(waiting, waiting.name, (*can, full)))
             lacks.append(())
         free = unblocked(model, action)
+        sorts = tuple(dict.fromkeys((*(v.sort for v in free.fresh), *_sets(model, action))))
         if can and (free.fresh or free.sets != TRUE):
             for taker in replace(free, assumption=TRUE).takers:
                 further.append(_silent(taker, taker.name, can))
-                sorts = (*(v.sort for v in free.fresh), *_sets(model, action))
-                lacks.append(tuple(dict.fromkeys(sorts)))
+                lacks.append(sorts)
+        for event, taker in lacking[action.name]:
+            flag = Update(event.symbol("can"), (), TRUE)
+            further.append(_silent(taker, f"{taker.name} with these choices", (flag,)))
+            lacks.append(sorts)
     for event, symbol in stalled.items():  # enabled and never taken: sending on for ever is unfair
         ends = _ends(event)
         can, forged = (Taking(event, ends, TRUE).says("can"),), Forged("", ends[1].sort, None, ())
@@ -278,19 +299,39 @@ def _first_events(model: Model) -> tuple[Event, ...]:
     return (_BEYOND,) if has_ranges(model) else ()
 
 
-def needs_answers(claim: Eventuality, action: Action) -> bool:
-    """Whether a step is enabled only by answers that the application need never give."""
-    asked = (c for c in action.choices if c.kind == "ask" and c.name not in claim.fair)
-    answers = {v for choice in asked for v in choice.variables}
-    return any(not answers.isdisjoint(free_variables(t)) for t in action.unfolded(action.guard))
+def _lacking(
+    model: Model, actions: Sequence[Action], action: Action, events: Sequence[Taking]
+) -> list[tuple[Event, Action]]:
+    """Return an event for the choices with which code takes a step, but the instance cannot.
+
+    It is enabled where one of the actions is. Without answers and picks the step's own `events`
+    show this, since there is no other way to take them.
+    """
+    free = replace(unblocked(model, action), assumption=TRUE)
+    chosen = [v for choice in free.choices for v in choice.variables if v not in free.fresh]
+    earlier = [one for one in actions[: actions.index(action)] if same_event(one, action)]
+    if not (events and (free.fresh or free.sets != TRUE) and (chosen or any(map(asks, earlier)))):
+        return []
+    required = any(one.event.awaited or one.event.history is not None for one in events)
+    event = Event(f"{CHOICES if required else 'optional choices of'} {action.name}", (), False)
+    given = {free.node, *event_inputs(free), *chosen}
+    there = enabling(free, [p for p in free.parameters if p not in given])
+    lacks = negation(rename(there, numbered("lacking "), {}))
+    takers = (replace(one, guard=conjunction((one.guard, lacks))) for one in free.takers)
+    return [(event, refused(earlier, refused(earlier, one), asking=False)) for one in takers]
+
+
+def assumes_answers(claim: Eventuality, action: Action) -> bool:
+    """Whether a step waits, by an `assume`, for answers that the application need never give."""
+    return not answers_in(action, action.assumption).issubset(claim.fair)
 
 
 def _enabled(
     model: Model, claim: Eventuality, action: Action, taken: tuple[Taking, ...]
 ) -> tuple[Taking, ...]:
     """Return the events that are enabled wherever the action is."""
-    # On a link, whatever the answers are, the message is delivered, if only to be ignored.
-    if taken and (link_of(model, action) is not None or not needs_answers(claim, action)):
+    # Whatever the answers are, some step takes the event, if only to ignore it.
+    if taken and (link_of(model, action) is not None or not assumes_answers(claim, action)):
         return taken
     if not unblocked(model, action).fresh:
         return ()
@@ -312,7 +353,8 @@ def looked_at(model: Model, formula: Term, lasts: Sequence[bool]) -> Labelled:
     actions = []
     for action in model.actions:
         label = Update(event.symbol("took"), (), other_pick(action))
-        actions.append(replace(action, updates=(*action.updates, label), assertions=()))
+        step = after_questions(model.actions, action)
+        actions.append(replace(step, updates=(*action.updates, label), assertions=()))
     model = replace(model, symbols=(*model.symbols, *orders(model)))
     whole = _with_look(model, (), actions, look)
     kept = relevant(whole, (update.symbol for update in look))

@@ -64,12 +64,13 @@ from accordant.model.term import (
 from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.dead_variables import without_dead_values
 from accordant.modelcheck.liveness import links
+from accordant.modelcheck.liveness.answers import refused_requests
 from accordant.modelcheck.liveness.fairness import (
     Event,
     Labelled,
     Taking,
+    assumes_answers,
     in_range,
-    needs_answers,
     with_labels,
     with_timers,
 )
@@ -78,9 +79,6 @@ from accordant.modelcheck.untimed import formals
 
 SUFFIX: Final = " when stable"
 """Ends the names of the actions of the second phase."""
-
-CHOICES: Final = "choices of"
-"""Begins the names of the events that tell the choices of a required step apart."""
 
 COPIES: Final = 3
 """How many equal messages can be in flight. A state with more has no steps, and is `CROWDED`."""
@@ -323,6 +321,7 @@ class Phases:
         own = [self._receiving(a) for a in model.actions if isinstance(a.trigger, kinds)]
         for handlers in links.channels(replace(model, actions=tuple(own))).values():
             own.append(links.ignoring(model, handlers, self._flying))
+        own += refused_requests(model, claim.fair)
         pending = exists(claim.variables, conjunction((self._due, self._open)))
         unfinished = exists(claim.variables, conjunction((self._rows, self._open)))
         goes_on = (_STABLE, negation(_CROWDED), disjunction((negation(_ENTRY), pending)))
@@ -415,21 +414,13 @@ class Phases:
         yield Update(_CROWDED.symbol, (), disjunction(crowded))
 
     def _events(self, action: Action) -> Iterator[Taking]:
-        """Yield the event of a step, and its choices if only some of them may lack a value."""
-        events = list(self._triggers(action))
-        yield from events
-        chosen = [v for choice in action.choices for v in choice.variables if v not in action.fresh]
-        if chosen and (action.fresh or action.sets != TRUE) and events[0].event.awaited:
-            row = (action.node, *event_inputs(action), *chosen)
-            event = Event(f"{CHOICES} {action.name}", tuple(v.sort for v in row), awaited=False)
-            yield Taking(event, row, TRUE)
-
-    def _triggers(self, action: Action) -> Iterator[Taking]:
         claim, node, terms = self._claim, action.node, (action.node, *event_inputs(action))
         match action.trigger:
             case TimedOut(timer=name):
                 yield Taking(timer_event(self._model, self._claim, node.sort, name), terms, TRUE)
-            case Requested(request=name) if name in claim.fair and not needs_answers(claim, action):
+            case Requested(request=name) if name in claim.fair and not assumes_answers(
+                claim, action
+            ):
                 columns = tuple(term.sort for term in terms)
                 yield Taking(Event(f"{action.role}.request {name}", columns), terms, TRUE)
             case Received(sender=sender):

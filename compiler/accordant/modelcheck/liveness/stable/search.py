@@ -23,11 +23,11 @@ from typing import Final, NamedTuple
 from accordant.deadline import Deadline
 from accordant.model.clocks import TimerLayout
 from accordant.modelcheck.liveness.fair_cycles import Graph, Kind, Step, fair_part, fair_parts, loop
-from accordant.modelcheck.liveness.fairness import FULL, Event
+from accordant.modelcheck.liveness.fairness import CHOICES, FULL, Event
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.stable import zones
 from accordant.modelcheck.liveness.stable.gaps import Gaps, Narrowing
-from accordant.modelcheck.liveness.stable.phases import CHOICES, CROWDED, ENTRY, QUIET
+from accordant.modelcheck.liveness.stable.phases import CROWDED, ENTRY, QUIET
 from accordant.modelcheck.liveness.stable.zones import Delay, Zone
 from accordant.native.build import TooLarge
 
