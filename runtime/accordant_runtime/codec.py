@@ -27,7 +27,7 @@ from typing import Any, TypeAlias, assert_never
 
 from accordant_common.errors import AccordantError
 
-from accordant_runtime.contract import Message, Module, if_idle
+from accordant_runtime.contract import Message, Module, if_idle, question_of
 from accordant_runtime.integers import DECIMAL_BITS, show
 from accordant_runtime.large_values import LARGE, Fingerprint
 from accordant_runtime.payloads import PayloadError, pack
@@ -171,11 +171,11 @@ class Codec:
         return message
 
     def decode_answers(self, data: Mapping[str, Json]) -> tuple[tuple[str, object], ...]:
-        """Return answers by the name of the question."""
-        for name in data:
+        """Return answers by their keys."""
+        for name in map(question_of, data):
             if name not in self._answers:
                 raise CodecError(f"no question is called `{name}`")
-        return tuple((name, self.decode(self._answers[name], v)) for name, v in data.items())
+        return tuple((k, self.decode(self._answers[question_of(k)], v)) for k, v in data.items())
 
     def encode_constants(self, role: str, constants: Mapping[str, object]) -> dict[str, Json]:
         """Return the constants of a node of `role` by their names in the spec."""

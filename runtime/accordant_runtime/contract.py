@@ -291,6 +291,16 @@ def optional_table(module: Module, name: str) -> Mapping[str, Any] | None:
     return found
 
 
+def question_of(key: str) -> str:
+    """Return the name of the question that an answer's key, `name` or `name#…`, belongs to."""
+    return key.partition("#")[0]
+
+
+def answer_keys(module: Module) -> tuple[str, ...]:
+    """Return all keys of answers: the names of the questions, and those that an `Ask` can have."""
+    return (*module.QUESTIONS, *(optional_table(module, "ANSWER_KEYS") or ()))
+
+
 def field_defaults(module: Module) -> dict[type, Mapping[str, object]]:
     """Return the declared defaults of fields, by class and by the field's Python name."""
     table = optional_table(module, "DEFAULTS") or {}

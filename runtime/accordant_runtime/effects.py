@@ -30,6 +30,7 @@ from accordant_runtime.contract import (
     Role,
     Send,
     Tell,
+    question_of,
 )
 from accordant_runtime.step import Handled, call
 
@@ -128,14 +129,14 @@ class Questions:
         self._names = {class_: name for name, class_ in module.QUESTIONS.items()}
 
     def asked(self, effects: Effects | None) -> tuple[str, Message] | None:
-        """Return what a step asks before it happens, by its name in the spec; None if nothing."""
+        """Return what a step asks before it happens, with the answer's key; None if nothing."""
         if not effects or effects[0].__class__ is not self._ask:
             return None
         question = effects[0].question  # type: ignore[attr-defined]
         name = self._names[question.__class__]
         if len(effects) > 1:
             raise ContractError(f"the question `{name}` does not stand alone")
-        return name, question
+        return getattr(effects[0], "key", "") or name, question
 
     def settle(
         self,
@@ -147,13 +148,13 @@ class Questions:
     ) -> Effects | None:
         """Go on with a step that may have asked something, until it has all the answers it needs.
 
-        `effects` are what `code` has returned with `answers`. These are by the names of questions;
-        those that `answer` gives are added to them.
+        `effects` are what `code` has returned with `answers`. Those that `answer` gives, for a
+        question and its name, are added to them.
         """
         while (asked := self.asked(effects)) is not None:
-            name, question = asked
-            if name in answers:
-                raise ContractError(f"the question `{name}` is asked again after its answer")
-            answers[name] = answer(name, question)
+            key, question = asked
+            if key in answers:
+                raise ContractError(f"the question `{key}` is asked again after its answer")
+            answers[key] = answer(question_of(key), question)
             effects = call(code, step, answers)
         return effects

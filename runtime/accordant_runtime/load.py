@@ -13,6 +13,7 @@ import importlib.util
 import os
 import re
 import sys
+import warnings
 from contextlib import suppress
 from pathlib import Path
 from types import ModuleType
@@ -30,6 +31,7 @@ from accordant_runtime.contract import (
     links,
     time_bounds,
 )
+from accordant_runtime.legacy_answers import confused_questions
 from accordant_runtime.types import Types, TypeTableError
 
 _MARKS: Final = (rb"(?m)^PROTOCOL: Final = ", rb"(?m)^SPEC_SHA256: Final = ")
@@ -70,7 +72,7 @@ def load(path: ModuleLike, *, prefer_imported: bool = False) -> Module:
             raise LoadError(path.__name__, (_NOT_GENERATED,))
         if problems := conformance(path):
             raise LoadError(path.__name__, problems)
-        return _with_hints(path)
+        return _checked(path)
     file = locate(path)
     if file.suffix == ".accord":
         made = f"`accordant build {file}` makes a module of it, to be given here"
@@ -95,7 +97,20 @@ def load(path: ModuleLike, *, prefer_imported: bool = False) -> Module:
     if problems:
         sys.modules.pop(name, None)
         raise LoadError(str(path), problems)
-    return _with_hints(loaded)
+    return _checked(loaded)
+
+
+def _checked(module: ModuleType) -> Module:
+    """Return a module that keeps the contract, after a warning of a known bug in its code."""
+    for name in confused_questions(module):
+        warnings.warn(
+            f"{locate(module)} was built by an earlier Accordant: where several handlers of an "
+            f"event ask `{name}`, it takes the first answer for all of them, whatever their "
+            "arguments. Build it again",
+            RuntimeWarning,
+            stacklevel=1,
+        )
+    return _with_hints(module)
 
 
 def _with_hints(module: ModuleType) -> Module:

@@ -17,7 +17,7 @@ from typing import Any, Final, Literal, TypeAlias, Union, assert_never
 from accordant_runtime.contract import Answers, Effects, Message, NodeId, Role
 
 AnswerPairs: TypeAlias = tuple[tuple[str, object], ...]
-"""The application's answers in the step, by the name of the question, in the order asked."""
+"""The application's answers in the step, by their keys, in the order asked."""
 
 CrashPoint: TypeAlias = Literal["idle", "before persist", "after persist"]
 

@@ -50,7 +50,7 @@ _PATTERNS = {"bool": ("true", "false"), "option bool": ("none", "some _", "some 
 
 
 @dataclass(frozen=True)
-class _Event:
+class Event:
     """A timer of `role`, or a message from `source` to it."""
 
     name: str
@@ -72,16 +72,20 @@ class _Event:
         return f"(exists x: {self.field}: {armed})" if self.field else armed
 
 
-class _Spec:
+class Spec:
     """The `text` of a random spec that ends with its claim, and `candidates` for proof steps."""
+
+    lengths: tuple[int, ...] = (1, 2, 2, 3)
+    role_counts: tuple[int, ...] = (1, 2, 2)
+    failures: tuple[str, ...] = ("", "", *[" never crashes"] * 3, " stops")
 
     def __init__(self, seed: int, all_forms: bool) -> None:
         self._random = random = Random(seed)
         self._stable, self._always = (all_forms and self._chance(p) for p in (0.6, 0.3))
-        self.roles = "AB"[: random.choice((1, 2, 2))]
-        failures = ("", "", *[" never crashes"] * 3, " stops")
-        self._failures = {role: random.choice(failures) for role in self.roles}
+        self.roles = "AB"[: random.choice(self.role_counts)]
+        self._failures = {role: random.choice(self.failures) for role in self.roles}
         self._byzantine = "B" in self.roles and self._chance(0.08)
+        self._byzantine &= "single" not in self._failures.get("B", "")
         self._requested = self._chance(0.4)
         self._events = list(self._chain())
         self._handlers = defaultdict[str, list[tuple[str, list[str]]]](list)
@@ -93,20 +97,20 @@ class _Spec:
     def _chance(self, probability: float) -> bool:
         return self._random.random() < probability
 
-    def _chain(self) -> Iterator[_Event]:
+    def _chain(self) -> Iterator[Event]:
         choice, role, resent = self._random.choice, "A", self._stable
-        for number in range(choice((1, 2, 2, 3))):
+        for number in range(choice(self.lengths)):
             field = choice(("", "", "", "bool", "option bool"))
             if self._chance(0.25 if number else 0.75):
-                yield _Event(f"t{number}", role, role, field, None)
+                yield Event(f"t{number}", role, role, field, None)
                 resent = True
                 continue
             link = " reliable" * self._chance(0.4 if resent else 0.85)
             link += ", fifo" * (bool(link) and self._chance(0.1))
             source, role = role, choice(self.roles)
-            yield _Event(f"M{number}", source, role, "Try" if self._chance(0.08) else field, link)
+            yield Event(f"M{number}", source, role, "Try" if self._chance(0.08) else field, link)
 
-    def _cause(self, event: _Event, received: _Event | None = None) -> list[str]:
+    def _cause(self, event: Event, received: Event | None = None) -> list[str]:
         """Return statements that arm the timer or send the message."""
         what = event.applied(self._random.choice(_FIELDS[event.field]))
         if event.link is None:
@@ -159,7 +163,10 @@ class _Spec:
             if self._chance(0.08):
                 rival = f"{word}{event.applied('_')} when flag and began"
                 self._add(event.role, rival, self._disturbance(event.role))
-            self._add(event.role, word + event.applied(pattern), body)
+            self._handle(event, word + event.applied(pattern), body)
+
+    def _handle(self, event: Event, head: str, body: list[str]) -> None:
+        self._add(event.role, head, body)
 
     def _declarations(self) -> Iterator[str]:
         counts = any(event.field == "Try" for event in self._events)
@@ -178,19 +185,30 @@ class _Spec:
             for head, body in self._handlers[role]:
                 yield from (f"    on {head}:", *(f"        {line}" for line in body))
 
+    def _clauses(self) -> str:
+        idle = (*self.roles, *(event.name for event in self._events if event.link is None))
+        without = f" without {self._random.choice(idle)}" * self._chance(0.08)
+        return " when stable" * self._stable + without
+
     def _claim(self) -> Iterator[str]:
         stopping = (role for role in self.roles if self._failures[role] == " stops")
         excuses = [f"{role.lower()} is down" for role in stopping if self._chance(0.75)]
         premise = self._premise
         if self._byzantine and self._done == "b.done":
             premise = f"b is correct and {premise}"
-        idle = (*self.roles, *(event.name for event in self._events if event.link is None))
-        clauses = " when stable" * self._stable
-        clauses += f" without {self._random.choice(idle)}" * self._chance(0.08)
+        clauses = self._clauses()
         variables = ", ".join(f"{role.lower()}: {role}" for role in self.roles)
         goal = "always " * self._always + " or ".join((self._done, *excuses))
         yield from (f"eventually ends{clauses}:", f"    forall {variables}:")
         yield f"        {premise} leads to {goal}"
+
+    def with_proof(self, candidates: Sequence[tuple[str, str]]) -> str:
+        """Return the text with a step for each candidate.
+
+        `always` takes any formula, so a candidate in a wrong form does not stop the compiler.
+        """
+        written = "".join(f"        always {formula}\n" for _, formula in candidates)
+        return self.text + f"    proof:\n{written}" * bool(written)
 
     @property
     def candidates(self) -> list[tuple[str, str]]:
@@ -236,7 +254,7 @@ def _failures(model: Model, proof: Sequence[ProofStep], numbers: Sequence[int]) 
     return {names[a.obligation.name] for a in answers if not isinstance(a.outcome, Proved)}
 
 
-def _proof(model: Model, candidates: Sequence[ProofStep]) -> list[ProofStep] | None:
+def proof_from(model: Model, candidates: Sequence[ProofStep]) -> list[ProofStep] | None:
     """Return a proof of the claim that is made of candidates, if a greedy search finds one."""
     proof = list[ProofStep]()
     for kind in ("inductive", "meanwhile"):  # these may use each other, so drop the failures
@@ -260,18 +278,16 @@ def _proof(model: Model, candidates: Sequence[ProofStep]) -> list[ProofStep] | N
         left = rejected
 
 
-def _is_proved(model: Model, proof: Sequence[ProofStep]) -> bool:
+def is_proved(model: Model, proof: Sequence[ProofStep]) -> bool:
     """Whether all obligations hold, without the shortcuts of the search."""
     problem = reduced(model, replace(model.eventualities[0], proof=tuple(proof)))
     answers = solve(work_of(problem, ()), effort="quick", first_failure=True)
     return all(isinstance(answer.outcome, Proved) for answer in answers)
 
 
-def _compare(spec: _Spec, outcome: Outcome) -> None:
+def _compare(spec: Spec, outcome: Outcome) -> None:
     candidates = spec.candidates
-    # `always` takes any formula, so a candidate in a wrong form does not stop the compiler.
-    written = "".join(f"        always {formula}\n" for _, formula in candidates)
-    outcome.text = f"{spec.text}    proof:\n{written}"
+    outcome.text = spec.with_proof(candidates)
     with outcome.timed("compiler"):
         model = compiled(outcome.text).model
     (claim,) = model.eventualities
@@ -280,14 +296,14 @@ def _compare(spec: _Spec, outcome: Outcome) -> None:
         for step, (kind, formula) in zip(claim.proof, candidates, strict=True)
     }
     with outcome.timed("prover"):
-        proof = _proof(model, list(lines))
+        proof = proof_from(model, list(lines))
     sizes = {role: 1 + (outcome.seed % 5 == n) for n, role in enumerate(spec.roles)}
     with outcome.timed("model checker"):
         status = decide(model, replace(claim, proof=()), 600.0, None, _STATES, sizes).status
     outcome.kind = f"{'proved' if proof is not None else 'not proved'}, {status}"
     outcome.text = spec.text + ("".join(("    proof:\n", *map(lines.get, proof))) if proof else "")
     if proof is not None and status == "refuted":
-        whole = _is_proved(model, proof)
+        whole = is_proved(model, proof)
         outcome.findings.append("false proof" if whole else "the search accepts a wrong step")
 
 
@@ -295,7 +311,7 @@ def examine(seed: int, all_forms: bool = ALL_FORMS) -> Outcome:
     """Return the outcome of a seed. Its `kind` has the prover's and the model checker's verdict."""
     outcome = Outcome(seed, "failed")
     try:
-        _compare(_Spec(seed, all_forms), outcome)
+        _compare(Spec(seed, all_forms), outcome)
     except Exception:
         outcome.findings.append(f"internal error: {traceback.format_exc()}")
     return outcome

@@ -7,7 +7,7 @@ from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, assert_never
 
-from accordant_runtime.contract import Effects, Message, Module, NodeId
+from accordant_runtime.contract import Effects, Message, Module, NodeId, question_of
 from accordant_runtime.step import Deliver, Handled, Recover, Request, Start, Timeout
 from accordant_runtime.types import Types
 
@@ -59,7 +59,7 @@ class Vocabulary:
             trigger.sender if isinstance(trigger, system.Received) else None,
             tuple(zip(fields, shapes.fields, strict=True)),
             tuple(
-                (choice.name, choice.variables, shapes.answers[choice.name])
+                (choice.key, choice.variables, shapes.answers[choice.name])
                 for choice in action.choices
                 if choice.kind == "ask"
             ),
@@ -111,9 +111,10 @@ class Events:
                 known[inputs.sender] = sender
             if event is not None:
                 self.bind_fields(action, event, known)
-            for question, variables, shape in inputs.answers:
-                if question in (answers := dict(step.answers)):
-                    columns = abstraction.columns(shape, answers[question])
+            for key, variables, shape in inputs.answers:
+                answers = dict(step.answers)
+                if (given := key if key in answers else question_of(key)) in answers:
+                    columns = abstraction.columns(shape, answers[given])
                     known.update(zip(variables, columns, strict=True))
             if inputs.picks:
                 abstraction.provide(inputs.picks, step.node)

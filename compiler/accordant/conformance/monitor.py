@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Literal
 
-from accordant_runtime.contract import Effects, Message, Module, NodeId, Role
+from accordant_runtime.contract import Effects, Message, Module, NodeId, Role, question_of
 from accordant_runtime.membership import nodes
 from accordant_runtime.simulation.byzantine import FaultyNodes
 from accordant_runtime.simulation.clocks import drift_obstacle
@@ -372,7 +372,11 @@ class Monitor:
         candidates = self._candidates(step)
         if candidates:  # they all react to the same event
             self.coverage.ignored[event_of(candidates[0][0])] += 1
+        # Of an answer under the key of one version, it is not known which handler has asked.
+        unplaced = {question_of(key) for key, _ in step.answers if "##" in key}
         for action, known in candidates:
+            if not action.skips and any(choice.name in unplaced for choice in action.choices):
+                continue
             for arguments in self._machine.enabled(action, self._now, known):
                 if action.skips:
                     change = self._machine.changes(action, self._now, arguments)

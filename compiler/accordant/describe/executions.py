@@ -143,7 +143,7 @@ def describe_step(painter: Painter, step: Step) -> StepText:
             assert_never(trigger)
     choices = []
     if (action.skips or action.handler.startswith("ignore_")) and isinstance(
-        trigger, Received | TimedOut
+        trigger, Received | Requested | TimedOut
     ):
         choices.append("ignored")
     for choice in action.choices:

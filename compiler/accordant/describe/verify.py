@@ -68,7 +68,7 @@ def verification(
         depends_on_assumptions=used,
         rests_on=used,
         seconds=round(report.seconds, 3),
-        assumptions=_assumptions(model, model.assumed),
+        assumptions=[*_assumptions(model, model.assumed), *_questions(model)],
         environment=[doc.Environment(d.text, place(d.span), d.kind) for d in environment(model)],
         inferred=list(report.inferred.names),
         inference_notes=list(report.inferred.notes),
@@ -169,6 +169,12 @@ def _assumptions(model: Model, spans: Iterable[Span]) -> list[doc.Assumption]:
         doc.Assumption(s.text, range_of(s), claims[s].assumption if s in claims else None)
         for s in spans
     ]
+
+
+def _questions(model: Model) -> Iterator[doc.Assumption]:
+    for name, span in model.questions:
+        meaning = f"asking `{name}` has no effect, and may be repeated"
+        yield doc.Assumption(span.text, range_of(span), meaning)
 
 
 def _declarations(model: Model) -> Iterator[doc.Declaration]:

@@ -23,13 +23,13 @@ class Conditions(Frame):
     def ask_first(self, node: checked.Expression, given: str = "") -> None:
         """Return the questions in an expression that have no answer yet, under a condition."""
         for question in asks(node):
-            name = literal(question.question.name)
+            name = question.question.name
             arguments = self.expressions.texts(question.arguments)
-            class_ = self.names.question(question.question)
-            missing = f"{name} not in answers"
-            self.lines.guard(
-                f"{given} and {missing}" if given else missing, f"[Ask({class_}({arguments}))]"
-            )
+            asked = f"{self.names.question(question.question)}({arguments})"
+            key = self.expressions.keys.get(name, name)
+            missing = [f"{literal(one)} not in answers" for one in dict.fromkeys((key, name))]
+            own = f", {literal(key)}" * (key != name)
+            self.lines.guard(" and ".join(filter(None, (given, *missing))), f"[Ask({asked}{own})]")
 
     def require(self, condition: checked.Expression) -> None:
         """Write a condition without which the handler is not enabled."""

@@ -16,6 +16,7 @@ from accordant.emit import types
 from accordant.emit.precedence import Strength
 from accordant.emit.scopes import Names
 from accordant.emit.sets import in_order
+from accordant.emit.text import literal
 from accordant.emit.traits import is_constant, is_simple, is_total, needs_cluster, needs_now
 from accordant.emit.values import frozen
 from accordant.typecheck import checked
@@ -87,6 +88,7 @@ class Expressions:
     initials: dict[tuple[str, str], checked.Expression | None]
     locals: dict[int, str] = field(default_factory=dict)
     cluster: str = "self.cluster"
+    keys: Mapping[str, str] = field(default_factory=dict)  # of answers; see `answer_keys`
 
     def text(self, node: checked.Expression) -> str:
         """Return the text of an expression that stands alone."""
@@ -192,7 +194,9 @@ class Expressions:
                 domain_text = self.elements(domain).above(Strength.OR)
                 return Code(f"{function}({self.text(body)} for {name} in {domain_text})")
             case checked.AskValue(question=question):
-                return Code(f"{self.names.answer(question)}(answers)")
+                key = self.keys.get(question.name, question.name)
+                own = f", {literal(key)}" * (key != question.name)
+                return Code(f"{self.names.answer(question)}(answers{own})")
             case checked.IntValue() | checked.IntName():
                 return self.threshold(node, "")
             case checked.Arithmetic(operator="-", left=checked.IntValue(value=0)):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import assert_never
 
 from accordant.emit import names as python_names
@@ -17,6 +18,7 @@ from accordant.emit.text import comment, comments, docstring, source_line
 from accordant.emit.traits import needs_now
 from accordant.emit.wrap import wrap
 from accordant.typecheck import checked
+from accordant.typecheck.questions import answer_keys
 from accordant.typecheck.walk import all_statements, bindings
 
 
@@ -39,6 +41,7 @@ class HandlerWriter:
         self.names = names
         self.place = place
         self._initial = {(role.type.name, v.name): v.initial for v in role.variables}
+        self._keys = answer_keys(role)
 
     def asks(self, handler: checked.Handler) -> bool:
         """Whether a handler asks the application."""
@@ -61,7 +64,7 @@ class HandlerWriter:
         """Return the method of a handler, with its line in the spec above it."""
         scope = Scope(python_names.HANDLER, self.names.globals)
         body = Body(
-            self.expressions(),
+            replace(self.expressions(), keys=self._keys.get(handler.name, {})),
             scope,
             durability(self.protocol, self.role),
             without_copies(handler.guard),

@@ -18,7 +18,7 @@ from accordant.emit.identity import spec_hash
 from accordant.emit.lint import compares_again, unconventional
 from accordant.emit.opaque import HELPER as OPAQUE_HELPER
 from accordant.emit.opaque import check_opaques
-from accordant.emit.prelude import PRELUDE
+from accordant.emit.prelude import KEYED_PRELUDE, PRELUDE
 from accordant.emit.proof_header import assuming, claims, proof_text
 from accordant.emit.roles import RoleWriter
 from accordant.emit.routines import functions
@@ -29,6 +29,7 @@ from accordant.emit.text import cleaned, comment, comments, declared_at, docstri
 from accordant.emit.type_table import type_table
 from accordant.emit.wrap import wrap
 from accordant.typecheck import checked
+from accordant.typecheck.questions import answer_keys
 from accordant.typecheck.types import (
     BoolType,
     EnumType,
@@ -47,11 +48,13 @@ _IMPORTS = {
     "collections.abc": ("Hashable", "Iterable", "Mapping"),
     "dataclasses": ("KW_ONLY", "dataclass"),
     "typing": ("ClassVar", "Final", "NamedTuple", "Never", "TypeAlias", "cast"),
+    "warnings": (),
 }
 _PRIVATE_IMPORTS = {
     "collections.abc": ("Callable",),
     "dataclasses": ("field",),
     "typing": ("TypeVar", "no_type_check"),
+    "warnings": ("warn",),
 }
 """Imported with a leading underscore, so that a spec may use these names."""
 
@@ -104,13 +107,16 @@ class ModuleWriter:
         self.names = build_names(protocol)
         self.place = PurePosixPath(spec_path).name
         self.docs = dict(protocol.docs)
+        keyed = (keys for role in protocol.roles for keys in answer_keys(role).values())
+        self.keys = {key: name for keys in keyed for name, key in keys.items()}
+        self.own_keys = {key: name for key, name in self.keys.items() if key != name}
 
     def write(self) -> str:
         """Return the text."""
         body = [
             *self.constants(),
             "",
-            *PRELUDE.rstrip("\n").split("\n"),
+            *(KEYED_PRELUDE if self.keys else PRELUDE).rstrip("\n").split("\n"),
             *self.types(),
             *self.signatures(),
             *self.cluster(),
@@ -435,9 +441,15 @@ class ModuleWriter:
         lines: list[str] = []
         for question in self.protocol.questions:
             name, result = self.names.answer(question), types.fixed(question.result, self.names)
-            lines += ["", "", *wrap(f"def {name}(answers: Answers) -> {result}:", 0)]
+            plain, keyed = literal(question.name), question.name in self.own_keys.values()
+            parameters = "answers: Answers" + f", key: str = {plain}" * keyed
+            lines += ["", "", *wrap(f"def {name}({parameters}) -> {result}:", 0)]
             lines += docstring(f"Return the answer to {question.name}.", "    ")
-            lines += wrap(f"answer = answers[{literal(question.name)}]", 4)
+            if keyed:
+                warning = "one answer stands for several questions; key each by `Ask.key`"
+                lines += ["    if key in answers:", "        answer = answers[key]", "    else:"]
+                lines += wrap(f"_warn({literal(warning)}, stacklevel=2)", 8)
+            lines += wrap(f"answer = answers[{plain}]", 8 if keyed else 4)
             lines += wrap(f"if not {self.answer_test(question.result)}:", 4)
             message = f"the answer to {question.name} must be of type {question.result}"
             lines += wrap(f"raise TypeError({literal(message)})", 8)
@@ -501,6 +513,9 @@ class ModuleWriter:
             ("RECORDS", "type", ((r.name, names.type(r)) for r in protocol.records)),
             ("ORDEREDS", "object", ((o.name, names.zero(o)) for o in protocol.ordereds)),
         ]
+        if self.own_keys:
+            keys = ((key, literal(name)) for key, name in self.own_keys.items())
+            tables.append((self.free("ANSWER_KEYS"), "str", keys))
         lines = [
             "# --- tables by the names of the spec, for tools that drive or check any protocol ---"
         ]

@@ -135,3 +135,19 @@ def note(
     """Add a durable write to `writes`; it takes the place of an earlier one to the same place."""
     writes[(variable, keys)] = Write(variable, keys, value, initial)
 '''
+
+KEYED_PRELUDE = PRELUDE.replace(
+    '''by the question's name in the spec.
+    """
+
+    question: Question
+''',
+    '''by `key`. If that is empty, the key is the question's name
+    in the spec.
+    """
+
+    question: Question
+    key: str = ""
+''',
+)
+"""For a module in which several handlers of an event ask the same question with arguments."""

@@ -72,7 +72,7 @@ def refused(actions: Sequence[Action], last: Action, asking: bool = True) -> Act
     `asking`, the guard says what `Rivals` would see to.
     """
     event = (last.node, *event_inputs(last))
-    guard, choices, asked = [last.guard], list[Choice](), dict[Hashable, Choice]()
+    guard, choices, asked = [last.guard], list[Choice](), dict[str, Choice]()
     new_answers(last, {p: p for p in last.parameters}, asked)
     for handler in actions:
         if asks(handler) != asking or not same_event(handler, last):

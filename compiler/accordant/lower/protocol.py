@@ -16,7 +16,7 @@ has crashed; its variables stay what they were, for formulas that speak of what 
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import cached_property
 from typing import assert_never
@@ -91,6 +91,7 @@ from accordant.model.term import (
     negation,
 )
 from accordant.typecheck import checked
+from accordant.typecheck.questions import answer_keys
 
 
 def lower(protocol: checked.Protocol) -> Model:
@@ -106,8 +107,12 @@ def lower(protocol: checked.Protocol) -> Model:
             history_relation(Scope(storage, Names()), definition)
     actions: list[Action] = []
     for role in protocol.roles:
-        timers = _Timers(storage, role)
-        own = [a for h in role.handlers for a in _handler_actions(storage, role, timers, h)]
+        timers, keys = _Timers(storage, role), answer_keys(role)
+        own = [
+            a
+            for h in role.handlers
+            for a in _handler_actions(storage, role, timers, h, keys.get(h.name, {}))
+        ]
         actions.extend(own)
         actions.extend(skip_actions(storage, protocol, role, [a for a in own if not a.raises]))
         crash = _crash_action(storage, protocol, role)
@@ -160,6 +165,7 @@ def lower(protocol: checked.Protocol) -> Model:
         messages=storage.messages,
         requests=storage.requests,
         outputs=storage.outputs,
+        questions=tuple((question.name, question.span) for question in protocol.questions),
         possibilities=tuple(
             system.Possibility(
                 p.name, _closed(storage, p.body), tuple(r.name for r in p.without), p.span
@@ -250,22 +256,32 @@ def _spoken_of(protocol: checked.Protocol) -> frozenset[tuple[str, str]]:
 
 
 def _handler_actions(
-    storage: Storage, role: checked.Role, timers: _Timers, handler: checked.Handler
+    storage: Storage,
+    role: checked.Role,
+    timers: _Timers,
+    handler: checked.Handler,
+    keys: Mapping[str, str],
 ) -> list[Action]:
     with suppress(NeedsSharing, RecursionError, SpecError):  # an error in the spec comes again
-        return _lowered(storage, role, timers, handler, sharing=False)
+        return _lowered(storage, role, timers, handler, keys, sharing=False)
     try:
-        return _lowered(storage, role, timers, handler, sharing=True)
+        return _lowered(storage, role, timers, handler, keys, sharing=True)
     except RecursionError:  # each statement goes on from the values that the last one left
         raise too_large(handler.span) from None
 
 
 def _lowered(
-    storage: Storage, role: checked.Role, timers: _Timers, handler: checked.Handler, sharing: bool
+    storage: Storage,
+    role: checked.Role,
+    timers: _Timers,
+    handler: checked.Handler,
+    keys: Mapping[str, str],
+    sharing: bool,
 ) -> list[Action]:
     names = Names()
     node = names.fresh("self", Sort(role.type.name))
     scope = HandlerScope(storage, names, role.type.name, node, handler.span, sharing)
+    scope.keys = keys
     trigger = _trigger(scope, handler.event)
     for due in scope.guard:
         scope.conditions[due] = handler.span

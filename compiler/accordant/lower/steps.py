@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import ChainMap
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 
 from accordant.diagnostics import Span
@@ -92,7 +92,8 @@ class StepScope(Scope):
         self.fresh: list[Var] = []
         self.above: list[Term] = []
         self.answers: dict[str, SymbolicValue] = {}
-        self.asked: dict[Hashable, Choice] = {}  # by the handlers that decline the event
+        self.asked: dict[str, Choice] = {}  # by the handlers that decline the event
+        self.keys: Mapping[str, str] = {}  # of the answers; see `answer_keys`
         self.effects = Effects(node, names)
         self.questions = Effects(node, names)
         self.computes = self.executes = True
@@ -157,7 +158,9 @@ class StepScope(Scope):
             variables = self.names.for_shape(shape, name)
             self.guard += conjuncts(padded(shape, variables))
             self.parameters.extend(variables)
-            self.choices.append(Choice("ask", name, variables, shape=shape))
+            self.choices.append(
+                Choice("ask", name, variables, None, shape, self.keys.get(name, name))
+            )
             self.answers[name] = self.unpack(shape, variables)
         return self.answers[name]
 

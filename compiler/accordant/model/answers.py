@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Mapping
+from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from accordant.model.forms import numbered, rename
-from accordant.model.system import Action, Choice, Elements
+from accordant.model.system import Action, Choice
 from accordant.model.tags import padded
 from accordant.model.term import Term, Var, conjunction, conjuncts, free_variables
 
@@ -32,36 +31,16 @@ def may_decline(action: Action) -> bool:
     return any(answers_in(taker, taker.guard) for taker in action.takers)
 
 
-def new_answers(
-    handler: Action, renamed: dict[Var, Var], asked: dict[Hashable, Choice]
-) -> list[Choice]:
+def new_answers(handler: Action, renamed: dict[Var, Var], asked: dict[str, Choice]) -> list[Choice]:
     """Return the answers that a handler needs beyond those `asked` by others in the same step.
 
-    `renamed` maps the handler's parameters to the step's. It is changed so that equal questions
-    have the same variables, since generated code asks each only once in a step. Questions count as
-    equal if their arguments are the same terms. Others get independent answers, which can only add
-    steps.
+    `renamed` maps the handler's parameters to the step's. It is changed so that answers with the
+    same key have the same variables, since generated code reads one answer for each key.
     """
     found = []
     for choice in (choice for choice in handler.choices if choice.kind == "ask"):
         own = replace(choice, variables=tuple(renamed[v] for v in choice.variables))
-        first = asked.setdefault(_question(handler, choice.name, renamed) or own, own)
+        first = asked.setdefault(choice.key, own)
         renamed.update(zip(choice.variables, first.variables, strict=True))
         found += [own] * (first is own)
     return found
-
-
-def _question(handler: Action, name: str, renamed: Mapping[Var, Var]) -> Hashable:
-    """Return a handler's question over the step's parameters; None if it needs others."""
-    question = next((one for one in handler.questions if one.name == name), None)
-    if question is None:
-        return None
-    arguments = []
-    for field in question.fields:
-        terms = (field.formula,) if isinstance(field, Elements) else field
-        bound = field.variables if isinstance(field, Elements) else ()
-        free = {**renamed, **dict(zip(bound, map(numbered("element "), bound), strict=True))}
-        if not all(free_variables(term) <= free.keys() for term in terms):
-            return None
-        arguments += [rename(term, numbered("bound "), free) for term in terms]
-    return name, *arguments

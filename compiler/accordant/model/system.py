@@ -211,7 +211,8 @@ class Choice(Struct, frozen=True):
     """A `pick` (chosen by the node) or an `ask` (answered by the application).
 
     `among`: the list that is picked from, in whose order generated code tries the candidates.
-    `shape`: that of an answer.
+    `shape`: that of an answer. `key`: what code knows it by. Within a step, handlers that have the
+    same key get the same answer.
     """
 
     kind: Literal["pick", "ask"]
@@ -219,6 +220,7 @@ class Choice(Struct, frozen=True):
     variables: tuple[Var, ...]
     among: Term | None = None
     shape: Flat | None = None
+    key: str = ""
 
 
 class Elements(Struct, frozen=True):
@@ -553,6 +555,7 @@ class Model(Struct, frozen=True):
     linearizabilities: tuple[Linearizability, ...] = ()
     on_demand: tuple[tuple[str, Span], ...] = ()  # the claims that are left out
     imports: Imports = Imports()
+    questions: tuple[tuple[str, Span], ...] = ()  # the declarations of `ask`
 
     @property
     def assumed(self) -> tuple[Span, ...]:

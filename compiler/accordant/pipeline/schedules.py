@@ -384,7 +384,7 @@ class _Converter:
             case _:
                 assert_never(action.trigger)
         answers = {
-            choice.name: self._answer(choice.name, choice.variables, arguments)
+            choice.key: self._answer(choice.name, choice.variables, arguments)
             for choice in action.choices
             if choice.kind == "ask"
         }

@@ -29,6 +29,7 @@ from accordant_runtime.contract import (
     clock_drift,
     forgeable,
     most_faulty,
+    question_of,
     stopping,
 )
 from accordant_runtime.membership import by_role, nodes, parameters
@@ -348,7 +349,9 @@ class ProtocolMachine(RuleBasedStateMachine):
                 return step, self.player.take(step)
             except Unanswered as question:
                 assert data is not None
-                given = data.draw(self.choices.answers[question.name], label=question.name)
+                given = data.draw(
+                    self.choices.answers[question_of(question.name)], label=question.name
+                )
                 step = replace(step, answers=(*step.answers, (question.name, given)))
 
 

@@ -106,7 +106,7 @@ class Handler:
                 yield from zip(own, schema.columns(type_, value), strict=True)
         for choice in self.action.choices:
             if choice.kind == "ask":
-                answer = event.answers[choice.name]
+                answer = event.answer(choice.key)
                 row = schema.columns(answer.type, answer.value)
                 yield from zip(choice.variables, row, strict=True)
 
@@ -199,10 +199,10 @@ class Handler:
             ),
         )
 
-    def asks(self, question: Value, picks: Substitution) -> Term:
-        """Return that the action gets as far as a question."""
-        found = []
-        for effect in self.action.questions:
+    def asks(self, question: Value, key: str, picks: Substitution) -> Term:
+        """Return that the action gets as far as a question, whose answer has this key."""
+        found, names = [], {choice.name for choice in self.action.choices if choice.key == key}
+        for effect in (one for one in self.action.questions if one.name in names):
             own, row, valid = self._semantics.bind(effect.rounds)
             scope = {**self._scope, **own}
             content = self._content(self._vocabulary.questions[effect.name], effect, scope)

@@ -116,7 +116,7 @@ _CLASSES: Final[Mapping[str, Callable[[Value], bool]]] = {
 }
 NAMES: Final = frozenset(
     (*CONSUMERS, *_CLASSES, "abs", "dict", "dict.fromkeys", "isinstance", "len", "range", "repr")
-) | {"object.__setattr__"}
+) | {"object.__setattr__", "warnings.warn"}
 
 
 def builtin(machine: Machine, name: str) -> Constant:
@@ -128,6 +128,8 @@ def _call(machine: Machine, name: str, given: Arguments) -> Value:
     arguments = tuple(map(machine.narrowed, given.positional))
     if name in ("min", "max") and arguments and given.keywords.keys() <= {"key", "default"}:
         return _extreme(machine, name, arguments, given.keywords)
+    if name == "warnings.warn" and len(arguments) == 1 and given.keywords.keys() == {"stacklevel"}:
+        return NONE
     if name == "sorted" and len(arguments) == 1 and given.keywords.keys() <= {"key"}:
         return _sorted(machine, arguments[0], given.keywords.get("key"))
     match name if not given.keywords else "", arguments:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import itertools
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from types import ModuleType
 from typing import Any, Final
@@ -335,12 +336,16 @@ class Trial:
         if any(len(own) == _OPTIONS or (own and h.action.raises) for h, own in rows.items()):
             raise Inexact
         if any(isinstance(effect, self._module.Ask) for effect in effects):
-            for name, type_ in self._of.vocabulary.questions.items():
-                row, question, valid = algebra.generic(type_)
-                due = logic.any_of(handler.asks(question, {}) for handler in handlers)
-                for own in given.rows(row, both(valid, due, negate(event.answers[name].given))):
-                    asked = self._objects.real(substituted(question, own))
-                    yield unchanged, [self._module.Ask(asked)], True
+            for key, answer in event.answers.items():
+                row, question, valid = algebra.generic(
+                    self._of.vocabulary.questions[answer.question]
+                )
+                due = logic.any_of(handler.asks(question, key, {}) for handler in handlers)
+                for own in given.rows(row, both(valid, due, negate(event.answer(key).given))):
+                    fields = [self._objects.real(substituted(question, own))]
+                    fields += [key] * (key != answer.question)
+                    with suppress(TypeError):  # the module's `Ask` has no key
+                        yield unchanged, [self._module.Ask(*fields)], True
         taker = next((handler for handler in handlers if rows[handler]), None)
         if taker is None:
             yield unchanged, None, True

@@ -9,6 +9,7 @@ from typing import Final
 from accordant.model import system
 from accordant.model.term import Sort
 from accordant.validation import logic
+from accordant.validation.algebra import merge
 from accordant.validation.logic import BOOL, TRUE, Term, negate
 from accordant.validation.source import Class, Unsupported
 from accordant.validation.types import ProductType, Type
@@ -43,6 +44,7 @@ WRAPPERS: Final = {
 class Answer:
     """The answer to a question. If it is not `given` yet, `value` is the one that will be."""
 
+    question: str
     given: Term
     type: Type
     value: Value
@@ -50,7 +52,10 @@ class Answer:
 
 @dataclass(frozen=True, slots=True)
 class Event:
-    """Any event of one class, with the model's `actions` for it in their order of priority."""
+    """Any event of one class, with the model's `actions` for it in their order of priority.
+
+    `answers` are by key: the names of questions, and the keys of the actions' choices.
+    """
 
     name: str
     method: str
@@ -61,6 +66,15 @@ class Event:
     content: Value | None = None
     sender: Value | None = None
 
+    def answer(self, key: str) -> Answer:
+        """Return the answer that counts for a key: its own, or else that under the bare name."""
+        own = self.answers[key]
+        if key == own.question:
+            return own
+        bare = self.answers[own.question]
+        value = merge(logic.both(bare.given, negate(own.given)), bare.value, own.value)
+        return replace(own, given=logic.either(own.given, bare.given), value=value)
+
 
 class Vocabulary:
     """The types of what the nodes of a role take and return."""
@@ -70,7 +84,8 @@ class Vocabulary:
         schema, protocol, role = world.schema, world.schema.protocol, world.role
         self.classes: dict[str, Class] = {name: schema.source.class_of(name) for name in _FIELDS}
         for name, class_ in self.classes.items():
-            if class_.kind != "record" or tuple(class_.fields) != _FIELDS[name] or class_.methods:
+            known = (_FIELDS[name], *[("question", "key")] * (name == "Ask"))
+            if class_.kind != "record" or tuple(class_.fields) not in known or class_.methods:
                 raise Unsupported(f"the class `{name}` is not the one that drivers expect")
         signature = schema.signature
         self.messages = {m.name: signature("MESSAGES", m.name, m.fields) for m in protocol.messages}
@@ -163,7 +178,10 @@ class Vocabulary:
         answers = {}
         for question in schema.protocol.questions:
             result = schema.of(question.result)
-            answers[question.name] = Answer(logic.constant("given", BOOL), result, some(result))
+            keys = (c.key for action in actions for c in action.choices if c.name == question.name)
+            for key in filter(None, dict.fromkeys((question.name, *keys))):
+                given = logic.constant("given", BOOL)
+                answers[key] = Answer(question.name, given, result, some(result))
         type_ = types.get(name)
         content = None if type_ is None else some(type_)
         origin = None if sender is None else some(schema.of_sort(Sort(sender)))

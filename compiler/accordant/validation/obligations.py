@@ -21,6 +21,7 @@ from accordant.validation.source import Unsupported
 from accordant.validation.values import (
     NOTHING,
     UNSORTED,
+    Constant,
     Items,
     Loop,
     Product,
@@ -124,17 +125,17 @@ class Obligations:
 
         def is_due(effect: Value) -> Term:
             assert isinstance(effect, Product)
-            question = effect.parts[0]
-            answered = any_of(
-                both(condition, answer.given)
-                for condition, case in cases(question)
-                for name, answer in event.answers.items()
-                if getattr(case, "class_", None) is self._vocabulary.questions[name].class_
+            question, *own = effect.parts
+            return any_of(
+                both(
+                    _has_key(own, "" if key == answer.question else key),
+                    negate(event.answer(key).given),
+                    handler.asks(question, key, picks),
+                )
+                for key, answer in event.answers.items()
+                for handler in handlers
+                for picks in handler.guesses(run.choices)[:1]
             )
-            reached = (
-                h.asks(question, picks) for h in handlers for picks in h.guesses(run.choices)[:1]
-            )
-            return both(negate(answered), any_of(reached))
 
         alone = logic.equal(functions.length_of(Stream(_effects(run.result)[0])), logic.ONE)
         wrong = any_item(self._questions(run), lambda effect: negate(is_due(effect)))
@@ -143,6 +144,12 @@ class Obligations:
             *self._variables(run, self._semantics.before),
         ]
         return [Goal(goal.subject, implies(asks, goal.formula), goal.fault) for goal in goals]
+
+
+def _has_key(fields: list[Value], key: str) -> Term:
+    """Return that an `Ask` with these fields after its question has a key; "" stands for none."""
+    found = cases(fields[0] if fields else Constant(""))
+    return any_of(c for c, case in found if isinstance(case, Constant) and case.value == key)
 
 
 def _unsorted(items: Items) -> Term:

@@ -32,7 +32,7 @@ _NOTE: Final = "b897d6b5980e1933"
 _TYPE: Final = (
     *(ast.Name, ast.Constant, ast.Subscript, ast.Tuple, ast.BinOp, ast.BitOr, ast.expr_context),
 )
-IMPORTS: Final = ("__future__", "collections.abc", "dataclasses", "enum", "typing")
+IMPORTS: Final = ("__future__", "collections.abc", "dataclasses", "enum", "typing", "warnings")
 _INERT: Final = (
     *(ast.Constant, ast.Name, ast.Attribute, ast.Subscript, ast.Tuple, ast.List, ast.Set, ast.Dict),
     *(ast.BinOp, ast.UnaryOp, ast.Call, ast.keyword, ast.operator, ast.unaryop, ast.expr_context),

@@ -28,6 +28,7 @@ from accordant_runtime.contract import (
     clock_drift,
     if_idle,
     legacy_hash,
+    question_of,
 )
 from accordant_runtime.conversion import Conversion, Convert, is_alike
 from accordant_runtime.node import Node, keep
@@ -125,19 +126,28 @@ class Version:
         """Return a step of the version in the composed types."""
         ours, theirs = self.lift.source.answers, self.lift.target.answers
         answers = tuple(
-            (other := self.questions[name], self.lift.of(ours()[name], theirs()[other])(value))
-            for name, value in step.answers
+            (self._lift_key(key), self.lift.of(ours()[name], theirs()[self.questions[name]])(value))
+            for key, value in step.answers
+            for name in (question_of(key),)
         )
         step = _with_event(step, self.lift) or step
         return replace(step, answers=answers) if answers else step
+
+    def _lift_key(self, key: str) -> str:
+        """Return a key of the version as `name##n`: the composition numbers its own keys."""
+        name, mark, number = key.partition("#")
+        return self.questions[name] + 2 * mark + number
 
     def lower_answers(self, answers: Answers) -> dict[str, object]:
         """Return the answers to the version's questions."""
         ours, theirs = self.lift.source.answers, self.lift.target.answers
         return {
-            name: self.lower.of(theirs()[other], ours()[name])(answers[other])
+            name + key.removeprefix(other).replace("##", "#"): self.lower.of(
+                theirs()[other], ours()[name]
+            )(value)
             for name, other in self.questions.items()
-            if other in answers
+            for key, value in answers.items()
+            if question_of(key) == other
         }
 
     def lift_effects(self, effects: Effects | None) -> Effects | None:
@@ -164,7 +174,8 @@ class Version:
             elif kind is own.Disarm:
                 found.append(composed.Disarm(lift(effect.timer)))
             else:
-                found.append(composed.Ask(lift(effect.question)))
+                keys = [self._lift_key(effect.key)] if getattr(effect, "key", "") else []
+                found.append(composed.Ask(lift(effect.question), *keys))
         return found
 
 

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import Any
 
+from accordant_runtime.contract import question_of
 from accordant_runtime.frozen import FrozenMap
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.simulation.shrink import Attempt, Shrunk, shrink
@@ -103,7 +104,9 @@ class _Lowering:
             content = getattr(step, name)
             changes[name] = _mapped(self._types.of_class(type(content)), content, rule)
         if answers := getattr(step, "answers", ()):
-            changes["answers"] = tuple((q, _mapped(self._answers[q], a, rule)) for q, a in answers)
+            changes["answers"] = tuple(
+                (q, _mapped(self._answers[question_of(q)], a, rule)) for q, a in answers
+            )
         rewritten: Entry = replace(step, **changes)
         return rewritten
 

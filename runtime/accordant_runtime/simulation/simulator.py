@@ -426,6 +426,7 @@ class Simulation:
         answers: dict[str, object] = {}
 
         def answer(name: str, question: Message) -> object:
+            # Under the bare name, the answer counts for the questions that have none yet.
             for _ in range(_TRIES):
                 given = self._application.answer(
                     node.id, name, boundary.unpack(question), self._answers

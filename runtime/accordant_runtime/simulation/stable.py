@@ -11,7 +11,7 @@ each round, whatever the scale of the delays.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
 from random import Random
 from typing import Final
@@ -24,7 +24,9 @@ from accordant_runtime.contract import (
     Message,
     Module,
     NodeId,
+    answer_keys,
     if_idle,
+    question_of,
     stopping,
 )
 from accordant_runtime.membership import by_role
@@ -312,7 +314,7 @@ class StablePhase:
         assert isinstance(stamped, type(event))
         if self._player.obstacle(stamped) is not None:
             return None
-        questions = self._module.QUESTIONS
+        questions = answer_keys(self._module)
         for attempt in range(_TRIES if questions else 1):
             step = replace(stamped, answers=tuple(self._answers(event.node, questions, attempt)))
             if self._permits(step):
@@ -320,12 +322,13 @@ class StablePhase:
         return None
 
     def _answers(
-        self, node: NodeId, questions: Mapping[str, object], attempt: int
+        self, node: NodeId, questions: Iterable[str], attempt: int
     ) -> Iterator[tuple[str, object]]:
-        for name in questions:
+        for key in questions:
+            name = question_of(key)
             same = self._steady and name not in self._fairness.fair
-            random = Random(f"{self._seed}:{node}:{name}:{attempt}") if same else self._random
-            yield name, self._application.answer(node, name, None, random)
+            random = Random(f"{self._seed}:{node}:{key}:{attempt}") if same else self._random
+            yield key, self._application.answer(node, name, None, random)
 
     def _note(self, step: Entry) -> None:
         """Remember the values in an event, for the fields of fair requests."""

@@ -321,7 +321,7 @@ def _lacking(
     return [(event, refused(earlier, refused(earlier, one), asking=False)) for one in takers]
 
 
-def assumes_answers(claim: Eventuality, action: Action) -> bool:
+def waits(claim: Eventuality, action: Action) -> bool:
     """Whether a step waits, by an `assume`, for answers that the application need never give."""
     return not answers_in(action, action.assumption).issubset(claim.fair)
 
@@ -331,7 +331,7 @@ def _enabled(
 ) -> tuple[Taking, ...]:
     """Return the events that are enabled wherever the action is."""
     # Whatever the answers are, some step takes the event, if only to ignore it.
-    if taken and (link_of(model, action) is not None or not assumes_answers(claim, action)):
+    if taken and (link_of(model, action) is not None or not waits(claim, action)):
         return taken
     if not unblocked(model, action).fresh:
         return ()

@@ -1,7 +1,8 @@
 """The verdict on an `eventually … when stable` in small instances.
 
 The size of an ordered type bounds the values that are used before the network is stable. Afterwards
-there are further ones, and `gaps` keeps them from running out.
+there are further ones, and `gaps` keeps them from running out. If the type is an argument of a
+shared function, the further values belong to the instance, so that all such functions are tried.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from dataclasses import replace as changed
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline
+from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure
 from accordant.model.system import Eventuality, Model, TimedOut
 from accordant.model.term import TRUE, Sort
@@ -71,6 +73,8 @@ class StableNetwork(Survey):
         plain = labelled(model, claim)
         self._claim, self._raised = claim, raised_sorts(plain)
         self._reaches = {sort: reach(model, claim, sort) for sort in shiftable(plain)}
+        arguments = {sort for symbol in constants(model) for sort in symbol.arguments}
+        self._arguments = arguments.intersection(self._raised)
         self._phases = Phases(model, claim, self._raised)
         super().__init__(model, self._phases.labelled(), deadline, states, sizes)
         assuming = {
@@ -98,7 +102,8 @@ class StableNetwork(Survey):
             sizes = {Sort(name): size for name, size in scope.sizes}
             for sort in (sort for sort in self._raised if sort.name not in self.sizes):
                 owners = period(self.model, sort, sizes.__getitem__)
-                scope = scope.resized(sort.name, 1 + (scope.size(sort.name) - 1) * owners)
+                more = _FURTHER[0] * (sort in self._arguments)
+                scope = scope.resized(sort.name, 1 + (scope.size(sort.name) - 1 + more) * owners)
             if scope not in seen:
                 seen.add(scope)
                 yield needed, scope
@@ -109,6 +114,10 @@ class StableNetwork(Survey):
         own = {early(sort): frozenset((v,) for v in start.carriers[sort]) for sort in self._raised}
         for sort in self._raised:
             owners = period(self.model, sort, sizes.__getitem__)
+            if sort in self._arguments:
+                first = start.carriers[sort][: max(1, len(own[early(sort)]) - _FURTHER[0] * owners)]
+                own[early(sort)] = frozenset((value,) for value in first)
+                continue
             more = (self._further + self._reaches.get(sort, 0)) * owners
             start = grown(self.model, start, sort, more)
         return changed(start, relations={**start.relations, **own})

@@ -69,8 +69,8 @@ from accordant.modelcheck.liveness.fairness import (
     Event,
     Labelled,
     Taking,
-    assumes_answers,
     in_range,
+    waits,
     with_labels,
     with_timers,
 )
@@ -418,9 +418,7 @@ class Phases:
         match action.trigger:
             case TimedOut(timer=name):
                 yield Taking(timer_event(self._model, self._claim, node.sort, name), terms, TRUE)
-            case Requested(request=name) if name in claim.fair and not assumes_answers(
-                claim, action
-            ):
+            case Requested(request=name) if name in claim.fair and not waits(claim, action):
                 columns = tuple(term.sort for term in terms)
                 yield Taking(Event(f"{action.role}.request {name}", columns), terms, TRUE)
             case Received(sender=sender):
