@@ -106,7 +106,7 @@ def _checked(module: ModuleType) -> Module:
         warnings.warn(
             f"{locate(module)} was built by an earlier Accordant: where several handlers of an "
             f"event ask `{name}`, it takes the first answer for all of them, whatever their "
-            "arguments. Build it again",
+            "arguments. Build it again.",
             RuntimeWarning,
             stacklevel=1,
         )

@@ -274,8 +274,9 @@ def _ask(node: tree.AskExpression, scope: Scope, expected: Type) -> Code:
     def run(frame: Frame) -> Value:
         assert frame.activation is not None
         key, answers = (node.question.text, arguments(frame)), frame.activation.answers
-        if key not in answers:
-            answers[key] = frame.choose(f"ask {node.question.text}", type_, ())
+        # A repeated question is offered its earlier answer; a given execution may have another.
+        earlier = (answers[key],) if key in answers else ()
+        answers[key] = frame.choose(f"ask {node.question.text}", type_, earlier)
         return answers[key]
 
     return Code(type_, run)

@@ -34,7 +34,7 @@ from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import inputs
 from accordant.finite.links import compacted, observed
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import Rivals, after_questions
 from accordant.finite.ranges import collection_sorts, computed_sorts, sorts_inside
 from accordant.finite.structure import Structure
 from accordant.finite.successors import (
@@ -306,7 +306,8 @@ class _Reachability(Survey):
     @cached_property
     def helping(self) -> tuple[Action, ...]:
         """The actions by which the formula may be reached."""
-        return tuple(action for action in self.model.actions if counts(action, self.possibility))
+        actions = self.model.actions
+        return tuple(after_questions(actions, a) for a in actions if counts(a, self.possibility))
 
     @cached_property
     def lacking(self) -> set[Sort]:
