@@ -1,4 +1,4 @@
-"""Each question of a step gets its own answer, in the module and in all that drives or checks it."""
+"""Each question of a step gets its own answer, in the module, its drivers and its checks."""
 
 import warnings
 from pathlib import Path

@@ -136,7 +136,7 @@ _EFFECTS = (
     "table := {true: flag}",
     "table := {x: flag for x in {true}}",
     "items := [not x for x in [flag, true]][1:]",
-    "pair := Pair(left=flag, right=pair.left)",
+    "pair := Pair(left=not flag, right=pair.left)",
     "let (one, other) = both\nboth := (other, one)",
     "last := some flag if last is none else none",
     "match last:\n case none: flag := true\n case some x: flag := x",

@@ -65,7 +65,10 @@ def test_a_way_to_the_goal_does_not_hide_one_that_needs_ever_greater_values(way,
 
 
 ENDING = {
-    "an option": f"{START}on timeout poll:\n    let a = ask lookup()\n    last := a\n    done := true",
+    "an option": f"""{START}on timeout poll:
+    let answer = ask lookup()
+    last := answer
+    done := true""",
     "a counter in one branch": f"""{START}on timeout poll:
     if ask ok(): view := view.next
     done := true""",
@@ -75,7 +78,7 @@ on timeout poll when not ask ok(): done := true""",
 on start when not ask ok(): done := true""",
     "both answers to a lossy message": f"""{RESEND}on Ping when ask ok(): done := true
 on Ping when not ask ok(): done := true""",
-    "a handler that is never reached": f"""{START}on timeout poll when ask ok() or not done: done := true
+    "an unreached handler": f"""{START}on timeout poll when ask ok() or not done: done := true
 on timeout poll:\n{RETRY}""",
 }
 
@@ -109,7 +112,8 @@ def test_a_stable_network_reads_a_shared_function_at_further_values():
 
 def test_a_goal_is_not_possible_by_a_handler_that_code_never_reaches():
     handlers = "on request Go when ask ok() or not done: last := none\non request Go: done := true"
-    model = model_of(spec(handlers, "possible ends: Node.done"))
+    text = spec(handlers, "possible ends: Node.done")
+    model = model_of(text.replace("const leader(view: View): Node", ""))
     assert possible.decide(model, model.possibilities[0], 600.0).status == "refuted"
 
 

@@ -313,7 +313,8 @@ def _lacking(
     if not (events and (free.fresh or free.sets != TRUE) and (chosen or any(map(asks, earlier)))):
         return []
     required = any(one.event.awaited or one.event.history is not None for one in events)
-    event = Event(f"{CHOICES if required else 'optional choices of'} {action.name}", (), False)
+    name = f"{CHOICES} {action.name}"
+    event = Event(name if required else f"optional {name}", (), awaited=False)
     given = {free.node, *event_inputs(free), *chosen}
     there = enabling(free, [p for p in free.parameters if p not in given])
     lacks = negation(rename(there, numbered("lacking "), {}))
