@@ -35,6 +35,13 @@ def test_the_checks_agree():
     assert "model checker: holds; prover: proved; simulator: recovers" in kinds
 
 
+def test_a_run_in_which_a_node_stays_down_does_not_refute_a_stable_claim():
+    outcome = examine(1969)
+    assert "on recover:\n        assume flag" in outcome.text
+    assert outcome.kind.startswith("model checker: holds")
+    assert not outcome.findings
+
+
 def test_a_hidden_lack_of_values_is_noticed(monkeypatch):
     monkeypatch.setattr(fairness, "_lacking", lambda *_: [])
     assert examine(13).findings == ["stuck in the simulator"]

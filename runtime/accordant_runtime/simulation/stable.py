@@ -244,6 +244,11 @@ class StablePhase:
             if key[0] not in self._absent and timer.name not in self._fairness.muted
         }
 
+    @property
+    def all_up(self) -> bool:
+        """Whether every node that has to take steps has started or recovered."""
+        return self._absent.issuperset(self._player.awaited)
+
     def _startup(self) -> Step | None:
         player = self._player
         for node in player.nodes.values():

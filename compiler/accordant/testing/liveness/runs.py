@@ -139,6 +139,8 @@ class StableRun:
         self._fixed, self._largest = magnitudes(self.monitor.machine, self.module, schedule)
         self._progress = Progress(self.monitor.machine, self.monitor.state, self._largest)
         self.ending = yield from self._phase(self._patience, measured=True)
+        if self.stuck and self.claim.stable and not self.phase.all_up:
+            self.ending = "undecided"  # an `assume` keeps a node down, so the run is not stable
         if self.stuck:
             self.example, self.waiting = self.goals.example(), bool(self.phase.blocked)
         biased = self.phase.delays.biased
