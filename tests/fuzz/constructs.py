@@ -275,9 +275,9 @@ def examine(seed: int) -> Outcome:
     outcome = Outcome(seed, "failed")
     try:
         _compare(_Spec(seed, all_forms=True), outcome)
-    except TimeoutError:
-        raise
-    except Exception:
+    except Exception as error:
+        if isinstance(error, TimeoutError) or "TimeoutError" in str(error):  # also while loading
+            raise TimeoutError from None
         outcome.findings.append(f"internal error: {traceback.format_exc()}")
     return outcome
 

@@ -105,6 +105,17 @@ def test_a_fair_request_is_accepted_for_some_answer(clauses):
     assert status(one + one.replace("ask", "not ask"), f"{clauses} with fair Go") == "holds"
 
 
+def test_an_instance_that_is_too_small_to_become_stable_decides_nothing():
+    handlers = """on start:
+    view := view.next.next
+    send Lead(view) to self
+on Lead(_) when ask ok(): done := true
+on Lead(_):
+    view := view.next
+    send Lead(view) to self"""
+    assert status(handlers, " when stable") in ("refuted", "unknown")
+
+
 def test_a_stable_network_reads_a_shared_function_at_further_values():
     step = "    view := view.next\n    done := leader(view) = self"
     assert status(f"{START}on timeout poll:\n{step}", " when stable") == "holds"

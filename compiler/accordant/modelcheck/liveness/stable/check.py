@@ -166,7 +166,7 @@ class StableNetwork(Survey):
             self._blocked |= search.is_blocked()
             goals = {mark.after >> number & 1 for mark in kinds if mark.before >> number & 1}
             self._due |= {scope} if goals else set()
-            self.tested |= {scope} if 0 in goals else set()
+            self.tested |= {scope} if entries and 0 in goals else set()
             self._comes |= search.comes if search.roots else 1 in goals
             if instance.space.complete and (missing := search.lacking(optional=True)) is not None:
                 every = len(self._reaches) < len(self._raised)
