@@ -30,7 +30,7 @@ from accordant.diagnostics.placed import Placed
 from accordant.model.clocks import ClockLayout as ClockLayout
 from accordant.model.clocks import Ticked as Ticked
 from accordant.model.clocks import TimerLayout as TimerLayout
-from accordant.model.layout import RoleLayout, SignatureLayout
+from accordant.model.layout import Flat, RoleLayout, SignatureLayout
 from accordant.model.links import LinkLayout as LinkLayout
 from accordant.model.objects import Stage
 from accordant.model.scenarios import GivenField as GivenField
@@ -211,12 +211,16 @@ class Choice(Struct, frozen=True):
     """A `pick` (chosen by the node) or an `ask` (answered by the application).
 
     `among`: the list that is picked from, in whose order generated code tries the candidates.
+    `shape`: that of an answer. `key`: what code knows it by. Within a step, handlers that have the
+    same key get the same answer.
     """
 
     kind: Literal["pick", "ask"]
     name: str
     variables: tuple[Var, ...]
     among: Term | None = None
+    shape: Flat | None = None
+    key: str = ""
 
 
 class Elements(Struct, frozen=True):
@@ -551,6 +555,7 @@ class Model(Struct, frozen=True):
     linearizabilities: tuple[Linearizability, ...] = ()
     on_demand: tuple[tuple[str, Span], ...] = ()  # the claims that are left out
     imports: Imports = Imports()
+    questions: tuple[tuple[str, Span], ...] = ()  # the declarations of `ask`
 
     @property
     def assumed(self) -> tuple[Span, ...]:
