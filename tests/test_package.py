@@ -142,7 +142,7 @@ def up_and_down(directory: Path, accordant: Path, *arguments: str) -> None:
     assert any(line.startswith("up: ") for line in printed), printed
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_all_is_there_in_an_empty_folder(from_wheel: Path, tmp_path: Path) -> None:
     accordant = from_wheel / "accordant"
     with unchanged(from_wheel.parent):
@@ -159,7 +159,7 @@ def test_all_is_there_in_an_empty_folder(from_wheel: Path, tmp_path: Path) -> No
         assert "--transfers" in run(tmp_path, accordant, "example", "bank", "--help")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_projects_own_modules_are_its_own(from_wheel: Path, tmp_path: Path) -> None:
     for name, text in OWN.items():
         path = tmp_path / name
@@ -176,7 +176,7 @@ def test_a_projects_own_modules_are_its_own(from_wheel: Path, tmp_path: Path) ->
     assert "4 passed" in told
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_git_url_will_do(source: Path, tmp_path: Path) -> None:
     programs = install(tmp_path / "environment", f"git+{source.as_uri()}")
     assert ": Lineage, for any number of " in run(

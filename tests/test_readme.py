@@ -90,7 +90,7 @@ AFTERWARDS: dict[str, Callable[[Shell], None] | None] = {
 }
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("document", AFTERWARDS)
 def test_console_blocks(
     document: str,
@@ -138,7 +138,7 @@ def test_the_readme_names_the_test_command() -> None:
     assert ".venv/bin/pytest" in found.group(1)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_node_moves_to_a_new_disk(tmp_path: Path) -> None:
     """The shell's blocks: one terminal runs the cluster, the other moves a node's disk."""
     up, move = blocks("docs/operating.md#moving-a-node-to-a-new-disk", "sh")

@@ -128,7 +128,7 @@ def test_the_command_reports_bad_input(capsys: pytest.CaptureFixture[str], tmp_p
     assert "needs the compiler" in capsys.readouterr().err
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_nodes_run_by_the_api_and_by_the_command(environment: Path, tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as a, socket.create_server(("127.0.0.1", 0)) as b:
         peers, clients = a.getsockname()[1], b.getsockname()[1]
@@ -150,7 +150,7 @@ def test_nodes_run_by_the_api_and_by_the_command(environment: Path, tmp_path: Pa
             assert node.wait() == 0
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_names_of_the_compiler_say_what_to_install(environment: Path, tmp_path: Path) -> None:
     (tmp_path / "accordant").mkdir()  # a folder of that name is not the compiler
     errors = run(tmp_path, environment / "bin" / "python", "-c", MISSING).splitlines()
@@ -162,7 +162,7 @@ def test_names_of_the_compiler_say_what_to_install(environment: Path, tmp_path: 
     ]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("removed", ["accordant", "accordant-runtime"])
 def test_both_wheels_can_be_installed_and_either_removed(
     removed: str, environment: Path, wheels: dict[str, Path], tmp_path: Path

@@ -178,6 +178,7 @@ def test_the_tables_are_current() -> None:
         assert command in (ROOT / path).read_text("utf-8")
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("accordant cache clear")
 @pytest.mark.parametrize(
     "command",

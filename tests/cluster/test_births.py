@@ -34,7 +34,7 @@ def parent_of_a_cluster(**options: Any) -> int:
         return thread.submit(asyncio.run, run()).result()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_what_nodes_are_forked_from_is_kept_for_the_next_cluster(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -70,7 +70,7 @@ if child:
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_process_that_is_forked_has_clusters_of_its_own() -> None:
     subprocess.run([sys.executable, "-c", FORKED, str(SHARDS)], check=True, timeout=60)
 

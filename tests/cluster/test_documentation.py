@@ -39,7 +39,7 @@ def client_ports(shell: Shell) -> list[int]:
     return [int(node["clients"].rpartition(":")[2]) for node in config["nodes"].values()]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_cluster_file_starts_with_tls_and_decides(shell: Shell) -> None:
     init, plain, certificates = blocks(f"{NODES}#deploying", "sh")
     members, tls = blocks(f"{NODES}#deploying", "toml")
@@ -62,7 +62,7 @@ def test_the_cluster_file_starts_with_tls_and_decides(shell: Shell) -> None:
         running.stop()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_store_survives_a_restore_and_a_lost_disk(shell: Shell) -> None:
     replace, backup = block(NODES, "sh", "cluster replace"), block(NODES, "sh", "backup monday")
     down, rebuild, up = replace.splitlines()
@@ -87,7 +87,7 @@ def test_the_store_survives_a_restore_and_a_lost_disk(shell: Shell) -> None:
     cluster.stop()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_lost_disk_is_rebuilt_from_copies(shell: Shell) -> None:
     """The numbered procedure for nodes on several machines."""
     up = block(KV, "sh", "cluster up")
@@ -110,7 +110,7 @@ def test_a_lost_disk_is_rebuilt_from_copies(shell: Shell) -> None:
     cluster.stop()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_store_is_backed_up_under_load_lost_and_restored(tmp_path: Path) -> None:
     """With TLS, and a directory for each host. Then two disks are lost, and the third recovers."""
     text = with_free_ports(re.sub(r"10\.0\.0\.\d", "127.0.0.1", block(NODES, "toml", "nodes.s1")))
@@ -214,7 +214,7 @@ def test_the_store_is_backed_up_under_load_lost_and_restored(tmp_path: Path) -> 
             assert (reader.get("later"), reader.dbsize()) == (b"1", count + 2)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_local_cluster_is_controlled_and_its_traces_are_valid(shell: Shell) -> None:
     cluster = shell.start(block(LOCAL, "sh", "up paxos"), UP)
     *commands, down = block(LOCAL, "sh", "cluster request").splitlines()
@@ -225,7 +225,7 @@ def test_a_local_cluster_is_controlled_and_its_traces_are_valid(shell: Shell) ->
     shell.run(block(LOCAL, "sh", "check-trace"))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_constants_come_from_a_file(shell: Shell) -> None:
     shell.write("constants.toml", block(LOCAL, "toml", "noop"))
     shell.start(block(LOCAL, "sh", "--constants"), UP).stop()
@@ -234,20 +234,20 @@ def test_constants_come_from_a_file(shell: Shell) -> None:
     assert noops == ["nothing", "nothing at all"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_context_manager(shell: Shell) -> None:
     shell.write("program.py", block(LOCAL, "python", "async with"))
     shell.run("python -W error program.py")
     assert (shell.directory / "data" / "cluster.toml").exists()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_fixture(shell: Shell) -> None:
     shell.write("test_paxos.py", block(LOCAL, "python", "def test_"))
     assert "2 passed" in shell.run("python -m pytest -q -p no:cacheprovider test_paxos.py")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_torture(shell: Shell) -> None:
     command = block(LOCAL, "sh", "torture").strip()
     printed = shell.run(f"{command} --seconds 1 --data run --json")

@@ -157,6 +157,7 @@ def arguments_of(line: str) -> list[str]:
     return [str(one) for word in words for one in (Path().glob(word) if "*" in word else [word])]
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("model-checking.md")
 @pytest.mark.parametrize("page", ["verifying.md", "model-checking.md", "tools.md#html-reports"])
 def test_the_shell_examples_run(page: str) -> None:
@@ -202,7 +203,7 @@ def test_the_numeric_invariants_that_are_shown_hold(name, shown):
     assert run("verify", "extended.accord", *only).code == 0
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_ci_examples_run() -> None:
     Path("project/specs").mkdir(parents=True)
     os.chdir("project")  # the fixture `work` restores the directory
@@ -224,7 +225,7 @@ def test_the_ci_examples_run() -> None:
     assert passes()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_dask_example_runs() -> None:
     from distributed import LocalCluster  # slow to import
 

@@ -14,7 +14,7 @@ from tests.command.running import ONCE, run
 from tests.command.test_documentation import rejected
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", library.STARTERS)
 def test_what_it_writes_is_proved_and_its_test_passes(work: Path, kind: str) -> None:
     result = run("init", "my_start", "--from", kind)
@@ -31,7 +31,7 @@ def test_what_it_writes_is_proved_and_its_test_passes(work: Path, kind: str) -> 
     assert "1 passed" in done.stdout
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_outbox_test_fails_if_a_duplicate_is_shipped(work: Path) -> None:
     assert run("init", "--from", "outbox").code == 0
     module = work / "generated" / "outbox.py"
@@ -49,7 +49,7 @@ def test_the_outbox_test_fails_if_a_duplicate_is_shipped(work: Path) -> None:
     assert "once in the code, not in the model" in done.stdout
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_agents_get_instructions_unless_the_project_has_its_own(work: Path) -> None:
     assert run("init", "first").code == 0
     text = (work / "AGENTS.md").read_text()

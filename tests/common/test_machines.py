@@ -54,7 +54,7 @@ def work(tmp_path: Path, proofs: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_worker_that_is_lost_costs_no_result(cluster: Any) -> None:
     work = work_of_file("two_phase_commit.accord")
     work = replace(work, tasks=work.tasks[:16])
@@ -74,7 +74,7 @@ def test_a_worker_that_is_lost_costs_no_result(cluster: Any) -> None:
     assert len(seen) == len(there)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_commands_say_the_same(cluster: Any, work: Path) -> None:
     host, port = address(cluster)
     run("build", "--unproved", "forgetful.accord")

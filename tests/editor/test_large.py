@@ -69,7 +69,7 @@ def test_what_nobody_waits_for_is_given_up() -> None:
     run(session())
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_typing_in_a_large_text() -> None:
     async def session() -> None:
         large = SPEC + "# a line of the long story of this protocol\n" * 5_000

@@ -26,7 +26,7 @@ def _cache(proofs: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ACCORDANT_CACHE", str(proofs))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_mistakes_are_told_while_a_line_is_written() -> None:
     async def session() -> None:
         async with editor() as client:
@@ -69,7 +69,7 @@ async def everything(client: Editor, uri: str, position: types.Position) -> None
     await client.text_document_code_lens_async(types.CodeLensParams(document))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_any_text_has_answers() -> None:
     texts = {
         "empty": "",
@@ -99,7 +99,7 @@ def test_any_text_has_answers() -> None:
     run(session())
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_text_with_other_letters_and_line_ends_is_changed_where_it_should_be() -> None:
     text, position = at(
         SPEC.replace("opaque Client", "opaque Cli¦ent  # 🙂 one").replace("\n", "\r\n")
@@ -138,7 +138,7 @@ def lens(found: object, line: int) -> types.Command:
     return command
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_verdicts_stand_above_properties(tmp_path: Path) -> None:
     path = tmp_path / "specs" / "once.accord"
     uri = path.as_uri()  # it was never saved

@@ -73,13 +73,13 @@ def stretch(text: str, word: str, random: Random) -> str:
     return re.sub(rf"\b{word}\b", longer, text)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_ruff_finds_nothing(directory: Path) -> None:
     config = ROOT / "pyproject.toml"
     run(TOOLS / "ruff", "check", "--config", config, "--ignore", "RUF", directory)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("pattern", ["all_*.py", pytest.param("*.py", marks=pytest.mark.ci)])
 def test_mypy_strict_finds_nothing(pattern: str, directory: Path, tmp_path: Path) -> None:
     modules = sorted(directory.glob(pattern))
@@ -95,7 +95,7 @@ def test_mypy_strict_finds_nothing(pattern: str, directory: Path, tmp_path: Path
     )
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_same_bytes_for_every_hash_seed_and_directory(tmp_path: Path) -> None:
     spec = "tests/specs/all_constructs.accord"
     program = (

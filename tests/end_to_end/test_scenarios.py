@@ -25,6 +25,7 @@ def test_every_protocol_has_one() -> None:
     assert [path for path in SPECS.glob("*.accord") if not SCENARIOS[path]] == []
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases(
     "paxos-a_vote_binds_those_who_come_later",
     "reliable_broadcast-a_value_arrives",

@@ -16,7 +16,7 @@ SMALLER = {
 }
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text", blocks("docs/embedding.md#examples", "console"), ids=lambda text: text.split()[3]
 )

@@ -29,7 +29,7 @@ def until(find: Callable[[], Any]) -> Any:
     raise TimeoutError
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.skipif(importlib.util.find_spec("fastapi") is None, reason="needs the extra `web`")
 def test_three_processes_serve_while_one_is_killed(tmp_path: Path) -> None:
     ports, cluster = free_ports(6), (ROOT / "examples/web/cluster.toml").read_text("utf-8")

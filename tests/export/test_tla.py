@@ -41,6 +41,7 @@ def test_the_whole_text_of_a_spec() -> None:
     assert_current(EXPECTED / "raft_election.txt", exported("raft_election"))
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("money_transfer")
 @pytest.mark.parametrize("name", sorted(benchmark.INSTANCES.keys() - {"timed_lease"}))
 def test_the_digest_of_each_bundled_spec(name: str) -> None:

@@ -19,10 +19,9 @@ from accordant_runtime.simulation.replay import replay
 from accordant_runtime.simulation.simulator import simulate
 
 from tests.flawed.cases import CASES, STEPS, Case, compiled, module
-from tests.thorough import examples
 
 SEEDS = 10_000
-CLEAN_SEEDS = examples(100)
+CLEAN_SEEDS = 1_000
 FEW_SEEDS = 10
 
 
@@ -70,7 +69,7 @@ def test_a_flawed_spec_is_caught(case: Case, tmp_path: Path) -> None:
     assert monitor.step == len(schedule.steps)
 
 
-@pytest.mark.slow
+@pytest.mark.soak("test_a_few_seeds_of_the_correct_spec_are_clean")
 @pytest.mark.parametrize("case", CORRECT, ids=lambda case: case.name)
 def test_the_correct_spec_is_clean(case: Case, tmp_path: Path) -> None:
     plan = plan_for(case.twin_path, case, tmp_path, CLEAN_SEEDS, invariants=True)

@@ -39,32 +39,21 @@ def assert_proved(one):
     }
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_observed_remove_set_with_version_vectors_is_proved():
     assert_proved(compiled("or_set_vectors"))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", sorted({path.stem for path in FOLDER.glob("*.accord")} - {"or_set_vectors"})
-)
-@pytest.mark.slow_cases(
-    "or_set_causal",
-    "lww_*",
-    "dotted_set",
-    "causal_length",
-    "cart",
-    "mv_register",
-    "or_set_ops",
-    "playlist",
 )
 def test_a_crdt_is_proved_from_safety_alone(name):
     assert_proved(compiled(name))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["vector_clocks", "linearizable_register"])
-@pytest.mark.slow_cases("vector_clocks")
 def test_a_bundled_spec_is_proved_from_safety_alone(name):
     assert_proved(bare(ROOT / f"specs/{name}.accord"))
 
@@ -109,7 +98,7 @@ def test_random_executions_of_a_spec_with_quorums_of_a_set():
     assert not walks.broken
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_clauses_about_lists_of_records_compile():
     one = bare(ROOT / "tests/inference/lists/retries.accord")
     deadline = Deadline(None).after_work(12)

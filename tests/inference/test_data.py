@@ -49,22 +49,9 @@ def bodies(found):
     return [" ".join(d.text.split(":", 1)[1].split()) for d in found.invariants]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=[pytest.mark.ci] * (name in SLOW)) for name in PATHS]
-)
-@pytest.mark.slow_cases(
-    "epochs",
-    "retries",
-    "shelves",
-    "pods",
-    "clocks",
-    "acknowledged",
-    "leases",
-    "operations",
-    "partitions",
-    "queue",
-    "snapshots",
+    "name", [pytest.param(name, marks=[pytest.mark.slow] * (name in SLOW)) for name in PATHS]
 )
 def test_it_is_proved_from_safety_alone(name):
     one = compiled(PATHS[name].read_text())
@@ -250,9 +237,9 @@ def round_trip(text, count=30):
     )
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("clocks")
 @pytest.mark.parametrize("name", ["clocks", "entries", "locks", "operations", "shelves"])
-@pytest.mark.slow_cases("entries", "operations")
 def test_printed_invariants_compile_and_mean_the_same(name):
     assert round_trip(PATHS[name].read_text()) == {True, False}
 

@@ -21,9 +21,8 @@ from tests.compiling import compile_spec
 from tests.inference.specimens import random_lemmas
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["three_phase_commit", "primary_backup"])
-@pytest.mark.slow_cases("primary_backup")
 def test_lemmas_that_are_said_together_say_no_more_and_no_less(name: str) -> None:
     one = compile_spec(f"specs/{name}.accord")
     words = [word for word in vocabulary(one.model) if word.kind != "whole"]

@@ -54,9 +54,8 @@ def statuses(one, found, only=()):
 # --- proofs -------------------------------------------------------------------------------------
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
-@pytest.mark.slow_cases("pn_counter", "auction", "bank", "quota", "semaphore", "stock", "transfers")
 def test_it_is_proved_from_safety_alone(name):
     one = compiled(text_of(name))
     found = infer(one.model)
@@ -83,7 +82,7 @@ safety counted: Meter.pings >= 0
     assert statuses(one, found) == {"proved"}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_bank_gets_the_two_lemmas_that_it_needs():
     found = find(compiled(text_of("bank")).model)
     assert sorted(d.text.splitlines()[-1].strip() for d in found.invariants) == [
@@ -150,9 +149,8 @@ safety bounded: Clock.seen <= 200000
     assert statuses(one, found) == {"proved"}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
-@pytest.mark.slow_cases("0", "2", "5")
 def test_random_specs_get_invariants_that_the_verifier_accepts(seed):
     one = compiled(next(specs(WITH_INTEGERS + seed, asserts=bool(seed % 2)))[1])
     found = find(one.model, Options(seconds=20.0))
@@ -237,6 +235,7 @@ def printed_truths(one, candidates, states, random, scrambled):
     return truths
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("semaphore")
 @pytest.mark.parametrize("name", ["bank", "pn_counter", "semaphore", "stock", "window"])
 def test_printed_invariants_compile_and_mean_the_same(name):
@@ -248,14 +247,14 @@ def test_round_trip_with_integers_in_every_position():
     assert round_trip((ROOT / "tests/emit/specs/integers.accord").read_text()) == {True, False}
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("1")
 @pytest.mark.parametrize("seed", [0, 1, 13, 100_006, 200_008])
-@pytest.mark.slow_cases("0", "13")
 def test_round_trip_of_random_specs(seed):
     assert round_trip(next(specs(WITH_INTEGERS + seed))[1], 20)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_round_trip_with_faulty_nodes_and_shadowed_functions():
     text = """protocol Odd
 parameter f

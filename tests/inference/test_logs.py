@@ -98,21 +98,24 @@ def test_the_bounded_search_comes_first_where_logs_are_compared(path, expected):
     assert compares_logs(compile_spec(path).model) == expected
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["read_index", "terms"])
-@pytest.mark.slow_cases("terms")
 def test_the_written_invariants_are_proved(name):
     report = verify(compile_spec(f"tests/inference/logs/{name}.accord").model, CHECK)
     assert {result.status for result in report.properties} == {"proved"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
     [
-        pytest.param("textbook_raft", marks=pytest.mark.ci),
-        *(pytest.param(n, marks=pytest.mark.slow) for n in ("plain_raft", "pre_vote", "step_down")),
-        *(pytest.param(n, marks=pytest.mark.slow) for n in ("read_index", "terms")),
-        pytest.param("high_watermark", marks=pytest.mark.slow),
+        "textbook_raft",
+        "plain_raft",
+        "pre_vote",
+        "step_down",
+        "read_index",
+        "terms",
+        "high_watermark",
     ],
 )
 def test_it_is_proved_from_safety_alone(name):

@@ -59,7 +59,7 @@ def test_a_proof_is_counted_in_declarations_and_in_clauses():
     assert proof_size(Source("tally.accord", SPEC)) == (1, 2)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("path", sorted((ROOT / "specs").glob("*.accord")), ids=lambda p: p.stem)
 def test_a_bundled_spec_keeps_its_safety_properties(path):
     def names(source, kind):

@@ -21,20 +21,11 @@ QUICK = {
 FILES = [path.stem for path in sorted((ROOT / "tests/inference/protocols").glob("*.accord"))]
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("first_committer", "handover")
 @pytest.mark.parametrize(
     "name",
-    [name if name in QUICK else pytest.param(name, marks=pytest.mark.ci) for name in FILES],
-)
-@pytest.mark.slow_cases(
-    "suzuki_kasami",
-    "german",
-    "last_write_wins",
-    "register",
-    "ring_token",
-    "sharded_retransmit",
-    "state_transfer",
-    "versions",
+    [name if name in QUICK else pytest.param(name, marks=pytest.mark.slow) for name in FILES],
 )
 def test_it_is_proved_from_safety_alone(name: str) -> None:
     one = compile_spec(f"tests/inference/protocols/{name}.accord")
@@ -44,7 +35,7 @@ def test_it_is_proved_from_safety_alone(name: str) -> None:
     assert {result.status for result in report.properties} == {"proved"}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
     [
@@ -54,7 +45,6 @@ def test_it_is_proved_from_safety_alone(name: str) -> None:
         "previous/three_phase_commit_1",
     ],
 )
-@pytest.mark.slow_cases("previous/*")
 def test_a_spec_of_the_library_is_proved_without_its_invariants(name: str) -> None:
     one = bare(ROOT / f"specs/{name}.accord")
     assert verdict(one, infer(one.model)) == "proved"

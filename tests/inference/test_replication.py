@@ -56,18 +56,10 @@ def test_a_list_without_quorums_is_no_replicated_log():
     assert recognise(bare(HERE / "lists" / "mirror.accord").model, appended_lists) is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
-    "path",
-    [
-        *(
-            pytest.param(path, marks=pytest.mark.ci)
-            for path in (VIEWSTAMPED, WHOLE_LOGS, ONE_ENTRY)
-        ),
-        *(pytest.param(path, marks=pytest.mark.slow) for path in (BATCHES, SEQUENCES)),
-    ],
-    ids=lambda path: path.stem,
+    "path", [VIEWSTAMPED, WHOLE_LOGS, ONE_ENTRY, BATCHES, SEQUENCES], ids=lambda path: path.stem
 )
-@pytest.mark.slow_cases("viewstamped_replication", "raft_one_entry")
 def test_logs_are_proved_from_safety_alone(path):
     one = bare(path)
     assert "ghost" not in one.source.text

@@ -31,12 +31,12 @@ print(*(one.text for one in found.invariants))
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
     [
         "tests/inference/protocols/handover",
-        pytest.param("specs/shard_transfer", marks=pytest.mark.ci),
+        pytest.param("specs/shard_transfer", marks=pytest.mark.slow),
         pytest.param("specs/consistent_hashing", marks=pytest.mark.slow),
         pytest.param("tests/inference/logs/high_watermark", marks=pytest.mark.slow),
     ],

@@ -80,7 +80,7 @@ def test_each_rewrite_changes_the_text(name):
     assert {*texts[0].splitlines()} - {*texts[1].splitlines()} or name == "unused_quorum"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_several_rewrites_together_keep_the_number_of_reachable_states(states):
     source = SPEC
     for name in ("split_handlers", "counted_quorums", "variable_to_states", "states_to_enum"):

@@ -67,7 +67,7 @@ def round_trip(text):
             )
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, 1, 6, 14, 23, 26])
 def test_random_specs(seed):
     round_trip(next(specs(seed))[1])
@@ -95,7 +95,7 @@ possible what_hello_means: p
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_printed_names_avoid_those_of_the_spec():
     round_trip(SHORT_NAMES)
     one = compile_source(Source("short.accord", SHORT_NAMES))
@@ -132,7 +132,7 @@ role Node:
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_part_of_a_record_in_a_message_is_left_open():
     model = compile_source(Source("records.accord", RECORDS)).model
     said = {Phrases(model).say(w.term, name_variables(w.formals, ())) for w in vocabulary(model)}
@@ -140,7 +140,7 @@ def test_a_part_of_a_record_in_a_message_is_left_open():
     round_trip(RECORDS)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_parts_of_a_tuple_are_named_by_patterns():
     round_trip(
         """protocol Tuples
@@ -154,7 +154,7 @@ role Node:
     )
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_repeated_message_leaves_only_whole_fields_open():
     round_trip(
         """protocol Moves

@@ -102,7 +102,7 @@ def test_a_rewritten_election_has_the_symbols_of_the_plain_one(name):
     assert {s for s in simple.model.symbols if s.mutable} == {s for s in plain.symbols if s.mutable}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["statistic", "counted", "integers"])
 def test_the_lemmas_are_proved_on_the_rewritten_spec(name, monkeypatch):
     monkeypatch.setattr("accordant.inference.find.Mined.is_wanted", False)
@@ -144,7 +144,7 @@ def test_an_integer_that_holds_only_literals_is_an_enum():
     assert not simple.waits
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("more", [(), SENT_MODES], ids=["stored", "sent"])
 def test_lemmas_about_an_enum_are_proved_of_the_integer(more, monkeypatch):
     monkeypatch.setattr("accordant.inference.find.Mined.is_wanted", False)

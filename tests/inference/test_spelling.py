@@ -19,8 +19,7 @@ def work(name, rewrite=None):
     return found.work
 
 
-@pytest.mark.ci
-@pytest.mark.slow_cases("*abd*", "*german*", "logs/*", "replication/*")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "rewrite"),
     [
@@ -41,7 +40,7 @@ def test_a_rewritten_spec_takes_at_most_three_times_the_work(name, rewrite):
     assert work(name, rewrite) <= 3 * work(name)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_size_of_a_nested_set_is_an_integer_in_a_spec_that_has_none():
     work("protocols/members", "fields_to_record")  # which asserts the proof
 

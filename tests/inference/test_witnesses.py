@@ -39,7 +39,7 @@ def test_a_witness_that_may_be_faulty_is_no_atom():
     assert "exists n: Node: n.told" not in said
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("name", WITNESSES)
 def test_verify_proves_it_with_default_limits(name):
     result = accordant.verify(ROOT / FOLDER / f"{name}.accord", cache=False)

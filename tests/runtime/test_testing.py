@@ -47,7 +47,7 @@ def test_a_protocol_with_every_construct() -> None:
     run_state_machine_as_test(machine, settings=FIXED)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_mutant_is_found_and_shrunk() -> None:
     module = module_of(PAXOS, [("ballot > self.promised", "ballot >= self.promised")])
     cluster = make_cluster(module, {"Proposer": 1, "Acceptor": 1, "Learner": 1})

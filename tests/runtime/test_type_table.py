@@ -32,6 +32,7 @@ def with_lists(entry: Any) -> Any:
     return entry
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases(
     "specs/flawed/raft_install_cuts.accord",
     "specs/flawed/raft_stale_read.accord",

@@ -36,7 +36,7 @@ def test_every_spec_has_a_case() -> None:
     assert {case.path for case in ALL} == set(Path(__file__).parent.glob("*.accord"))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @each(PROVED)
 def test_the_spec_is_proved(case: Case, proofs: Path) -> None:
     result = accordant.verify(case.path, infer=False, timeout=1800, jobs=1, cache=proofs)
@@ -83,6 +83,7 @@ def test_one_wrong_line_elects_two_leaders(case: Case, tmp_path: Path) -> None:
     assert case.claim in str(run.violation)
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("suzuki_kasami")
 @each(ALL)
 def test_the_generated_code_conforms(case: Case, tmp_path: Path) -> None:

@@ -161,6 +161,7 @@ def test_comments_blank_lines_and_line_ends_mean_nothing() -> None:
     assert sketch(parsed(text.replace("\n", "\r\n"))) == sketch(parsed(text))
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases(
     "lineage_missing_inputs", "shard_transfer_two_servers", "two_phase_commit"
 )

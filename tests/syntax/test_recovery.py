@@ -125,6 +125,7 @@ def chosen(text: str, step: int) -> list[int]:
     return lines(text)[len(text) % step :: step]
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("Paxos-some", "ShardTransfer-some", "TwoPhaseCommit-some")
 @SPOILT
 def test_a_spoilt_line_is_the_only_one_reported(text: str, step: int) -> None:

@@ -20,7 +20,7 @@ def lexed(parser: Lark) -> list[tuple[str, str]]:
     return [(token.type, str(token)) for token in parser.lex(TEXT)]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_kept_spoilt_and_missing_tables(tmp_path: Path) -> None:
     fresh = lexed(load_parser())
     assert lexed(load_parser([tmp_path])) == fresh
@@ -30,7 +30,7 @@ def test_kept_spoilt_and_missing_tables(tmp_path: Path) -> None:
     assert lexed(load_parser([tmp_path])) == fresh
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_next_directory_is_used_where_one_cannot_be(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("not a directory")
     load_parser([tmp_path / "file", tmp_path / "made"])
@@ -67,6 +67,7 @@ def with_places(part: Tree[Token] | Token | None) -> object:
     return part.data, where, [with_places(child) for child in part.children]
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("consistent_hashing")
 @pytest.mark.parametrize("name", ["raft", "consistent_hashing", "reliable_broadcast"])
 def test_a_part_that_is_passed_on_stands_where_it_did(

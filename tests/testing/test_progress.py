@@ -31,14 +31,14 @@ def test_every_protocol_states_its_progress():
     assert [name for name in NAMES if "\neventually " not in texts[name]] == WITHOUT
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted({*NAMES} - {*WITHOUT, "raft"}))
 def test_it_recovers_on_a_stable_network(tmp_path, name):
     result = simulate(tmp_path, name, **{"seeds": 12} | OPTIONS.get(name, {}))
     assert result.exit_code == 0, result.text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("servers", [3, 5, 7])
 def test_raft_elects_a_leader_and_commits(tmp_path, servers):
     result = simulate(tmp_path, "raft", seeds=4, nodes={"Server": servers})
