@@ -160,6 +160,26 @@ def test_a_refused_upgrade_can_be_corrected(tmp_path: Path) -> None:
     run(body, tmp_path, 1)
 
 
+@pytest.mark.ci
+def test_a_corrected_upgrade_waits_until_all_members_have_it(tmp_path: Path) -> None:
+    async def body(nodes: Replicas) -> None:
+        await nodes.start(Shop)
+        await nodes["s1"].order("tea")
+        await nodes.stop()
+        await nodes.start(renamed(BALANCE, ORDERS), "s1", "s2")
+        leader = nodes.runners[await nodes.leader()].service
+        await nodes.start(renamed(BALANCE), "s3")
+        services = [runner.service for runner in nodes.runners.values()]
+        await until(lambda: any(one._warned or one.machine.version == 2 for one in services))
+        assert [one.machine.version for one in services if one.machine.version == 2] == []
+        await nodes.stop("s3")
+        await nodes.start(renamed(BALANCE, ORDERS), "s3")
+        await until(lambda: leader.machine.version == 2)
+        assert await nodes["s3"].orders == {"tea": 5}
+
+    run(body, tmp_path)
+
+
 def reloaded(value: object, new: type) -> Any:
     """Save a value, and restore it after `new` has replaced its class."""
     saved = state.save({"value": value})

@@ -7,6 +7,7 @@ object has changed, and an `UPGRADE` entry when all members have a newer class.
 from __future__ import annotations
 
 import asyncio
+import sys
 import threading
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
@@ -133,7 +134,12 @@ class ObjectService(Service[ObjectMachine]):
             version: {name: class_.fingerprint(name) for name in class_.writes}
             for version, class_ in classes.items()
         }
-        self._report = Report(list(classes), methods=methods)
+        upgrades = {
+            version: class_.fingerprint("__init__")[0] + class_.fingerprint("upgrade")[0]
+            for version, class_ in classes.items()
+        }
+        python = sys.implementation.cache_tag
+        self._report = Report(list(classes), methods=methods, python=python, upgrades=upgrades)
         self._checked_changes = -1  # so that a node that starts is compared at once
         self._check_at = self._upgrade_at = self._cost = 0.0
         self._proposing = self._admitting = False
@@ -467,6 +473,12 @@ class ObjectService(Service[ObjectMachine]):
         if not machine.version or version is None or now < self._upgrade_at:
             return None
         if not self._reports.all_have(version):
+            return None
+        if others := self._reports.upgrading_otherwise(version, self._report):
+            if (key := f"{version} {others}") not in self._warned:  # the trial says nothing of them
+                self._warned.add(key)
+                reason = f"`upgrade` or `__init__` of version {version} differs on these nodes"
+                self.node.logger.warning("upgrade waits", nodes=others, reason=reason)
             return None
         old, new = machine.class_, self.classes[version]
         try:

@@ -33,6 +33,8 @@ class Report(msgspec.Struct, array_like=True):
     digests: Digests = {}
     methods: dict[int, dict[str, Parameters]] | None = None
     asks: bool = False  # for a report in return
+    python: str = ""  # digests of code are comparable only within one version of Python
+    upgrades: dict[int, bytes] = {}  # by version: a digest of the code that makes its instance
 
 
 class Reports:
@@ -77,6 +79,14 @@ class Reports:
         """Whether all other members are running, with this version of the class."""
         having = {id for id, report in self._recent(RECENT) if version in report.versions}
         return having == self._others()
+
+    def upgrading_otherwise(self, version: int, own: Report) -> list[str]:
+        """Return the members that would switch to a version by other code than this node."""
+        return [
+            id
+            for id, report in self._recent(RECENT)
+            if report.python == own.python and report.upgrades.get(version) != own.upgrades[version]
+        ]
 
     def lacking(self, version: int, method: str, count: int, named: tuple[str, ...]) -> list[str]:
         """Return the members that hold up a call, since their class of that version lacks it.
