@@ -151,3 +151,21 @@ def test_mixed_versions_keep_the_answers_apart(tmp_path):
         options = ("--from", tmp_path / "old.accord", "--seeds", "3", "--jobs", "1")
         result = run("simulate", tmp_path / "new.accord", *options)
     assert result.code == 0, result.out + result.err
+
+
+def test_a_counterexample_is_saved_with_the_answers_of_the_earlier_handlers(tmp_path):
+    (spec := tmp_path / "door.accord").write_text("""protocol Door
+enum Level: Full, Guest
+request Knock
+output Admitted(level: Level)
+ask allowed(level: Level): bool
+role Gate single:
+    on request Knock when ask allowed(Full): output Admitted(Full)
+    on request Knock when ask allowed(Guest): output Admitted(Guest)
+safety no_guest: not output Admitted(Guest)
+""")
+    found = run("explore", spec, "--save-executions", tmp_path / "saved")
+    assert (found.code, "ask allowed#2 = true" in found.out) == (1, True)
+    (schedule,) = (tmp_path / "saved").iterdir()
+    assert run("build", spec, "--unproved", "--output", tmp_path).code == 0
+    assert run("simulate", tmp_path / "door.py", "--replay", schedule).code == 1

@@ -150,7 +150,7 @@ def describe_step(painter: Painter, step: Step) -> StepText:
         values = ", ".join(named(v) for v in choice.variables)
         if len(choice.variables) > 1:
             values = f"({values})"
-        choices.append(f"{choice.kind} {choice.name} = {values}")
+        choices.append(f"{choice.kind} {choice.key or choice.name} = {values}")
     return StepText(named(action.node), what, sender, tuple(choices))
 
 

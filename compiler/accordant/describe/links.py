@@ -140,6 +140,7 @@ def _repairs(
         *between, late = steps[at + 1 : send.delivered]
         yield (*before, *between, late, step, *steps[send.delivered :])
         yield (*before, late, step, *between, *steps[send.delivered :])
+        yield (*before, late, *between, step, *steps[send.delivered :])
 
 
 def _replayed(

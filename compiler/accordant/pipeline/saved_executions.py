@@ -45,7 +45,7 @@ def save_executions(
         if schedule is None:
             warn(
                 f"accordant: {path} was not written: generated code picks different values than "
-                "this execution\n"
+                "this execution, or takes an earlier handler\n"
             )
             continue
         if (free := schedule_path(path)) != path:

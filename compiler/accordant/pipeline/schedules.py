@@ -21,13 +21,16 @@ from accordant_runtime.schedule import Schedule, encode_step, loads
 from accordant_runtime.shared import SHARED, shared_constants
 from accordant_runtime.simulation.record import steps_of
 from accordant_runtime.simulation.replay import ReplayError, replay
+from msgspec.structs import replace
 
 from accordant.conformance.actions import field_shape, flat_shape
 from accordant.describe.states import map_keys, value_at
 from accordant.finite.evaluate import carrier
 from accordant.finite.naming import set_rows
+from accordant.finite.priority import refused
 from accordant.finite.rigid import constants as rigid_constants
 from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.successors import enabled
 from accordant.model.clocks import Ticked
 from accordant.model.layout import (
     Flat,
@@ -194,13 +197,15 @@ class _Converter:
         skipped: set[int] = set()  # the code ignores these, and so does the model
         schedule = self._schedule(steps)
         passed = 0
-        for step, after in zip(self.trace.steps, self.trace.states[1:], strict=True):
+        for step, (before, after) in zip(
+            self.trace.steps, pairwise(self.trace.states), strict=True
+        ):
             if isinstance(trigger := step.action.trigger, Ticked):
                 passed += cast("int", step.arguments[trigger.amount])
                 steps.append({"step": "tick", "clocks": self._clocks(after, passed)})
                 schedule = self._schedule(steps)
                 continue
-            steps.extend(self._step(step))
+            steps.extend(self._step(self._with_earlier_answers(step, before)))
             schedule = self._schedule(steps)
             try:
                 result = replay(self.module, schedule)
@@ -334,6 +339,18 @@ class _Converter:
         return sorted(
             (row[width:] for row in state.relations[symbol] if row[:width] == prefix), key=repr
         )
+
+    def _with_earlier_answers(self, step: Step, state: Structure) -> Step:
+        """Return a step with answers for which the earlier handlers decline, if there are any."""
+        actions, action = self.model.actions, step.action
+        if action.span is None or action.skips or action not in actions:
+            return step
+        whole = refused(actions[: actions.index(action)], action)
+        if whole.choices == action.choices:
+            return step
+        whole = replace(whole, name=f"{action.name} after the questions")
+        found = next(iter(enabled(self.model, whole, state, step.arguments)), None)
+        return step if found is None else Step(whole, found)
 
     def _step(self, step: Step) -> Iterator[Json]:
         action, arguments = step.action, step.arguments
