@@ -116,6 +116,36 @@ on Lead(_):
     assert status(handlers, " when stable") in ("refuted", "unknown")
 
 
+FAR = "view := view.next.next.next.next"
+AT_ZERO = "on timeout poll when view = zero: done := true"
+BURST = "\n        send Ping to self" * 3
+RISING = {
+    "a branch": f"on start:\n    if ask ok(): arm poll\n    else: {FAR}",
+    "a later handler": f"on start when ask ok(): arm poll\non start: {FAR}",
+    "a recovery": f"{START}on recover: {FAR}",
+    "a branch of it": f"{START}on recover:\n    if ask ok(): arm poll\n    else: {FAR}",
+    "a full link": f"on start:\n    if ask ok(): arm poll\n    else:{BURST}\non Ping: pass",
+}
+
+
+def after_crashes(handlers, **sizes):
+    text = spec(f"{handlers}\n{AT_ZERO}", "eventually ends when stable: true leads to Node.done")
+    text = text.replace(" never crashes", "").replace("message Ping", "message Ping fifo")
+    model = model_of(text.replace("const leader(view: View): Node", ""))
+    return eventually.decide(model, model.eventualities[0], 600.0, sizes=sizes).status
+
+
+@pytest.mark.parametrize("way", RISING)
+def test_one_way_to_come_up_does_not_hide_another_that_lacks_values(way):
+    assert after_crashes(RISING[way]) in ("refuted", "unknown")
+    assert after_crashes(RISING[way], View=5) == "refuted"
+
+
+def test_recoveries_that_use_up_the_values_leave_no_instance_open():
+    later = "on timeout poll when view != zero: done := true"
+    assert after_crashes(f"on start:\n{RETRY}on recover:\n{RETRY}{later}") == "holds"
+
+
 def test_a_stable_network_reads_a_shared_function_at_further_values():
     step = "    view := view.next\n    done := leader(view) = self"
     assert status(f"{START}on timeout poll:\n{step}", " when stable") == "holds"

@@ -15,7 +15,7 @@ bound. So such steps are left out here, unless that search does not apply.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Iterator
 from itertools import product
 
 from accordant.deadline import Deadline
@@ -29,13 +29,8 @@ from accordant.modelcheck.liveness.livelock import raised_sorts, shiftable
 def is_cut_short(instance: Instance, deadline: Deadline) -> bool:
     """Whether the states expanded so far show that the instance cannot decide the property."""
     asked, layout, space = instance.asked, instance.layout, instance.space
-    owners = {
-        sort: layout.size(asked.model.owners[sort].result) if sort in asked.model.owners else 1
-        for sort in raised_sorts(asked)
-    }
     pending = {row: space.pending(instance.row_number(row)) for row in instance.rows()}
-    for level in range(1, max(map(layout.size, owners), default=1) + 1):
-        greatest = {sort: level * count for sort, count in owners.items()}
+    for greatest in _levels(instance, 1):
         is_early, early = _at_most(instance, greatest), {}
         for row, states in pending.items():
             deadline.check()
@@ -45,6 +40,42 @@ def is_cut_short(instance: Instance, deadline: Deadline) -> bool:
         if any(early.values()):
             return any(_meets_bound(instance, early[row], pending[row], deadline) for row in early)
     return False
+
+
+def lacking_at_first(instance: Instance, events: int, deadline: Deadline) -> int:
+    """Return the events that lack a value although they come as early as they can, or 0.
+
+    Each of the `events` counts in the states with the fewest values in which it is enabled. Later
+    ones show only the bound of the instance, which a node that keeps recovering always meets.
+    """
+    choices = (e for e in instance.asked.events if CHOICES in e.name)
+    parts = sum(instance.rows_of(event.symbol("can")) for event in choices)
+    full = instance.rows_of(FULL.symbol("can")) if FULL in instance.asked.events else 0
+    space, earlier = instance.space, 0
+    due = [
+        (s, mark) for s, mark in zip(space.states, space.marks, strict=False) if mark.can & events
+    ]
+    for greatest in _levels(instance, 0):
+        deadline.check()
+        is_early, enabled = _at_most(instance, greatest), 0
+        for mark in (mark for state, mark in due if is_early(state)):
+            enabled |= mark.can & events
+            missing = mark.can & ~mark.here & (events | parts)
+            if missing and not mark.can & (earlier | full):
+                return missing
+        earlier = enabled
+    return 0
+
+
+def _levels(instance: Instance, first: int) -> Iterator[dict[Sort, int]]:
+    """Yield the greatest value of each growing sort, with ever more values for each owner."""
+    model, layout = instance.asked.model, instance.layout
+    owners = {
+        sort: layout.size(model.owners[sort].result) if sort in model.owners else 1
+        for sort in raised_sorts(instance.asked)
+    }
+    for level in range(first, max(map(layout.size, owners), default=1) + 1):
+        yield {sort: level * count for sort, count in owners.items()}
 
 
 def _at_most(instance: Instance, greatest: dict[Sort, int]) -> Callable[[int], bool]:

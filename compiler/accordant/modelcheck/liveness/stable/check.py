@@ -3,6 +3,9 @@
 The size of an ordered type bounds the values that are used before the network is stable. Afterwards
 there are further ones, and `gaps` keeps them from running out. If the type is an argument of a
 shared function, the further values belong to the instance, so that all such functions are tried.
+
+Nodes start and recover only before the network is stable. So an instance in which one way to do so
+lacks a value has none of the stable executions that follow it, and is left open.
 """
 
 from __future__ import annotations
@@ -13,10 +16,12 @@ from dataclasses import replace as changed
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline
+from accordant.finite.links import new_positions
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure
 from accordant.model.system import Eventuality, Model, TimedOut
 from accordant.model.term import TRUE, Sort
+from accordant.modelcheck.liveness.bounds import lacking_at_first
 from accordant.modelcheck.liveness.fairness import FULL, labelled
 from accordant.modelcheck.liveness.instances import Survey, Verdict
 from accordant.modelcheck.liveness.labelled import Instance
@@ -26,15 +31,17 @@ from accordant.modelcheck.liveness.stable.gaps import Gaps, reach
 from accordant.modelcheck.liveness.stable.phases import (
     CROWDED,
     ENTRY,
+    RISING,
     SUFFIX,
     Phases,
     early,
     echoing,
+    rising,
     timer_event,
 )
 from accordant.modelcheck.liveness.stable.search import Search, Stall
 from accordant.modelcheck.replay import ReplayError, take
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.scope import Scope, size_option
 from accordant.native.build import TooLarge
 from accordant.verdict import Endless, Explored, Faster, Reachable, Skipped, Step, Unknown
 
@@ -89,7 +96,7 @@ class StableNetwork(Survey):
         }
         self._further = _FURTHER[0]
         self._due, self._stable, self._comes = set[Scope](), set[Scope](), False
-        self._blocked = False
+        self._blocked, self._down = False, set[Scope]()
 
     def verdict(self) -> Verdict:
         """See `Survey`."""
@@ -97,8 +104,11 @@ class StableNetwork(Survey):
 
     def plan(self) -> Iterator[tuple[bool, Scope]]:
         """Yield the instances of `Survey`, with the ordered values of each for every owner."""
-        seen = set()
+        seen, positions = set(), self.model.positions
+        sent = max((len(new_positions(self.model, a)) for a in rising(self.model)), default=0)
         for needed, scope in super().plan():
+            if positions is not None and positions.name not in self.sizes:
+                scope = scope.resized(positions.name, max(sent, scope.size(positions.name)))
             sizes = {Sort(name): size for name, size in scope.sizes}
             for sort in (sort for sort in self._raised if sort.name not in self.sizes):
                 owners = period(self.model, sort, sizes.__getitem__)
@@ -173,6 +183,12 @@ class StableNetwork(Survey):
                 if (required := missing if every else search.lacking(optional=False)) is not None:
                     self.open.add(scope)
                 lacks |= self._lacks(instance, missing if required is None else required)
+        events = (e for e in instance.asked.events if e.name.startswith(RISING))
+        coming = sum(instance.rows_of(event.symbol("can")) for event in events)
+        if instance.space.complete and (stuck := lacking_at_first(instance, coming, self.deadline)):
+            self.open.add(scope)
+            self._down.add(scope)
+            lacks |= instance.lacking(stuck)
         return lacks
 
     def _lacks(self, instance: Instance, missing: int) -> set[str]:
@@ -201,12 +217,24 @@ class StableNetwork(Survey):
         for scope, explored in self.explored.items():
             nodes = self.nodes(scope)
             if scope in self.open and nodes not in decided and (nodes in required or not decided):
+                if scope in self._down:
+                    return self._too_few(scope)
                 return Unknown(
                     f"with {explored.sizes}, a stable execution needs another "
                     f"{' or '.join(explored.lacks)} before it reaches the goal, "
                     "so it may be a livelock"
                 )
         return None if self._comes else self.untested("no stable execution reaches the goal")
+
+    def _too_few(self, scope: Scope) -> Unknown:
+        explored, larger = self.explored[scope], scope
+        for sort in self._raised:
+            larger = larger.resized(sort.name, 2 * scope.size(sort.name))
+        return Unknown(
+            f"with {explored.sizes}, a node needs another {' or '.join(explored.lacks)} "
+            "to start or recover",
+            size_option(self.model, larger, self.sizes),
+        )
 
     def _refuted(
         self, instance: Instance, scope: Scope, row: Row, stall: Stall, faster: Faster | None

@@ -21,9 +21,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.finite.links import observed
+from accordant.finite.links import observed, unblocked
 from accordant.finite.normal import assume
-from accordant.finite.priority import event_inputs
+from accordant.finite.priority import event_inputs, same_event
 from accordant.finite.ranges import computed_sorts
 from accordant.model.forms import numbered, rename, transform
 from accordant.model.layout import History, SignatureLayout
@@ -37,7 +37,9 @@ from accordant.model.system import (
     Forged,
     Model,
     Received,
+    Recovered,
     Requested,
+    Started,
     TimedOut,
     Update,
 )
@@ -86,6 +88,9 @@ COPIES: Final = 3
 ENTRY, QUIET, CROWDED = (Event(name, (), awaited=False) for name in ("entry", "quiet", "crowded"))
 """Enabled where the second phase begins, where no message is in flight, and where too many are."""
 
+RISING: Final = "coming up:"
+"""Begins the names of the events in which a node starts or recovers, if that may lack a value."""
+
 _STABLE, _ENTRY, _CROWDED = (
     Apply(Symbol(f"network is {name}", (), BOOL, mutable=True), ())
     for name in ("stable", "new", "crowded")
@@ -104,6 +109,11 @@ def timer_event(model: Model, claim: Eventuality, role: Sort, name: str) -> Even
     (armed,) = (timer.armed for timer in model.timers if (timer.role, timer.name) == (role, name))
     awaited = name not in claim.without
     return Event(f"{role}.timeout {name}", armed.arguments, armed if awaited else None, awaited)
+
+
+def rising(model: Model) -> list[Action]:
+    """Return the actions in which a node starts or recovers."""
+    return [action for action in model.actions if isinstance(action.trigger, Started | Recovered)]
 
 
 def echoing(model: Model) -> set[str]:
@@ -188,6 +198,11 @@ class Phases:
         whole = links.with_relations(first, symbols, actions)
         whole = replace(whole, symbols=(*whole.symbols, *map(early, self._raised)))
         taken = {action.name: tuple(self._events(action)) for action in later_actions}
+        needy = [action for action in rising(model) if unblocked(model, action).fresh]
+        for action in (a for a in rising(model) if any(same_event(a, one) for one in needy)):
+            name = f"{RISING} {action.role} {type(action.trigger).__name__}"
+            event = Event(name, (action.node.sort,), awaited=False)
+            taken[action.name] = (Taking(event, (action.node,), TRUE),)
         flags = {ENTRY: _ENTRY, QUIET: self._quiet(), CROWDED: _CROWDED}
         asked = with_labels(whole, replace(claim, before=self._due), taken, taken, flags)
         return changed(asked, monotone=frozenset((*cleared, self._waiting)))
