@@ -212,6 +212,14 @@ def test_code_tests_a_condition_that_is_also_assumed(test):
         assert "skip_Data" in actions
 
 
+@pytest.mark.parametrize("never", ["false", "self != self"])
+def test_code_tests_the_guard_of_a_handler_that_is_assumed_never_to_run(never):
+    handler = f"on Data when open:\n        assume {never}\n        got := true"
+    actions = {a.handler: a for a in model_of(FIFO.replace("HANDLERS", handler)).actions}
+    assert actions["on_data"].assumed
+    assert "skip_Data" in actions
+
+
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("handlers", "code"),

@@ -30,6 +30,7 @@ from accordant.model.system import (
 )
 from accordant.model.tags import padded
 from accordant.model.term import (
+    FALSE,
     TRUE,
     And,
     Implies,
@@ -42,6 +43,7 @@ from accordant.model.term import (
     free_variables,
     implication,
     ite,
+    never,
 )
 from accordant.typecheck import checked, types
 from accordant.typecheck.extremes import commits
@@ -117,7 +119,7 @@ class StepScope(Scope):
 
     def assume(self, condition: Term, span: Span) -> None:
         """Add to the guard what the environment guarantees."""
-        self.decide(condition, span)
+        self.decide(never(self.stepping) if condition == FALSE else condition, span)
         self._assumed.add(len(self.guard) - 1)
 
     @property

@@ -339,6 +339,11 @@ def conjunction(operands: Iterable[Term]) -> Term:
     return unique[0] if len(unique) == 1 else And(tuple(unique))
 
 
+def never(term: Term) -> Term:
+    """Return a false formula that, unlike `FALSE`, does not absorb the other conjuncts."""
+    return Not(Equal(term, term))
+
+
 def conjuncts(term: Term) -> tuple[Term, ...]:
     """Return the operands of a conjunction, or the term itself; none for `true`."""
     if isinstance(term, And):

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 from accordant.cache import Cache, key_of
 from accordant.deadline import Deadline, OutOfTime, limited, time_left
 from accordant.model.system import Action, Model
-from accordant.model.term import FALSE, TRUE
+from accordant.model.term import FALSE, TRUE, conjuncts, never
 from accordant.prove.obligations import Obligations, Task, consequence, exclusion
 from accordant.prove.solve import solve
 from accordant.verdict import Finding, Obligation, Proved
@@ -120,7 +120,8 @@ def _condition(action: Action) -> str:
     """Name the condition of an action that can never happen, as far as it is known which it is."""
     if action.assumption == TRUE:
         return "its guard"
-    return "its assumption" if action.assumption == FALSE else "its guard and assumption together"
+    is_false = never(action.node) in conjuncts(action.assumption)
+    return "its assumption" if is_false else "its guard and assumption together"
 
 
 def _actions(model: Model, search: Search, evidence: Evidence, deadline: Deadline) -> list[Finding]:
