@@ -277,3 +277,43 @@ def test_the_tests_of_the_manual_pass(accordant_play, accordant_simulator):
     exec(code, names := {})
     names["test_the_participant_conforms"](accordant_play)
     names["test_it_commits_after_a_restart"](accordant_simulator)
+
+
+ACCESS = """protocol Access
+enum Right: Read, Write
+ask allowed(right: Right): bool
+request Open
+output Opened(right: Right)
+role Node single never crashes:
+    on request Open when ask allowed(Write): output Opened(Write)
+    on request Open when ask allowed(Read): output Opened(Read)
+eventually reads with fair Open, allowed: true leads to output Opened(Read)
+"""
+
+
+class Opener:
+    def __init__(self, node, rights):
+        self.node, self.rights = node, rights
+
+    def handle(self, src, body):
+        if body["type"] == "Open":
+            for right in self.rights:
+                if self.node.ask("allowed", right=right):
+                    self.node.output("Opened", right=right)
+                    break
+
+
+@pytest.mark.usefixtures("no_scenarios")
+@pytest.mark.parametrize(
+    "rights", [("Write", "Read"), pytest.param(("Read", "Write"), marks=pytest.mark.ci)]
+)
+def test_questions_with_different_arguments_get_their_own_answers(tmp_path, rights):
+    spec, module = tmp_path / "access.accord", tmp_path / "access.py"
+    spec.write_text(ACCESS, "utf-8")
+    module.write_text(
+        emit(accordant.compile_file(spec).protocol, spec_path=spec.name, proved=False), "utf-8"
+    )
+    play = {"Node": partial(Opener, rights=rights)}
+    result = accordant.simulate(module, play=play, seeds=1, steps=40)
+    assert result.violation is None, result.text
+    assert result.data["unreached"] == []

@@ -13,10 +13,20 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import product
 from random import Random
 from typing import Any, Final, TypeAlias
 
-from accordant_runtime.contract import Effects, Message, Module, NodeId, Role, links
+from accordant_runtime.contract import (
+    Effects,
+    Message,
+    Module,
+    NodeId,
+    Role,
+    answer_keys,
+    links,
+    question_of,
+)
 from accordant_runtime.integers import show
 from accordant_runtime.simulation.workload import Application, RandomApplication
 from accordant_runtime.step import (
@@ -239,13 +249,16 @@ class PlayedMonitor(Monitor):
         assert not isinstance(step, Crash | Restart | Forge)
         given = dict(step.answers)
 
-        def answer(name: str, question: Message) -> object:
-            application = self.application or self._random_answers
-            for _ in range(0 if name in given else _TRIES):
-                given[name] = application.answer(step.node, name, question, self.random)
-                if self.permits(answered(step, given)):
-                    break
-            return given[name]
+        def answer(key: str, question: Message) -> object:
+            application, name = self.application or self._random_answers, question_of(key)
+            if key not in given:
+                for _ in range(_TRIES):
+                    given[key] = application.answer(step.node, name, question, self.random)
+                    if all(map(self.permits, self._assignments(answered(step, given)))):
+                        break
+                else:  # the first answer is the most likely to satisfy the assumptions
+                    given[key] = given[name]
+            return given[key]
 
         node = self.cast.nodes[step.node]
         self._seen = node.step(step, self._headers.take(step), answer)
@@ -313,27 +326,41 @@ class PlayedMonitor(Monitor):
         answers, found = dict(step.answers), []
         for action in self._timeouts[self._roles[step.node]]:
             known: dict[Var, Hashable] = {action.node: step.node}
-            for name, shape in event_shapes(self._types, self._module, action).answers.items():
-                variables = next(
-                    c.variables for c in action.choices if (c.kind, c.name) == ("ask", name)
-                )
-                if name in answers:
-                    known |= zip(
-                        variables, self._abstraction.columns(shape, answers[name]), strict=True
-                    )
+            shapes = event_shapes(self._types, self._module, action).answers
+            for choice in (c for c in action.choices if c.kind == "ask" and c.name in answers):
+                value = answers.get(choice.key, answers[choice.name])
+                columns = self._abstraction.columns(shapes[choice.name], value)
+                known |= zip(choice.variables, columns, strict=True)
             self._abstraction.provide(picked(action), step.node)
             found.append((action, known))
         return found
 
     def _steps(self, step: Handled) -> list[_Option]:
         """Return the steps that the model has for an event in the present state."""
-        found = []
-        for action, known in self._candidates(step):
-            for arguments in self._machine.enabled(action, self._now, known):
-                due = effects_of(self._machine, action, arguments, self._now)
-                found.append(_Option(action, arguments, due))
-        idle = not found or _is_private(step) or self._may_ignore(step)
+        found, idle = list[_Option](), _is_private(step) or self._may_ignore(step)
+        for assigned in self._assignments(step):
+            own = [
+                _Option(action, arguments, effects_of(self._machine, action, arguments, self._now))
+                for action, known in self._candidates(assigned)
+                for arguments in self._machine.enabled(action, self._now, known)
+            ]
+            found += [option for option in own if option not in found]
+            idle |= not own
         return [*found, _Option()] if idle else found
+
+    def _assignments(self, step: Handled) -> Iterator[Handled]:
+        """Yield the step with each way to give its answers to the model's questions of that name.
+
+        Arguments are not compared, and the code may ask in any order. The true assignment is among
+        these, so correct code always has an explanation.
+        """
+        given = defaultdict[str, dict[object, None]](dict)
+        for key, value in step.answers:
+            if "#+" in key or key == question_of(key):
+                given[question_of(key)][value] = None
+        keys = [k for k in answer_keys(self._module) if "#" in k and question_of(k) in given]
+        for values in product(*(given[question_of(key)] for key in keys)):
+            yield answered(step, dict(step.answers) | dict(zip(keys, values, strict=True)))
 
     def _may_ignore(self, step: Handled) -> bool:
         if isinstance(step, Deliver):

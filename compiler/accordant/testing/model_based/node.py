@@ -13,7 +13,7 @@ from textwrap import indent
 from typing import Any, Final, TypeAlias, assert_never
 
 from accordant_runtime.codec import CodecError, Json
-from accordant_runtime.contract import Message, Module, NodeId
+from accordant_runtime.contract import Message, Module, NodeId, answer_keys
 from accordant_runtime.membership import by_role, nodes, parameters
 from accordant_runtime.plain_json import PlainCodec, find_name
 from accordant_runtime.shared import shared_constants
@@ -36,7 +36,10 @@ _MOST_ENVELOPES: Final = 100_000
 _LONGEST_DELAY: Final = 10**12
 
 Answer: TypeAlias = Callable[[str, Message], object]
-"""Returns the application's answer to a question, which is also given by its name."""
+"""Returns the application's answer to a question, which is also given by its key.
+
+That is its name, with `#+1`, `#+2` and so on for other arguments in the same step.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +61,7 @@ class Observation:
     sent: list[tuple[NodeId, Message, Header]] = field(default_factory=list)
     timers: frozenset[Message] = frozenset()
     failure: Misbehaved | None = None
+    questions: list[Message] = field(default_factory=list)
 
 
 def body_of(codec: PlainCodec, message: Message) -> Json:
@@ -215,10 +219,14 @@ class PlayedNode:
         return None
 
     def _reply(self, name: str, question: Message, body: Json, answer: Answer) -> Json:
-        answers = self._seen.answers
-        if name not in answers:
-            answers[name] = answer(name, question)
-        value = self._codec.encode(self._codec.types.answers()[name], answers[name])
+        answers, asked, key = self._seen.answers, self._seen.questions, name
+        if f"{name}#1" in answer_keys(self._module):  # a step can ask it several times
+            own = [*dict.fromkeys(one for one in (*asked, question) if type(one) is type(question))]
+            key += f"#+{own.index(question)}" * (question != own[0])
+        asked.append(question)
+        if key not in answers:
+            answers[key] = answer(key, question)
+        value = self._codec.encode(self._codec.types.answers()[name], answers[key])
         reply = {"type": f"{body['type']}_ok", "in_reply_to": body.get("msg_id"), "answer": value}
         return {"src": APP, "dest": self.id, "body": reply}
 
