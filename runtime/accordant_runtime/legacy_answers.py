@@ -31,7 +31,8 @@ def _differ(module: ModuleType, role: str, question: str) -> bool:
     methods = {node.name: node for node in class_.body if isinstance(node, ast.FunctionDef)}
     for method in (methods[name] for name in METHODS if name in methods and name != "step"):
         by_class = [n for n in method.body if isinstance(n, ast.If) and "isinstance" in _names(n)]
-        for dispatch in by_class or [method]:
+        dispatches: list[ast.stmt] = [*by_class] or [method]
+        for dispatch in dispatches:
             called = (n.attr for n in ast.walk(dispatch) if isinstance(n, ast.Attribute))
             handlers = (methods[name] for name in called if name in methods)
             asked = [call for handler in handlers for call in _calls(handler, question)]
