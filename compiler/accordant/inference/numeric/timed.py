@@ -429,8 +429,8 @@ class _Frame:
             every = (*clause.options, *clause.literals)
             symbols = [symbols_of(conjunction(literal.parts)) for literal in every]
             timeless = clause.always and not any(map(has_clock, parts))
-            if timeless and any(one & other for one, other in combinations(symbols, 2)):
-                continue  # mostly a tautology: an option has one content
+            # This is a tautology about an option's content, or the samples lack a change of holder.
+            timeless &= not any(one & other for one, other in combinations(symbols, 2))
             *premises, last = parts
             options = [part for option in clause.options for part in option.parts]
             timed = [] if timeless else [self.inside]
