@@ -72,7 +72,7 @@ def test_a_learner_gets_forgotten_slots_from_the_others() -> None:
     assert run.nodes["l3"].first == 200
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @pytest.mark.parametrize("rolling", [True, False], ids=["rolling", "restarted"])
 def test_a_cluster_of_the_previous_version_keeps_its_log(tmp_path: Path, rolling: bool) -> None:
     old: Any = load(accordant.build(PREVIOUS, output=tmp_path, unproved=True).path)

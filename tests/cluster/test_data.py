@@ -140,7 +140,7 @@ def test_requests_from_the_command_line(tmp_path: Path) -> None:
     asyncio.run(body())
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_a_long_list_survives_a_kill_and_oversized_values_stop_nothing(tmp_path: Path) -> None:
     async def body() -> None:
         async with Cluster(module_path(JOURNAL), 2, data=tmp_path, trace=False) as cluster:

@@ -99,7 +99,7 @@ def test_a_fifo_protocol_conforms_under_torture(tmp_path: Path) -> None:
     assert data["steps"] > data["operations"] - data["unanswered"] > 0
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @pytest.mark.parametrize("fifo", [True, False])
 def test_torture_tells_fifo_links_from_default_ones(tmp_path: Path, fifo: bool) -> None:
     path = module_path(TICKETS, () if fifo else [('("fifo", False)', '("any", False)')])

@@ -23,7 +23,7 @@ async def leader(cluster: Cluster) -> str:
     return next(m.id for m in await cluster.membership() if m.state == "leader")
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_all_founders_are_retired_under_load_and_a_lost_disk_is_then_rebuilt(
     tmp_path: Path,
 ) -> None:

@@ -23,11 +23,11 @@ def checks_of(text):
     [
         (1000, 5),
         (2_000_010, 5),
-        pytest.param(1005, 60, marks=pytest.mark.ci),
-        pytest.param(2_000_015, 40, marks=pytest.mark.ci),
+        (1005, 60),
+        pytest.param(2_000_015, 40, marks=pytest.mark.soak("test_random_specs_validate")),
     ],
 )
-@pytest.mark.slow_cases("2000015-40", "2000010-5", "1005-60")
+@pytest.mark.slow_cases("1005-60")
 def test_random_specs_validate(first, count):
     statuses = []
     for seed, text in islice(specs(first), count):

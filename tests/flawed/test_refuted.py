@@ -19,7 +19,7 @@ from accordant_runtime.simulation.replay import replay
 from tests.flawed.cases import CASES, SPECS, Case, compiled, module
 
 
-def result_on(model: Model, name: str, proofs: Path, seconds: float = 600.0) -> PropertyResult:
+def result_on(model: Model, name: str, proofs: Path) -> PropertyResult:
     """Verify the property of that name and all invariants; return the result on it.
 
     Without the other safety properties: where one of these holds all the same, the search for
@@ -27,9 +27,11 @@ def result_on(model: Model, name: str, proofs: Path, seconds: float = 600.0) -> 
     """
     others = {p.name for p in model.properties if p.kind == "safety"} - {name}
     only = tuple(p.name for p in model.properties if p.name not in others)
-    report = verify(
-        model, VerifyOptions(1200.0, only=only, cache=Cache(proofs), search_seconds=seconds)
-    )
+    for seconds in (20.0, 600.0):  # each search takes a share of the time, so a long limit is slow
+        options = VerifyOptions(1200.0, only=only, cache=Cache(proofs), search_seconds=seconds)
+        report = verify(model, options)
+        if any(r.property.name == name and r.status == "refuted" for r in report.properties):
+            break
     assert report.status == "refuted"
     return next(result for result in report.properties if result.property.name == name)
 

@@ -153,7 +153,7 @@ def test_a_node_dies_and_is_removed_while_it_is_sent_a_snapshot(tmp_path: Path) 
     run(tmp_path, body)
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_the_sender_of_a_snapshot_is_removed_before_it_is_complete(tmp_path: Path) -> None:
     async def body(store: Store) -> None:
         sender = await store.interrupt_snapshot()

@@ -17,7 +17,7 @@ def test_the_written_invariants_prove_the_fix(path):
     assert report.status == "proved"
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_pruning_the_promise_is_refuted(tmp_path):
     text = (FIXES / "paxos_pruning.accord").read_text("utf-8").partition("\ninvariant ")[0]
     head = "    on Prune(b):\n"

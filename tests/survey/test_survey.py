@@ -62,7 +62,7 @@ def test_ccf_has_no_violation_in_a_completely_explored_instance(size: dict[str, 
     assert [instance.complete for instance in result.instances] == [True]
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_one_wrong_line_of_ccf_is_refuted_in_the_same_instance(tmp_path: Path) -> None:
     path = tmp_path / CCF.path.name
     path.write_text(CCF.wrong_variant(), encoding="utf-8")

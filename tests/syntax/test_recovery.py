@@ -13,7 +13,7 @@ from accordant.syntax.words import words
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tests.thorough import examples
+from tests.thorough import TIMES, examples
 
 SPECS = Path(__file__).parents[2] / "specs"
 TEXTS = [path.read_text("utf-8") for path in sorted(SPECS.glob("*.accord"))]
@@ -111,11 +111,7 @@ def test_any_text_gives_a_tree_or_diagnostics(text: str) -> None:
 
 SPOILT = pytest.mark.parametrize(
     ("text", "step"),
-    [
-        pytest.param(text, step, id=f"{text.split()[1]}-{which}", marks=marks)
-        for which, step, marks in (("some", 15, ()), ("all", 1, pytest.mark.slow))
-        for text in TEXTS
-    ],
+    [pytest.param(text, 15 // TIMES, id=f"{text.split()[1]}-some") for text in TEXTS],
 )
 """Each spec, of which every `step`th line is spoilt."""
 

@@ -71,7 +71,7 @@ def test_a_handler_that_only_gains_ghost_code_stays_one() -> None:
     assert is_proved(system)
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_a_forgotten_rename_is_refuted_and_a_migration_repairs_it() -> None:
     forgotten = composed("rolling", ELECTION, RENAMED)
     assert [warning.code.value for warning in forgotten.warnings] == ["W109"]
@@ -83,14 +83,14 @@ def test_a_forgotten_rename_is_refuted_and_a_migration_repairs_it() -> None:
     assert is_proved(composed("stop", ELECTION, renamed))
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_rolling_back_needs_its_own_migration() -> None:
     same_quorum = "2 * size > total", "size >= total"
     assert "rollback" in violation(composed("rollback", ELECTION, edited(MIGRATED, *same_quorum)))
     assert is_proved(composed("rollback", ELECTION, edited(REVERSIBLE, *same_quorum)))
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_quorums_of_one_name_stay_apart() -> None:
     lemma = """
 upgrade invariant either: forall c: Candidate: output Elected at c implies
@@ -213,7 +213,7 @@ def test_an_upgrade_of_a_role_that_never_crashes_is_a_pause() -> None:
     )
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_the_stop_migrates_global_ghosts_and_may_assume() -> None:
     old = (
         edited(ELECTION, "reply Vote", "reply Vote\n        had += self") + "ghost had: set Voter\n"
@@ -232,7 +232,7 @@ def test_the_stop_migrates_global_ghosts_and_may_assume() -> None:
 
 
 @pytest.mark.parametrize("mode", ["rolling", "stop", "rollback"])
-@pytest.mark.slow
+@pytest.mark.ci
 def test_a_chain_reads_a_node_through_all_migrations(mode: Mode) -> None:
     second = edited(MIGRATED, "2 * size > total", "size >= total")
     forgets = edited(ELECTION, "voted", "backs")
@@ -242,7 +242,7 @@ def test_a_chain_reads_a_node_through_all_migrations(mode: Mode) -> None:
     assert not is_proved(composed(mode, ELECTION, edited(ELECTION, "voted", "choice"), third))
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_roles_come_and_go() -> None:
     told = "\n            output Elected\n            broadcast Won to Watcher"
     more = edited(ELECTION, "Enough: output Elected", f"Enough:{told}")

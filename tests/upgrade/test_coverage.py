@@ -99,7 +99,7 @@ role Node:
 """
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_a_stop_follows_earlier_upgrades_that_were_rolled(tmp_path: Path) -> None:
     """Only a mix of the first two versions sets `odd`, which only the third forbids."""
     second = edited(PING, ("Ping(false)", "Ping(true)"), (":= fresh", ":= not fresh"))

@@ -83,7 +83,7 @@ def test_a_rename_with_its_migration_rolls() -> None:
     assert (result.status, modes(result)) == ("safe to roll", ["proved", "proved", "not checked"])
 
 
-@slow
+@pytest.mark.ci
 def test_rolling_back_needs_the_reverse_migration() -> None:
     assert modes(check(specs.ELECTION, specs.MIGRATED))[2] in ("refuted", "not possible")
     assert modes(check(specs.ELECTION, specs.REVERSIBLE)) == ["proved"] * 3
@@ -106,12 +106,12 @@ def test_versions_that_cannot_be_mixed_are_safe_after_a_stop(old: str, new: str)
     assert check(old, new, mode="rolling").exit_code == 1
 
 
-@slow
+@pytest.mark.ci
 def test_a_stop_does_not_excuse_data_that_the_new_version_misreads() -> None:
     assert check(specs.READ_MAJORITY, specs.READ_ONE, mode="stop").status == "refuted"
 
 
-@slow
+@pytest.mark.ci
 def test_rolling_can_be_safe_where_rolling_back_is_not() -> None:
     result = check(specs.ELECTION, specs.ABSTAINING)
     assert (result.status, modes(result)) == ("safe to roll", ["proved", "proved", "refuted"])

@@ -11,7 +11,7 @@ from accordant_runtime.cluster import Driver
 from tests.compiling import ROOT
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_the_lease_passes_on_when_holder_and_server_are_killed(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module

@@ -143,7 +143,7 @@ def test_a_protocol_that_never_answers_does_not_pass(tmp_path: Path, proofs: Pat
     assert "no operation is answered" in entry["reason"]
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_an_answer_in_an_incomplete_instance_does_not_count() -> None:
     text = f"""{LOCAL.partition("role Node")[0]}
 request Note(a: Node, b: Node, value: Value)
@@ -156,8 +156,11 @@ role Node:
 """
     model = model_of(text)
     (claim,) = model.linearizabilities
-    verdict = decide(model, claim, 300.0, 100)
-    assert isinstance(verdict, Unknown)
+    for seconds in (10.0, 300.0):  # it searches the large instances for a share of the time
+        verdict = decide(model, claim, seconds, 100)
+        assert isinstance(verdict, Unknown)
+        if "more than" in verdict.reason:
+            break
     assert "more than" in verdict.reason
 
 
@@ -193,14 +196,14 @@ def test_some_instance_has_each_fault(old: str, new: str, servers: list[int]) ->
     assert sorted({scope.size("Server") for scope, _ in planned}) == servers
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_trusting_one_byzantine_node_is_refuted(tmp_path: Path, proofs: Path) -> None:
     _, entry = verified(saved(tmp_path, TRUSTING), proofs)
     assert entry["status"] == "refuted"
     assert len(entry["execution"]["elements"]["Server"]) == 4
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("text", "said"),
     [
@@ -265,20 +268,20 @@ def test_other_objects_are_proved(name: str, proofs: Path) -> None:
     assert ("clients do not use one `id`" in result.text) == (entry["by"] == "id")
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_the_bundled_register_is_proved(proofs: Path) -> None:
     result, entry = verified(ROOT / "specs/linearizable_register.accord", proofs, infer=False)
     assert (result.status, entry["status"]) == ("proved", "proved")
 
 
-@pytest.mark.slow
+@pytest.mark.ci_cases("counter", "tickets")
 @pytest.mark.parametrize("name", ["abd", "counter", "tickets"])
 def test_it_holds_without_hints(name: str, proofs: Path) -> None:
     result, entry = verified(SPECS / f"{name}.accord", proofs)
     assert (result.status, entry["status"]) == ("as expected", "holds")
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_abd_needs_its_write_back(proofs: Path) -> None:
     result, entry = verified(SPECS / "abd_without_write_back.accord", proofs)
     assert result.status == "refuted"
@@ -286,7 +289,7 @@ def test_abd_needs_its_write_back(proofs: Path) -> None:
     assert [one["output"] for one in entry["history"]] == [None, "Found(some v0)", "Found(none)"]
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("name", "old", "new", "said"),
     [

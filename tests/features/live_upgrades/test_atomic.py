@@ -82,7 +82,7 @@ def attempt(ledger: Any, data: Path, prepare: Callable[[], object]) -> tuple[int
     return code, left
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_sigkill_after_every_call_to_the_database_or_the_system(
     ledger: Any, tmp_path: Path
 ) -> None:
@@ -132,7 +132,7 @@ def test_a_write_fails_anywhere_in_the_transaction(
     assert (REFUSED, "new") not in seen
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_a_file_system_that_is_full(ledger: Any, tmp_path: Path) -> None:
     """The rows that change are more than the room that a store keeps in its log."""
     private = ["unshare", "--map-root-user", "--mount"]

@@ -189,7 +189,7 @@ def test_the_override_checks_the_stored_state(
     )
 
 
-@pytest.mark.slow
+@pytest.mark.ci_cases("new")
 @pytest.mark.parametrize("version", ["new", "stop"])
 def test_torture_upgrades_during_the_run(
     ledger: Any, version: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]

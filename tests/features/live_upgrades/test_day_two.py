@@ -12,8 +12,6 @@ import pytest
 from tests.features.live_upgrades.versions import ORDERS, edited
 from tests.processes import started
 
-pytestmark = pytest.mark.slow
-
 EDITS: Final = {
     "delay": [("100 to 200", "300 to 400")],
     "variable": [("    timer resend", "    durable paused: bool\n    timer resend")],
@@ -46,6 +44,7 @@ EDITS: Final = {
 ACCORDANT: Final = (sys.executable, "-m", "accordant")
 
 
+@pytest.mark.ci_cases("variable")
 @pytest.mark.parametrize("edit", EDITS)
 def test_an_edit_is_deployed_and_rolled_back(edit: str, tmp_path: Path) -> None:
     def run(*words: str) -> str:

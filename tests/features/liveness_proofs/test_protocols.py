@@ -127,18 +127,14 @@ MUTANTS = {
 }
 
 
-@pytest.mark.parametrize(
-    "mutant",
-    [
-        pytest.param(name, marks=pytest.mark.ci if n < 2 else pytest.mark.slow)
-        for n, name in enumerate(MUTANTS)
-    ],
-)
+@pytest.mark.ci
+@pytest.mark.parametrize("mutant", MUTANTS)
 def test_a_mutant_that_stalls_is_not_proved(tmp_path, mutant):
     text, name, old, new = MUTANTS[mutant]
     assert text.count(old) == 1
     spec = written(tmp_path, text.replace(old, new))
-    result = accordant.verify(spec, only=name, search=10, jobs=1)
+    result = accordant.verify(spec, only=name, search=10, jobs=1, timeout=1800)
     (claim,) = result.data["eventualities"]
-    assert claim["status"] != "proved"
-    assert claim["proof"]["place"]  # a step fails; the search for its counterexample is timed
+    assert claim["status"] in ("refuted", "unknown")
+    # A step has a place only if the solver has used its full work on it, not after a timeout.
+    assert claim["proof"]["place"]

@@ -90,7 +90,7 @@ def test_a_forgotten_migration_shrinks_and_replays(tmp_path: Path) -> None:
     assert (again.violation.name, again.violation.step) == ("one_leader", 7)
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_a_counterexample_of_verify_replays(tmp_path: Path) -> None:
     old, new = write(tmp_path, versions.ELECTION, versions.FORGETFUL)
     saved = tmp_path / "executions"

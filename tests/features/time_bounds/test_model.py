@@ -45,12 +45,12 @@ def test_a_proof_with_a_bound_is_confirmed_and_lists_it(name, assumption):
     ("name", "old", "new"),
     [
         ("watchdog", ", timers late 100", ""),
-        ("watchdog", "late 100", "late 101"),
+        pytest.param("watchdog", "late 100", "late 101", marks=pytest.mark.slow),
         ("receipt_lease", ", messages within 50", ""),
-        ("heartbeat", "within 50", "within 51"),
+        pytest.param("heartbeat", "within 50", "within 51", marks=pytest.mark.slow),
         pytest.param("receipt_lease", "within 50", "within 51", marks=pytest.mark.slow),
-        pytest.param("heartbeat", "late 20", "late 21", marks=pytest.mark.slow),
-        pytest.param("heartbeat", "Beat reliable", "Beat", marks=pytest.mark.slow),
+        ("heartbeat", "late 20", "late 21"),
+        ("heartbeat", "Beat reliable", "Beat"),
     ],
 )
 def test_without_the_bound_or_with_a_larger_one_it_is_refuted(tmp_path, name, old, new):

@@ -87,7 +87,7 @@ def test_a_run_under_a_looser_bound_does_not_conform_or_replay(name, old, new, v
         replay(strict, loads(strict, text))
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_the_state_machine_keeps_the_bounds():
     text = text_of("heartbeat")
     module = module_of(text)
