@@ -48,6 +48,7 @@ def titles(meaning: Meaning) -> Iterator[str]:
             yield f"where_{_noun(given[0])}_comes_from"
         yield f"what_{_noun(given[0])}_means"
     name = _name(Implication((), given + first.given, first.then))
+    name = f"number_{name}" if name[0].isdigit() else name
     yield name
     nouns = [*dict.fromkeys(_noun(term) for term in given + first.given if _changes(term))]
     for noun in nouns[1:]:
