@@ -17,23 +17,14 @@ RAFT = GENERATED / "raft.py"
 
 def vote_not_durable(directory: Path) -> Path:
     """Return a Raft that forgets in a crash whom it has voted for."""
-    return _patched(
-        directory,
-        'persist(Write("term", (), self.term), Write("voted", (), self.voted)),\n'
-        "            Send(candidate, Vote(number)),",
-        'persist(Write("term", (), self.term)),\n            Send(candidate, Vote(number)),',
-    )
+    sent = "effects.append(Send(candidate, Vote(number)))"
+    return _patched(directory, f'note(writes, "voted", (), self.voted)\n            {sent}', sent)
 
 
 def truncates_without_conflict(directory: Path) -> Path:
     """Return a Raft whose follower cuts its log at each entry that it gets, even one it has."""
-    return _patched(
-        directory,
-        "if index > self.base and not (\n"
-        "            index <= self.last and self.entry_term.get(index, TERM_ZERO) == index_term\n"
-        "        ):\n",
-        "if index > self.base:\n",
-    )
+    conflict = "index > self.last or self.entry_term.get(index, TERM_ZERO) != index_term"
+    return _patched(directory, f"else:\n            if {conflict}:", "else:\n            if True:")
 
 
 def _patched(directory: Path, right: str, wrong: str) -> Path:
