@@ -1,6 +1,6 @@
 """How many states could be left out if steps that commute were taken in one order.
 
-    python -m benchmarks.commuting
+    python -m benchmarks.commuting [SPEC …]
 
 In each state only some of the possible steps are taken: one, and with it every step that could come
 before it and change or read the same variables, until nothing is missing. What a node could do if a
@@ -17,6 +17,7 @@ The order matters of steps that change what a claim speaks of. So there are two 
 
 from __future__ import annotations
 
+import sys
 from collections import deque
 from collections.abc import Collection, Hashable, Mapping
 from dataclasses import dataclass
@@ -176,9 +177,9 @@ def _variables(symbols: Collection[Symbol]) -> frozenset[Symbol]:
     return frozenset(s for s in symbols if s.mutable and not s.name.startswith(RECORDS))
 
 
-def main() -> None:
-    """Print a line for each instance."""
-    for name, sizes in INSTANCES:
+def main(*names: str) -> None:
+    """Print a line for each instance of these specs, or of all."""
+    for name, sizes in (one for one in INSTANCES if not names or one[0] in names):
         model = compile_file(SPECS / f"{name}.accord").model.without_instances
         whole = Instance(model, sizes)
         states = whole.states()
@@ -189,4 +190,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    main(*sys.argv[1:])

@@ -3,11 +3,12 @@
 Histories are made of operations that take effect at a random instant while they go on, so they
 are linearizable; in the illegal ones a single read sees a value that was never written.
 
-    python -m benchmarks.history
+    python -m benchmarks.history [MOST_OPERATIONS]
 """
 
 from __future__ import annotations
 
+import sys
 import time
 from dataclasses import dataclass, replace
 
@@ -57,10 +58,10 @@ def describe(verdict: Verdict) -> str:
             return f"unknown ({verdict.reached})"
 
 
-def main() -> None:
-    """Print a table."""
+def main(most: int = sys.maxsize) -> None:
+    """Print a table of the histories with up to `most` operations."""
     print("operations   keys clients  lost       steps  seconds  verdict")
-    for kind in KINDS:
+    for kind in (kind for kind in KINDS if kind.operations <= most):
         right = linearizable(
             1, kind.operations, keys=kind.keys, clients=kind.clients, lost=kind.lost
         )
@@ -75,4 +76,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    main(*map(int, sys.argv[1:]))

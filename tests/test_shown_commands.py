@@ -53,7 +53,10 @@ ARGUMENTS = {
     "python -m benchmarks.kv.ratios": "--seconds 0.2 --rounds 1",
     "python -m benchmarks.checking": "--baseline . --rounds 1 --seeds 8",
     "python -m benchmarks.streams": "raft multi_paxos",
-    "python -m benchmarks.logs": "300",
+    "python -m benchmarks.logs": "40",
+    "python -m benchmarks.history": "10000",
+    "python -m benchmarks.commuting": "two_phase_commit",
+    "python -m benchmarks.links --in-flight 1,50,500,2000": "--rounds 2 --seconds 0.1",
     "python -m benchmarks.logs --memory": "30",
     "python -m tests.conformance.syncobj": "1 5",
     "python -m benchmarks.validation": "pn_counter",
@@ -64,7 +67,7 @@ ARGUMENTS = {
     "python -m benchmarks.scaling": "--sizes 3",
     "python -m benchmarks.compiling": "--sizes 5 10",
     "python -m accordant": "--version",
-    "ACCORDANT_UPDATE_GOLDENS=1 pytest": "tests/test_readme.py -k README.md -m ci",
+    "ACCORDANT_UPDATE_GOLDENS=1 pytest": "tests/test_readme.py -k README.md -m slow",
 }
 """The arguments that are added to a command, mostly to make it shorter."""
 

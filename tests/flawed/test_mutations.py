@@ -152,6 +152,6 @@ def test_what_is_explained_is_in_the_specs() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["paxos", "two_phase_commit"])
-def test_every_survivor_is_explained(name: str) -> None:
-    assert main([str(SPECS / f"{name}.accord"), "--jobs", "2"]) == 0
+def test_every_survivor_is_explained() -> None:
+    """The test of the manual's command does the same for two-phase commit."""
+    assert main([str(SPECS / "paxos.accord"), "--jobs", "2"]) == 0

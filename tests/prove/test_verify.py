@@ -157,7 +157,10 @@ safety ordered: forall n: Node: n.low <= n.high
 """
     held = report_on(text.replace("{relation}", ">"))
     assert statuses(held) == {"ordered": "proved", "assert at line 9": "proved"}
-    broken = report_on(text.replace("{relation}", "!="), search_seconds=120.0)
+    for seconds in (2.0, 120.0):  # the search for a violation of `ordered` uses all its time
+        broken = report_on(text.replace("{relation}", "!="), search_seconds=seconds)
+        if statuses(broken)["assert at line 9"] == "refuted":
+            break
     assert statuses(broken)["assert at line 9"] == "refuted"
     ordered = next(result for result in broken.properties if result.property.name == "ordered")
     (step,) = (
