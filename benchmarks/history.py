@@ -59,9 +59,9 @@ def describe(verdict: Verdict) -> str:
 
 
 def main(most: int = sys.maxsize) -> None:
-    """Print a table of the histories with up to `most` operations."""
+    """Print a table, of histories with at most so many operations."""
     print("operations   keys clients  lost       steps  seconds  verdict")
-    for kind in (kind for kind in KINDS if kind.operations <= most):
+    for kind in (replace(kind, operations=min(kind.operations, most)) for kind in KINDS):
         right = linearizable(
             1, kind.operations, keys=kind.keys, clients=kind.clients, lost=kind.lost
         )
