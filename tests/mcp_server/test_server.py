@@ -23,6 +23,9 @@ from tests.manual import read
 
 SCHEMA = json.loads((ROOT / "docs/reports.schema.json").read_text("utf-8"))
 
+KILLED = (-9, 255)
+"""asyncio reports 255 if its own `kill` has reaped the process before its watcher does."""
+
 
 def session(body: Callable[[Client], Awaitable[Any]], served: Any = None) -> Any:
     async def main() -> Any:
@@ -162,7 +165,7 @@ def test_a_job_that_overruns_its_limit_is_killed(
     monkeypatch.setattr(server, "GRACE", 0)
     found = answer("verify", spec=stuck, timeout=0.1)
     assert (found["status"], found["document"]) == ("unknown", None)
-    assert [job.returncode for job in jobs] == [-9]
+    assert [job.returncode in KILLED for job in jobs] == [True]
 
 
 @pytest.mark.ci
@@ -180,7 +183,7 @@ def test_progress_arrives_and_cancellation_kills_the_job(stuck: str, jobs: list[
             arguments = {"spec": stuck, "timeout": 600}
             await client.call_tool("verify", arguments, progress_callback=progress)
         with anyio.fail_after(120):
-            assert await jobs[0].wait() == -9
+            assert await jobs[0].wait() in KILLED
         assert not (await client.call_tool("guide")).is_error
 
     session(body)
