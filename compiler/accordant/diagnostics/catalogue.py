@@ -87,6 +87,8 @@ class Code(Enum):
     BAD_MIGRATION = "E332"
     INCOMPATIBLE_VERSIONS = "E333"
     BAD_PROOF = "E334"
+    BAD_SERVICE = "E335"
+    BAD_TASK = "E336"
     # Quorums and assumptions.
     NOT_LINEAR = "E401"
     BAD_THRESHOLD = "E402"

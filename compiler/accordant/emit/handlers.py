@@ -94,7 +94,7 @@ class HandlerWriter:
         """Return comments on what the environment is assumed to see to."""
         found: list[str] = []
         for statement in all_statements(handler.body):
-            if isinstance(statement, checked.Assume):
+            if isinstance(statement, checked.Assume) and not statement.implied:
                 found += comments(f"Assumed: {statement.condition.span.text}", " " * 8)
         return found
 

@@ -40,7 +40,9 @@ IGNORED: Final[dict[type, tuple[str, ...]]] = {
         "network",  # counts in each message
         "defaults",  # those of fields count where used; nodes compare their shared constants
         "previous",
+        *("tasks", "calls"),  # count as their handlers
     ),
+    checked.Role: ("on_crash",),  # assigns only ghosts
     # Local names.
     checked.Binding: ("name", "number"),
     checked.Handler: ("name",),

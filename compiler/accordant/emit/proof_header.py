@@ -41,7 +41,7 @@ def proof_text(
 
 def assuming(protocol: checked.Protocol) -> list[int]:
     """Return the lines that say what has to be seen to from outside."""
-    found = (s for s in _statements(protocol) if isinstance(s, checked.Assume))
+    found = (s for s in _statements(protocol) if isinstance(s, checked.Assume) and not s.implied)
     lines = {statement.condition.span.line for statement in found}
     lines |= {claim.span.line for claim in protocol.linearizables if claim.by is not None}
     return sorted(lines | {assumption.span.line for assumption in protocol.assumptions})

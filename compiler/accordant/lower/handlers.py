@@ -145,13 +145,16 @@ class HandlerScope(StepScope):
                 holds = self.bound_condition(condition, always=path == TRUE)
                 self.decide(implication(path, holds), condition.span)
             case checked.Assume(condition=condition):
-                self.assume(implication(path, self.formula(condition)), condition.span)
+                holds = implication(path, self.formula(condition))
+                self.assume(holds, None if statement.implied else condition.span)
             case checked.Assert(condition=condition, span=span):
                 asserted = implication(path, self.formula(condition))
                 self._oblige()
                 self._assert(statement.keyword, asserted, span)
             case checked.Linearize():
                 raise AssertionError("`with_marks` has replaced it")
+            case checked.Control():
+                raise AssertionError("the checker has replaced it")
             case _:
                 assert_never(statement)
 
@@ -406,6 +409,7 @@ class HandlerScope(StepScope):
                     | checked.Assert()
                     | checked.Assume()
                     | checked.Linearize()
+                    | checked.Control()
                 ):
                     raise AssertionError("a statement that the checker keeps out of loops")
                 case _:

@@ -21,7 +21,7 @@ from contextlib import suppress
 from functools import cached_property
 from typing import assert_never
 
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
 from accordant.diagnostics import Span, SpecError
 from accordant.lower.axioms import sort_axioms
@@ -165,7 +165,11 @@ def lower(protocol: checked.Protocol) -> Model:
         messages=storage.messages,
         requests=storage.requests,
         outputs=storage.outputs,
-        questions=tuple((question.name, question.span) for question in protocol.questions),
+        questions=tuple((q.name, q.span) for q in protocol.questions if not q.fresh),
+        services=tuple(role.type.name for role in protocol.roles if role.service),
+        tasks=tuple(system.Task(*astuple(task)) for task in protocol.tasks),
+        calls=tuple(system.CallSite(*astuple(call)) for call in protocol.calls),
+        draws=tuple(question.name for question in protocol.questions if question.fresh),
         possibilities=tuple(
             system.Possibility(
                 p.name, _closed(storage, p.body), tuple(r.name for r in p.without), p.span
@@ -450,6 +454,7 @@ def _crash(scope: HandlerScope, role: checked.Role, *, up: bool) -> None:
         if variable.kind == "volatile" and not role.stops:
             place = (role.type.name, variable.name)
             scope.now[place] = initial_value(scope.storage, variable, scope.names, scope.stepping)
+    scope.run(role.on_crash, TRUE)
     if role.states and not role.state_durable and not role.stops:
         assert role.initial_state is not None
         scope.now[role.type.name, "state"] = _state_value(role.type.name, role.initial_state)

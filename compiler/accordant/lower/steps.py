@@ -111,13 +111,14 @@ class StepScope(Scope):
 
     # --- conditions ------------------------------------------------------------------------
 
-    def require(self, condition: Term, span: Span) -> None:
+    def require(self, condition: Term, span: Span | None) -> None:
         """Add to the guard what stands at `span`, unless a part of it has a place already."""
         self.guard.append(condition)
         for part in condition.operands if isinstance(condition, And) else (condition,):
-            self.conditions.setdefault(part, span)
+            if span is not None:
+                self.conditions.setdefault(part, span)
 
-    def assume(self, condition: Term, span: Span) -> None:
+    def assume(self, condition: Term, span: Span | None) -> None:
         """Add to the guard what the environment guarantees."""
         self.decide(never(self.stepping) if condition == FALSE else condition, span)
         self._assumed.add(len(self.guard) - 1)
@@ -134,10 +135,7 @@ class StepScope(Scope):
         self, condition: Term, variable: Var | None = None, span: Span | None = None
     ) -> None:
         """Add to the guard what is true of some value, which only an instance may lack."""
-        if span is None:
-            self.guard.append(condition)
-        else:
-            self.require(condition, span)
+        self.require(condition, span)
         self.above.append(condition)
         if variable is not None and variable not in self.fresh:
             self.fresh.append(variable)
@@ -257,7 +255,7 @@ class StepScope(Scope):
             self._assert(need.name(self._at), formula, self._at, evaluated=True)
         self.needs.clear()
 
-    def decide(self, condition: Term, span: Span) -> None:
+    def decide(self, condition: Term, span: Span | None) -> None:
         """Require a condition by which the node may refuse the step; see `obligations`."""
         self._oblige()
         for assertion in self.obligations.take(evaluated_only=True):

@@ -27,6 +27,8 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Span
 from accordant.diagnostics.placed import Placed
+from accordant.model.calls import CallSite as CallSite
+from accordant.model.calls import Task as Task
 from accordant.model.clocks import ClockLayout as ClockLayout
 from accordant.model.clocks import Ticked as Ticked
 from accordant.model.clocks import TimerLayout as TimerLayout
@@ -556,6 +558,10 @@ class Model(Struct, frozen=True):
     on_demand: tuple[tuple[str, Span], ...] = ()  # the claims that are left out
     imports: Imports = Imports()
     questions: tuple[tuple[str, Span], ...] = ()  # the declarations of `ask`
+    services: tuple[str, ...] = ()  # among the roles
+    tasks: tuple[Task, ...] = ()
+    calls: tuple[CallSite, ...] = ()
+    draws: tuple[str, ...] = ()  # the questions that stand for `fresh T`
 
     @property
     def assumed(self) -> tuple[Span, ...]:

@@ -66,6 +66,12 @@ class _Proviso(NamedTuple):
     names: tuple[tree.Name, ...]
 
 
+class _Operation(NamedTuple):
+    """An `operation`, which is written like a procedure."""
+
+    declaration: tree.ProcedureDeclaration
+
+
 class _Progress(NamedTuple):
     """The body of an `eventually`, and whether it is `leads to always`."""
 
@@ -397,10 +403,27 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         return replace(constant, default=default)
 
     def procedure(
-        self, meta: Meta, name: tree.Name, parameters: tuple[tree.Parameter, ...], block: Body
+        self,
+        meta: Meta,
+        asynchronous: Token | None,
+        name: tree.Name,
+        parameters: tuple[tree.Parameter, ...],
+        result: tree.TypeExpression | None,
+        block: Body,
     ) -> tree.ProcedureDeclaration:
-        doc, body = block
-        return tree.ProcedureDeclaration(name, parameters, body, doc, self._span(meta))
+        (doc, body), span = block, self._span(meta)
+        return tree.ProcedureDeclaration(
+            name, parameters, body, doc, span, result, asynchronous is not None
+        )
+
+    def operation(self, meta: Meta, *parts: Any) -> _Operation:
+        return _Operation(self.procedure(meta, None, *parts))
+
+    def short_operation(self, meta: Meta, *parts: Any) -> _Operation:
+        *head, value, doc = parts
+        return _Operation(
+            self.procedure(meta, None, *head, (doc, (tree.Return(value, value.span),)))
+        )
 
     def property_declaration(
         self,
@@ -554,7 +577,28 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
             "stops" in clauses,
             tuple(part for part in parts if isinstance(part, tree.FunctionDeclaration)),
             tuple(part for part in parts if isinstance(part, tree.ProcedureDeclaration)),
+            operations=tuple(part.declaration for part in parts if isinstance(part, _Operation)),
         )
+
+    def service(self, meta: Meta, name: tree.Name, *parts: object) -> tree.RoleDeclaration:
+        role = self.role(meta, name, *parts)
+        variables = (
+            replace(v, kind="durable") if v.kind == "volatile" else v for v in role.variables
+        )
+        return replace(
+            role, single=True, never_crashes=True, service=True, variables=tuple(variables)
+        )
+
+    def library_service(
+        self, meta: Meta, name: tree.Name, library: tree.Name, *parts: Any
+    ) -> tree.RoleDeclaration:
+        *types, doc = parts
+        span = self._span(meta)
+        # `bucket.instantiated` replaces this variable, which keeps the types until then.
+        held = tree.VariableDeclaration(
+            "durable", library, tree.TupleType(tuple(types), span), None, None, span
+        )
+        return replace(self.service(meta, name, doc, held), library=library)
 
     def sequential_object(
         self, meta: Meta, name: tree.Name, *parts: object
@@ -612,10 +656,28 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         )
 
     def handler(
-        self, meta: Meta, event: tree.Event, guard: tree.Expression | None, block: Body
+        self,
+        meta: Meta,
+        asynchronous: Token | None,
+        event: tree.Event,
+        keys: tuple[tree.Name, ...] | None,
+        guard: tree.Expression | None,
+        later_keys: tuple[tree.Name, ...] | None,
+        block: Body,
     ) -> tree.Handler:
-        doc, body = block
-        return tree.Handler(event, guard, body, doc, self._span(meta))
+        (doc, body), keys = block, (*(keys or ()), *(later_keys or ()))
+        return tree.Handler(
+            event, guard, body, doc, self._span(meta), asynchronous is not None, keys
+        )
+
+    def task_keys(self, meta: Meta, *names: tree.Name) -> tuple[tree.Name, ...]:
+        return names
+
+    def periodic(self, meta: Meta, low: Token, high: Token | None, block: Body) -> tree.Handler:
+        (doc, body), span = block, self._span(meta)
+        head = span.to(self._span(high or low))
+        event = tree.Event("every", None, (), None, None, head, (int(low), int(high or low)))
+        return tree.Handler(event, None, body, doc, span, asynchronous=True)
 
     def on_message(
         self,
@@ -728,6 +790,23 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
     def linearize(self, meta: Meta, operation: tree.Expression | None) -> tree.Linearize:
         return tree.Linearize(operation, self._span(meta))
 
+    def await_statement(self, meta: Meta, value: tree.AwaitExpression) -> tree.Await:
+        return tree.Await(value, self._span(meta))
+
+    def return_statement(self, meta: Meta, value: tree.Expression | None) -> tree.Return:
+        return tree.Return(value, self._span(meta))
+
+    def jump(self, meta: Meta, word: Token) -> tree.Jump:
+        return tree.Jump(str(word), self._span(meta))
+
+    def while_statement(self, meta: Meta, condition: tree.Expression, block: Body) -> tree.While:
+        return tree.While(condition, block[1], self._span(meta))
+
+    def try_statement(
+        self, meta: Meta, block: Body, exception: tree.Name | None, otherwise: Body
+    ) -> tree.Try:
+        return tree.Try(block[1], exception, otherwise[1], self._span(meta))
+
     def perform(
         self, meta: Meta, name: tree.Name, arguments: tuple[tree.Expression, ...]
     ) -> tree.Perform:
@@ -827,6 +906,11 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         event = next((part for part in parts if isinstance(part, tree.Message)), None)
         sender = next((part for part in parts if isinstance(part, tree.Name)), None)
         return tree.GivenStep(node, kind, event, sender, self._span(meta))
+
+    def given_call(
+        self, meta: Meta, node: tree.Name, service: tree.Name, call: tree.Message, word: tree.Name
+    ) -> tree.GivenStep:
+        return tree.GivenStep(node, word.text, call, None, self._span(meta), service)
 
     def open_steps(self, meta: Meta, dots: Token, *nodes: tree.Name | None) -> tree.OpenSteps:
         return tree.OpenSteps(present(nodes), self._span(meta))
@@ -1059,6 +1143,14 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         binders = tuple(_binders(parts, unpack=False))
         condition: tree.Expression = parts[-1]  # type: ignore[assignment]  # the grammar's order
         return tree.Comprehension(binders, condition, self._span(meta))
+
+    def awaited(
+        self, meta: Meta, call: tree.Expression, until: Token | None
+    ) -> tree.AwaitExpression:
+        return tree.AwaitExpression(call, until is not None, self._span(meta))
+
+    def fresh(self, meta: Meta, type: tree.Name) -> tree.FreshExpression:
+        return tree.FreshExpression(type, self._span(meta))
 
     def ask(self, meta: Meta, question: tree.Message) -> tree.AskExpression:
         return tree.AskExpression(question.name, question.arguments, self._span(meta))

@@ -32,6 +32,7 @@ from lark.lark import PostLex
 from accordant.syntax.words import (
     DECLARATION_WORDS,
     ROLE_WORDS,
+    TASK_WORDS,
     can_be_name,
     is_name_here,
     nearest,
@@ -62,7 +63,7 @@ class Problem(StrEnum):
 
 CLOSING = {"LPAR": "RPAR", "LSQB": "RSQB", "LBRACE": "RBRACE"}
 
-BLOCKS = ["role", "scenario", "object"]
+BLOCKS = ["role", "scenario", "object", "service"]
 """First words of the declarations that have lines of their own in them."""
 
 FLAT = ["protocol", *(word for word in DECLARATION_WORDS if word not in BLOCKS)]
@@ -81,10 +82,11 @@ _UNFINISHED = _CONNECTIVES | frozenset(
 """What no line can end with."""
 
 _CLAUSES = {"ON": {"FROM", "WHEN"}, "PICK": {"WHERE"}, "CLEAR": {"WHERE"}, "SEND": {"TO"}}
+_CLAUSES |= {"ASYNC": {"FROM", "WHEN", "BY"}}
 """By what a line begins with, the words that go on with it."""
 
-_OPENERS = frozenset([*DECLARATION_WORDS, *ROLE_WORDS, "if", "for"])
-_IN_FIRST_COLUMN = frozenset(["network", "clocks", "object", "linearizable"])
+_OPENERS = frozenset([*DECLARATION_WORDS, *ROLE_WORDS, "if", "for"]) - {*TASK_WORDS}
+_IN_FIRST_COLUMN = frozenset(["network", "clocks", "object", "linearizable", "service"])
 """Openers that are common names elsewhere, so that a continued line may begin with one."""
 
 

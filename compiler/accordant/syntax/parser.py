@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import re
 from functools import cache, lru_cache
+from importlib.resources import files
 from pathlib import Path
 from typing import Final
 
@@ -19,6 +20,7 @@ from lark import Lark, Token, Tree
 from accordant.diagnostics import Code, Diagnostic, Diagnostics, Source, Span, SpecError
 from accordant.syntax import tree
 from accordant.syntax.automaton import END, Automaton
+from accordant.syntax.bucket import with_buckets
 from accordant.syntax.builder import build, span_at
 from accordant.syntax.indentation import Problem
 from accordant.syntax.parser_cache import load_parser, table_directories
@@ -123,7 +125,17 @@ def read(source: Source, diagnostics: Diagnostics) -> tuple[tree.Protocol | None
             "move parts of it into a `definition`",
         )
         return None, []
-    return build(parsed, source), tokens
+    protocol = build(parsed, source)
+    return protocol and with_buckets(protocol, _bucket), tokens
+
+
+@cache
+def _bucket() -> tree.Protocol:
+    """Return the library's declaration of `Bucket`."""
+    text = files(__package__).joinpath("bucket.accord").read_text("utf-8")
+    protocol = parse(Source("bucket.accord", text), Diagnostics())
+    assert protocol is not None
+    return protocol
 
 
 def keywords(source: Source, offset: int) -> tuple[str, ...]:

@@ -27,6 +27,7 @@ from accordant.syntax.words import (
     assigns_keyword,
     begins_lambda,
     can_be_name,
+    colon_before_result,
     colon_before_role,
     is_name_here,
     opens_comprehension,
@@ -37,10 +38,15 @@ MISTAKE = "MISTAKE"
 MISTAKEN = {
     "ROLE": "MISTAKEN_ROLE",
     "OBJECT": "MISTAKEN_ROLE",
+    "SERVICE": "MISTAKEN_ROLE",
     "SCENARIO": "MISTAKEN_SCENARIO",
     "STATE": "MISTAKEN_STATE",
     "ON": "MISTAKEN_HANDLER",
     "PROCEDURE": "MISTAKEN_HANDLER",
+    "OPERATION": "MISTAKEN_HANDLER",
+    "ASYNC": "MISTAKEN_HANDLER",
+    "EVERY": "MISTAKEN_HANDLER",
+    "WHILE": "MISTAKEN_HANDLER",
     "IF": "MISTAKEN_IF",
     "ELIF": "MISTAKEN_ELIF",
     "ELSE": "MISTAKEN_ELSE",
@@ -151,6 +157,13 @@ class _Mender:
             kind = "_KEYWORD_EQUAL"
         elif kind == "COLON" and colon_before_role(self.tokens, index):
             kind = "_SENDER_COLON"
+        elif (
+            kind == "COLON"
+            and self.tokens[index - 1].type == "RPAR"
+            and self.automaton.accepts(stack, "_RESULT_COLON")
+            and colon_before_result(self.tokens, index)
+        ):
+            kind = "_RESULT_COLON"
         elif (
             kind != "NAME"
             and can_be_name(token)

@@ -253,6 +253,21 @@ class AskExpression(Struct, frozen=True):
     span: Span
 
 
+class AwaitExpression(Struct, frozen=True):
+    """`await S.f(a)`, `await p(a)` or `await sleep(a, b)`; `repeated` is `until answered`."""
+
+    call: Expression
+    repeated: bool
+    span: Span
+
+
+class FreshExpression(Struct, frozen=True):
+    """`fresh T`."""
+
+    type: Name
+    span: Span
+
+
 class UnaryExpression(Struct, frozen=True):
     """`not e` or `-e`."""
 
@@ -342,6 +357,8 @@ Expression: TypeAlias = Union[
     "Lambda",
     "KeywordArgument",
     "AskExpression",
+    "AwaitExpression",
+    "FreshExpression",
     "UnaryExpression",
     "BinaryExpression",
     "IsExpression",
@@ -611,7 +628,50 @@ class Perform(Struct, frozen=True):
     span: Span
 
 
+class Await(Struct, frozen=True):
+    """`await …` on a line of its own."""
+
+    value: AwaitExpression
+    span: Span
+
+
+class Return(Struct, frozen=True):
+    """`return` or `return e`."""
+
+    value: Expression | None
+    span: Span
+
+
+class Jump(Struct, frozen=True):
+    """`break` or `continue`."""
+
+    word: str
+    span: Span
+
+
+class While(Struct, frozen=True):
+    """`while e:`."""
+
+    condition: Expression
+    body: tuple[Statement, ...]
+    span: Span
+
+
+class Try(Struct, frozen=True):
+    """`try:` with its body, and `except Unknown:` with `otherwise`."""
+
+    body: tuple[Statement, ...]
+    exception: Name | None
+    otherwise: tuple[Statement, ...]
+    span: Span
+
+
 Statement: TypeAlias = Union[
+    "Await",
+    "Return",
+    "Jump",
+    "While",
+    "Try",
     "Perform",
     "Assign",
     "Clear",
@@ -772,13 +832,18 @@ class FunctionDeclaration(Struct, frozen=True):
 
 
 class ProcedureDeclaration(Struct, frozen=True):
-    """`procedure p(a: A):` and its body."""
+    """`procedure p(a: A):` and its body, also with `async`; or an `operation` of a service.
+
+    The body of `operation f(a: A): B = e` is `return e`.
+    """
 
     name: Name
     parameters: tuple[Parameter, ...]
     body: tuple[Statement, ...]
     doc: str | None
     span: Span
+    result: TypeExpression | None = None
+    asynchronous: bool = False
 
 
 StepKind: TypeAlias = Literal["inductive", "meanwhile", "choose", "always", "shrinks", "never"]
@@ -850,7 +915,7 @@ class Event(Struct, frozen=True):
 
     `kind` is `message`, `request`, `timeout`, `start` or `recover`. `name` is None for the
     last two. `patterns` bind the fields; `sender` is the name after `from` (messages only),
-    with its role where one is written (`from n: R`).
+    with its role where one is written (`from n: R`). The kind `every` has only a `delay`.
     """
 
     kind: str
@@ -859,16 +924,19 @@ class Event(Struct, frozen=True):
     sender: Name | None
     sender_role: Name | None
     span: Span
+    delay: tuple[int, int] | None = None
 
 
 class Handler(Struct, frozen=True):
-    """`on … when …:` and its body."""
+    """`on … when …:` and its body. `async on` and `every` are `asynchronous`, `by` has `keys`."""
 
     event: Event
     guard: Expression | None
     body: tuple[Statement, ...]
     doc: str | None
     span: Span
+    asynchronous: bool = False
+    keys: tuple[Name, ...] = ()
 
 
 class StateDeclaration(Struct, frozen=True):
@@ -886,7 +954,8 @@ class RoleDeclaration(Struct, frozen=True):
 
     `durable_state` is the span of the line `durable state`, if there is one: the role's
     present state then survives a crash. With `sequential` it is `object O:`, which has the body of
-    a role.
+    a role. So has a `service`, which is single and never crashes. `library` is the name in
+    `service S: Bucket of K to V`; if that is known, the variables and operations are filled in.
     """
 
     name: Name
@@ -903,6 +972,9 @@ class RoleDeclaration(Struct, frozen=True):
     functions: tuple[FunctionDeclaration, ...] = ()
     procedures: tuple[ProcedureDeclaration, ...] = ()
     sequential: bool = False
+    service: bool = False
+    operations: tuple[ProcedureDeclaration, ...] = ()
+    library: Name | None = None
 
 
 # --- scenarios -------------------------------------------------------------------------
@@ -930,7 +1002,8 @@ class GivenStep(Struct, frozen=True):
 
     Or `n: forge M(a)`: the faulty node `n` sends what it likes.
     `kind` is `message` or the word before the event. `event` is None for the last three; without
-    arguments it may have any values.
+    arguments it may have any values. `n: S.f(a) answered` has a `service`, and its last word is
+    `kind`.
     """
 
     node: Name
@@ -938,6 +1011,7 @@ class GivenStep(Struct, frozen=True):
     event: Message | None
     sender: Name | None
     span: Span
+    service: Name | None = None
 
 
 class OpenSteps(Struct, frozen=True):
@@ -1049,3 +1123,4 @@ class Protocol(Struct, frozen=True):
     migrations: tuple[Migration, ...] = ()
     upgrade_invariants: tuple[PropertyDeclaration, ...] = ()
     previous: tuple[Previous, ...] = ()
+    call_type: str | None = None  # the checker declares it for a spec with services

@@ -5,9 +5,9 @@ good names (`value`, `state`, `from`, `request`, `output` …) and a spec may us
 a name wherever the grammar has no place for the keyword, and, where it has a place for both,
 wherever what follows shows it to be a name. Only `RESERVED` words are never names.
 
-Two marks have two readings that a parser with one token of lookahead cannot tell apart; the
-choice between them is made here, by looking further ahead: `{` of a comprehension, and `:`
-before the sender's role in `on M from n: Role:`.
+Some marks have two readings that a parser with one token of lookahead cannot tell apart; the
+choice between them is made here, by looking further ahead: `{` of a comprehension, `:` before the
+sender's role in `on M from n: Role:`, and `:` before the result in `operation f(): T:`.
 """
 
 from __future__ import annotations
@@ -34,12 +34,13 @@ RESERVED = words(
 DECLARATION_WORDS = words(
     "opaque ordered counter enum record message request output ask parameter quorum "
     "byzantine fact definition ghost safety invariant possible eventually role scenario assume "
-    "function const import union network clocks object linearizable"
+    "function const import union network clocks object linearizable service"
 )
-ROLE_WORDS = words("durable const ghost timer state on function procedure")
+TASK_WORDS = words("async every operation")
+ROLE_WORDS = (*words("durable const ghost timer state on function procedure"), *TASK_WORDS)
 STATEMENT_WORDS = words(
     "if elif else for let clear send reply broadcast become output pick arm disarm require assert "
-    "assume unreachable match case pass linearize"
+    "assume unreachable match case pass linearize await return while break continue try"
 )
 KEYWORDS = frozenset(
     re.findall(r'"([a-z]+)"', files(__package__).joinpath("grammar.lark").read_text("utf-8"))
@@ -53,13 +54,9 @@ FUNCTIONS = (
 
 FOREIGN_WORDS = {
     **dict.fromkeys(("def", "func", "fn"), FUNCTIONS),
-    "return": "a handler has no early exit: put conditional statements in an `if`, and "
-    "preconditions after `when`; a function's value follows its `=`",
-    "while": "the only loop is `for x in s:`, over a set; to repeat until a condition holds, make "
-    "each iteration a step, triggered by a message or a timer",
-    "break": "a loop covers the whole set: filter its elements with an `if`",
-    "continue": "a loop covers the whole set: filter its elements with an `if`",
-    "foreach": "the only loop is `for x in s:`, over a set",
+    "foreach": "write `for x in s:`",
+    "finally": "a crash would skip it: repeat its statements after the call and in the `except`",
+    "raise": "only an unknown outcome raises; end the task with `return`",
     "var": "bind a local with `let x = value`; declare a node's variables in its role",
     **dict.fromkeys(("emit", "print"), "notify the application with `output O(…)`"),
     "del": "remove an element of a list with `xs := xs[:i] + xs[i + 1:]`, and entries of a map "
@@ -148,6 +145,9 @@ _NOT_IN_OPERANDS = frozenset(
     words("NOT FORALL EXISTS EQUAL UNEQUAL LESS AT_MOST MORE AT_LEAST IN IS INCLUDES")
 )
 
+_CONTROL = frozenset(words("RETURN WHILE BREAK CONTINUE"))
+_ASSIGNMENTS = frozenset(words("ASSIGN ADD REMOVE"))
+
 _BRACKETS = {"LPAR": 1, "LSQB": 1, "LBRACE": 1, "RPAR": -1, "RSQB": -1, "RBRACE": -1}
 
 
@@ -165,6 +165,20 @@ def is_name_here(tokens: Sequence[Token], index: int) -> bool:
     follower = tokens[index + 1] if index + 1 < len(tokens) else None
     if word in RESERVED_TYPES or follower is None:
         return False
+    if word in {"FRESH", "AWAIT"}:  # a name is never followed by another on its line
+        called = index + 2 < len(tokens) and tokens[index + 2].type in {"DOT", "LPAR"}
+        named = follower.type == "NAME" or (called and can_be_name(follower))
+        return (
+            not named or follower.type in _LINKS | _INFIXES or follower.line != tokens[index].line
+        )
+    if word == "TRY":
+        return follower.type != "COLON"
+    if word in _CONTROL:
+        head = takewhile(lambda kind: kind != "COLON", _rest_of_line(tokens, index))
+        declared = follower.type == "LPAR" and ("procedure", tokens[index]) in (
+            (str(first), str(second)) for first, second in pairwise(tokens)
+        )
+        return declared or follower.type == "DOT" or not _ASSIGNMENTS.isdisjoint(head)
     if word == "LIST":
         return follower.type != "LPAR" and (not can_be_name(follower) or follower.type in _LINKS)
     if word in _EVENT_PREFIXES:
@@ -185,7 +199,7 @@ def is_name_here(tokens: Sequence[Token], index: int) -> bool:
     if word == "MATCH":
         return not can_be_name(follower) and _rest_of_line(tokens, index)[-1] != "COLON"
     if word in {"REQUIRE", "ASSERT", "ASSUME"} and follower.type == "LSQB":
-        assigns = {"ASSIGN", "ADD", "REMOVE"}.intersection(_rest_of_line(tokens, index))
+        assigns = _ASSIGNMENTS.intersection(_rest_of_line(tokens, index))
         return bool(assigns) or follower.start_pos == tokens[index].end_pos
     begins_line = index > 0 and tokens[index - 1].type in {"_NEWLINE", "_INDENT", "_DEDENT"}
     if word in _PREFIXES and not begins_line:
@@ -269,7 +283,18 @@ def colon_before_role(tokens: Sequence[Token], index: int) -> bool:
     return (
         can_be_name(around[1])
         and can_be_name(around[3])
-        and around[4].type in {"COLON", "WHEN", "_NEWLINE"}
+        and around[4].type in {"COLON", "WHEN", "BY", "_NEWLINE"}
+    )
+
+
+def colon_before_result(tokens: Sequence[Token], index: int) -> bool:
+    """Whether a type and then `:` or `=` follow the `:` at `index`, rather than a statement."""
+    rest = islice(tokens, index + 1, None)
+    type_ = list(takewhile(lambda t: can_be_name(t) or t.type in {"LPAR", "RPAR", "COMMA"}, rest))
+    depth = sum(_BRACKETS.get(token.type, 0) for token in type_)
+    end = tokens[min(index + 1 + len(type_), len(tokens) - 1)].type
+    return (
+        bool(type_) and not depth and end in {"COLON", "EQUAL"} and type_[0] not in STATEMENT_WORDS
     )
 
 

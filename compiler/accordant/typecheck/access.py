@@ -6,10 +6,12 @@ from accordant.diagnostics import Code, Label, Span
 from accordant.syntax import tree
 from accordant.typecheck import checked, clocks, lists, operations
 from accordant.typecheck.context import Context
+from accordant.typecheck.declarations import is_role, is_service
 from accordant.typecheck.error_type import ERROR, broken, failure
 from accordant.typecheck.mode import Mode
 from accordant.typecheck.python_hints import SIZE_WORDS
 from accordant.typecheck.suggestions import listing, suggest
+from accordant.typecheck.tasks.names import task_names
 from accordant.typecheck.types import (
     ListType,
     MapType,
@@ -162,6 +164,9 @@ def variable_of(
         )
         if node.field.text in place.symbols.timers.get(role.name, {}):
             help_ = f"it is a timer: with clocks, a formula can read `deadline({node.span.text})`"
+        declaration = place.symbols.declarations.names.get(role.name)
+        if is_role(declaration) and node.field.text in task_names(declaration):
+            help_ = f"it is a task: a formula can read `{node.span.text}.awaits`, and its locals"
         if help_ is None and own:
             help_ = f"{role} has {listing(own)}"
         return place.error(
@@ -172,6 +177,10 @@ def variable_of(
         )
     place.symbols.declarations.note_part(node.field, role.name)
     if place.mode is not Mode.FORMULA and not isinstance(subject, checked.SelfNode):
+        if is_service(place.symbols.declarations.names.get(role.name)):
+            help_ = f"declare an operation that returns it, and `await {role}.NAME()`"
+            message = f"code can't read a variable of the service {role}"
+            return place.error(Code.FOREIGN_VARIABLE, message, node.span, help_)
         return place.error(
             Code.FOREIGN_VARIABLE,
             f"`{variable.name}` is a variable of another node",

@@ -32,6 +32,7 @@ class Scope:
         self.forgiven: set[str] = set()
         # Names that patterns inside expressions have bound, and that are out of scope again.
         self.matched: dict[str, checked.Binding] = {}
+        self._kept: set[int] = set()
         self._aliases: dict[int, checked.Expression] = {}
 
     @contextmanager
@@ -58,7 +59,8 @@ class Scope:
     def hidden_by(self, name: str) -> tuple[Span, str] | None:
         """Return the place of what a local called `name` would hide, and what it is."""
         first = self.find(name)
-        return (first.span, "bound here") if first is not None else self._outer(name)
+        hides = first is not None and first.number not in self._kept
+        return (first.span, "bound here") if first and hides else self._outer(name)
 
     def bind(self, name: tree.Name, type_: Type, diagnostics: Diagnostics) -> checked.Binding:
         """Bind a name, and report it if it hides one that the same file declares."""
@@ -91,6 +93,11 @@ class Scope:
     def reopen(self, binding: checked.Binding) -> None:
         """Let a name that was bound in a closed frame be known again."""
         self._frames[-1][binding.name] = binding
+
+    def keep(self, binding: checked.Binding) -> None:
+        """Let a name of a `try` be known after it, until the spec binds that name again."""
+        self.reopen(binding)
+        self._kept.add(binding.number)
 
     def alias(self, name: tree.Name, value: checked.Expression, diagnostics: Diagnostics) -> None:
         """Bind a name that stands for an expression, until it is forgotten or settled."""

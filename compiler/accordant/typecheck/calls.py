@@ -21,7 +21,7 @@ from accordant.typecheck import (
     walk,
 )
 from accordant.typecheck.context import Context
-from accordant.typecheck.declarations import Routine, kind_of, routines_of
+from accordant.typecheck.declarations import Routine, is_service, kind_of, routines_of
 from accordant.typecheck.error_type import ERROR, broken, failure
 from accordant.typecheck.mode import Mode
 from accordant.typecheck.suggestions import suggest
@@ -57,6 +57,8 @@ def constant(
 
 def call(place: Context, node: tree.CallExpression) -> checked.Expression | None:
     """Return the call of a function; None if the name is not that of a function or procedure."""
+    if _lacks_await(place, node):
+        return _failed(place, node)
     subject = _subject(place, node)
     if node.node is not None and (subject is None or not isinstance(subject.type, RoleType)):
         return _no_method(place, node, subject)
@@ -121,6 +123,8 @@ def shared(
 
 def perform(place: Context, node: tree.Perform) -> checked.Statement | None:
     """Return the call of a procedure."""
+    if _lacks_await(place, node.call):
+        return None
     written, subject = node.call, _subject(place, node.call)
     if not isinstance(subject, checked.SelfNode):
         _no_method(place, written, subject)
@@ -143,6 +147,24 @@ def perform(place: Context, node: tree.Perform) -> checked.Statement | None:
     body = (*lets, *walk.substituted(procedure.body, names))
     found = checked.Perform(procedure, arguments, body, node.span)
     return None if _too_large(place, found, node.span) else found
+
+
+def _lacks_await(place: Context, node: tree.CallExpression) -> bool:
+    """Whether an operation, an async procedure or `sleep` is called; report it if so."""
+    declarations, name = place.symbols.declarations, node.function.text
+    if node.node is not None:
+        service = declarations.names.get(node.node.span.text)
+        found = is_service(service) and any(one.name.text == name for one in service.operations)
+    else:
+        own = place.role and declarations.routine(place.role.name, name)
+        found = isinstance(own, tree.ProcedureDeclaration) and own.asynchronous
+        found |= name == "sleep" and place.role is not None and not place.is_declared(name)
+    if found:
+        help_ = f"write `await {node.span.text}` in an `async on` handler"
+        if place.mode is Mode.FORMULA:
+            help_ = "a formula can read a service's variables, and call its `function`s"
+        place.error(Code.BAD_TASK, f"`{name}` must be awaited", node.span, help_)
+    return found
 
 
 def _subject(place: Context, node: tree.CallExpression) -> checked.Expression | None:

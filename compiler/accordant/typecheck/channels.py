@@ -28,10 +28,15 @@ def statements(body: tuple[tree.Statement, ...]) -> Iterator[tree.Statement]:
             case tree.Match(cases=cases):
                 for case in cases:
                     yield from statements(case.body)
-            case tree.For(body=inner):
+            case tree.For(body=inner) | tree.While(body=inner):
                 yield from statements(inner)
+            case tree.Try():
+                yield from statements((*statement.body, *statement.otherwise))
             case (
-                tree.Assign()
+                tree.Await()
+                | tree.Return()
+                | tree.Jump()
+                | tree.Assign()
                 | tree.Perform()
                 | tree.Clear()
                 | tree.Let()
@@ -63,10 +68,10 @@ def handlers(role: tree.RoleDeclaration) -> list[tuple[tree.Handler, tree.StateD
 
 
 def statements_of(role: tree.RoleDeclaration) -> Iterator[tree.Statement]:
-    """Yield the statements of a role's handlers and procedures."""
+    """Yield the statements of a role's handlers, procedures and operations."""
     for handler, _ in handlers(role):
         yield from statements(handler.body)
-    for procedure in role.procedures:
+    for procedure in (*role.procedures, *role.operations):
         yield from statements(procedure.body)
 
 

@@ -158,13 +158,17 @@ class Output(Placed, frozen=True):
 
 
 class Question(Placed, frozen=True):
-    """`ask q(…): T`: a question to the application; it holds no collection."""
+    """`ask q(…): T`: a question to the application; it holds no collection.
+
+    A `fresh` one stands for `fresh T`, and the driver answers it.
+    """
 
     name: str
     fields: tuple[Field, ...]
     result: Type
     doc: str | None
     span: Span
+    fresh: bool = False
 
 
 class Timer(Placed, frozen=True):
@@ -1328,17 +1332,21 @@ class Assert(Placed, frozen=True):
     @property
     def keyword(self) -> str:
         """The word that the spec uses: `unreachable` stands for an assertion of `false`."""
+        if self.span.text.startswith("pick"):  # in a step that can't be refused
+            return "a candidate for pick"
         return "unreachable" if self.span.text == "unreachable" else "assert"
 
 
 class Assume(Placed, frozen=True):
     """`assume e`: the environment lets the step happen only if the formula `condition` holds.
 
-    No code comes of it.
+    No code comes of it. An `implied` one is not in the spec, but part of the meaning of a call or
+    of `fresh`, which the driver provides.
     """
 
     condition: Expression
     span: Span
+    implied: bool = False
 
 
 class Perform(Placed, frozen=True):
@@ -1365,7 +1373,17 @@ class Linearize(Placed, frozen=True):
     span: Span
 
 
+class Control(Placed, frozen=True):
+    """A statement of sequential code; see `tasks`. A checked protocol has none."""
+
+    arguments: tuple[Expression, ...]
+    span: Span
+    body: tuple[Statement, ...] = ()
+    otherwise: tuple[Statement, ...] = ()
+
+
 Statement: TypeAlias = Union[
+    Control,
     Perform,
     Assign,
     Clear,
@@ -1460,7 +1478,7 @@ class State(Placed, frozen=True):
 class Role(Placed, frozen=True):
     """One role; `states` is empty where none are declared, else `initial_state` is one of them.
 
-    `handlers` are in source order, those in states among the others.
+    `handlers` are in source order, those in states among the others. `on_crash` assigns ghosts.
     """
 
     type: RoleType
@@ -1475,6 +1493,38 @@ class Role(Placed, frozen=True):
     doc: str | None
     span: Span
     stops: bool = False
+    service: bool = False
+    on_crash: tuple[Statement, ...] = ()
+
+
+class Task(Placed, frozen=True):
+    """An async handler that has been rewritten; see `model.calls.Task`, which has these fields."""
+
+    role: str
+    name: str
+    keys: int
+    variables: tuple[str, ...]
+    mailbox: tuple[str, ...]
+    span: Span
+
+
+class CallSite(Placed, frozen=True):
+    """An `await S.f(…)` that has been rewritten; see `model.calls.CallSite`, with these fields."""
+
+    role: str
+    task: str
+    label: str
+    service: str
+    operation: str
+    keys: int
+    call: str
+    returns: str
+    runs: str
+    answered: str
+    unknown: str
+    delayed: str | None
+    lands: str | None
+    span: Span
 
 
 class Linearizable(Placed, frozen=True):
@@ -1579,6 +1629,8 @@ class Protocol(Placed, frozen=True):
     linearizables: tuple[Linearizable, ...] = ()
     defaults: tuple[Default, ...] = ()
     previous: tuple[str, ...] = ()  # the paths of `upgrades from`, relative to the spec
+    tasks: tuple[Task, ...] = ()
+    calls: tuple[CallSite, ...] = ()
 
 
 def walk(node: object) -> Iterator[object]:

@@ -141,7 +141,7 @@ def _kind(statement: checked.Statement) -> Literal["require", "assume", "pick", 
             | checked.Linearize()
         ):
             return "effect"
-        case checked.Perform() | checked.If() | checked.Let() | checked.For():
+        case checked.Perform() | checked.If() | checked.Let() | checked.For() | checked.Control():
             return None
         case _:
             assert_never(statement)

@@ -158,6 +158,11 @@ def is_object(declaration: Declared | None) -> TypeGuard[tree.RoleDeclaration]:
     return isinstance(declaration, tree.RoleDeclaration) and declaration.sequential
 
 
+def is_service(declaration: Declared | None) -> TypeGuard[tree.RoleDeclaration]:
+    """Whether a declaration is `service S`, which counts among the roles."""
+    return isinstance(declaration, tree.RoleDeclaration) and declaration.service
+
+
 Routine = tree.FunctionDeclaration | tree.ProcedureDeclaration
 
 
@@ -202,6 +207,8 @@ def kind_of(declaration: Declared) -> str:
             return "a function" if declaration.parameters else "a shared constant"
         case tree.VariableDeclaration():
             return "a ghost variable"
+        case tree.RoleDeclaration(service=True):
+            return "a service"
         case tree.RoleDeclaration():
             return "an object" if declaration.sequential else "a role"
 
@@ -317,7 +324,8 @@ def _gather_role(role: tree.RoleDeclaration, diagnostics: Diagnostics) -> None:
     distinct((v.name for v in role.variables), "variable", diagnostics)
     distinct((t.name for t in role.timers), "timer", diagnostics)
     distinct((s.name for s in role.states), "state", diagnostics)
-    distinct((r.name for r in routines_of(role)), "a function or procedure", diagnostics)
+    routines = (*routines_of(role), *role.operations)
+    distinct((r.name for r in routines), "a function or procedure", diagnostics)
     for variable in role.variables:
         _refuse_reserved(variable.name, _ALWAYS_RESERVED | _RESERVED_FOR_VARIABLES, diagnostics)
     for timer in role.timers:

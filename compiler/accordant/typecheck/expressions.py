@@ -36,6 +36,7 @@ from accordant.typecheck.declarations import is_object, kind_of
 from accordant.typecheck.error_type import ERROR, agree, broken, failure
 from accordant.typecheck.mode import Mode
 from accordant.typecheck.suggestions import NOTHING, suggest
+from accordant.typecheck.tasks import formulas as task_formulas
 from accordant.typecheck.types import (
     BOOL,
     INT,
@@ -73,7 +74,11 @@ class Expressions(Context):
 
     def container(self, node: tree.Expression, hint: Type | None = None) -> checked.Expression:
         """Like `infer`, where a map is not used as a whole, so that any map variable may stand."""
+        if (about_tasks := task_formulas.special(self, node, hint)) is not None:
+            return about_tasks
         match node:
+            case tree.AwaitExpression() | tree.FreshExpression():
+                return self._misplaced(node)
             case tree.NameExpression():
                 return self._name(node, hint)
             case tree.BoolLiteral(value=value):
@@ -169,6 +174,16 @@ class Expressions(Context):
                 )
             case _:
                 assert_never(node)
+
+    def needs_context(self, node: tree.Expression) -> bool:
+        """Whether the type of an expression depends on what stands around it."""
+        return task_formulas.is_label(self, node) or Context.needs_context(self, node)
+
+    def _misplaced(self, node: tree.AwaitExpression | tree.FreshExpression) -> checked.Expression:
+        word = "await" if isinstance(node, tree.AwaitExpression) else "fresh"
+        help_ = f"first write `let value = {node.span.text}`"
+        help_ += " in an `async on` handler" if word == "await" else " in a handler"
+        return self.error(Code.BAD_TASK, f"`{word}` is not allowed here", node.span, help_)
 
     def condition(self, node: tree.Expression) -> checked.Expression:
         """Return a condition of code; its matches bind names in the present scope."""

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from accordant.diagnostics import Code, Label, Span
 from accordant.syntax import tree
 from accordant.typecheck import checked
+from accordant.typecheck.bindings import Scope
 from accordant.typecheck.channels import handlers
 from accordant.typecheck.choices import check_choices
 from accordant.typecheck.context import all_of
@@ -23,7 +24,10 @@ from accordant.typecheck.neighbours import check_handler_counting
 from accordant.typecheck.statements import Statements
 from accordant.typecheck.suggestions import listing, snake_case
 from accordant.typecheck.symbols import Symbols
-from accordant.typecheck.types import RoleType, Type
+from accordant.typecheck.tasks import control
+from accordant.typecheck.tasks.names import numbered, task_names
+from accordant.typecheck.tasks.statements import Sequential
+from accordant.typecheck.types import RoleType, Type, has_collection
 from accordant.typecheck.walk import all_statements
 
 _OTHER_EVENTS = {
@@ -56,6 +60,37 @@ def role_handlers(
     return tuple(found)
 
 
+def finished(
+    scope: Scope,
+    symbols: Symbols,
+    guard: checked.Expression | None,
+    body: tuple[checked.Statement, ...],
+    written: tuple[checked.Statement, ...],
+) -> tuple[checked.Statement, ...]:
+    """Apply the rules for one step to a body; of it, the spec has `written` these statements."""
+    check_choices(guard, written, symbols.diagnostics)
+    check_extremes(guard, body, symbols.diagnostics)
+    if symbols.declarations.protocol.clocks:
+        check_timers(body, symbols.diagnostics)
+    body = resolve_loops(body, scope, symbols.diagnostics)
+    check_handler_counting(guard, body, symbols.diagnostics)
+    return body
+
+
+def _key(code: Expressions, name: tree.Name) -> checked.Binding | None:
+    """Return what a name after `by` means."""
+    key = code.scope.find(name.text)
+    if key is None:
+        help_ = "name a field or the sender, as in `async on request Put(key, value) by key:`"
+        code.error(Code.BAD_TASK, f"the event does not bind `{name.text}`", name.span, help_)
+    elif has_collection(key.type):
+        help_ = "use a field without lists, sets and maps, such as an `opaque` identifier"
+        code.error(Code.BAD_TASK, f"a task's key can't be of type {key.type}", name.span, help_)
+    else:
+        code.symbols.declarations.uses.note(name, key.span)
+    return key
+
+
 def handler_names(
     events: list[tuple[tree.Event, tree.StateDeclaration | None]],
 ) -> list[str]:
@@ -82,6 +117,8 @@ def _base_name(event: tree.Event) -> str:
     match event.kind:
         case "message":
             return f"on_{name}"
+        case "every":
+            return "every"
         case "start" | "recover":
             return f"on_{event.kind}"
         case kind:
@@ -100,7 +137,10 @@ class _HandlerCheck:
         self, node: tree.Handler, state: tree.StateDeclaration | None, name: str
     ) -> checked.Handler | None:
         code = Expressions(self.symbols, self.symbols.scope(self.type), Mode.CODE, self.type)
-        event = self._event(code, node.event)
+        diagnostics = self.symbols.diagnostics
+        mark, event = len(diagnostics.items), self._event(code, node.event)
+        keys = [key for name in node.keys if (key := _key(code, name)) is not None]
+        values = tuple(code.scope.value_of(key, key.span) for key in keys)
         if node.guard is not None:
             self.tests.append(code.asking(True).condition(node.guard))
         guard = all_of(self.tests) if self.tests else None
@@ -108,13 +148,18 @@ class _HandlerCheck:
         reply_to = sender
         if event is None and node.event.kind == "message":
             reply_to = code.scope.anonymous("_", ERROR, node.event.span)
-        body = Statements(self.symbols, self.type, code, reply_to, event=event).block(node.body)
-        check_choices(guard, body, self.symbols.diagnostics)
-        check_extremes(guard, body, self.symbols.diagnostics)
-        if self.symbols.declarations.protocol.clocks:
-            check_timers(body, self.symbols.diagnostics)
-        body = resolve_loops(body, code.scope, self.symbols.diagnostics)
-        check_handler_counting(guard, body, self.symbols.diagnostics)
+        kind = Sequential if node.asynchronous else Statements
+        body = kind(self.symbols, self.type, code, reply_to, event=event).block(node.body)
+        if not node.asynchronous and not control.controls(body):
+            body = finished(code.scope, self.symbols, guard, body, body)
+        elif len(diagnostics.items) > mark:
+            body = (control.Broken((), node.span),)
+        elif node.asynchronous:
+            task = next(task for task, own in task_names(self.role).items() if own is node)
+            periodic = node.event.kind == "every"
+            body = (
+                control.Task(values, node.span, body, name=task, keys=(*keys,), periodic=periodic),
+            )
         if event is None:
             return None
         return checked.Handler(
@@ -131,6 +176,8 @@ class _HandlerCheck:
         """Return the event; its patterns are bound in the scope of `code`."""
         name = node.name
         match node.kind, name:
+            case "every", _:
+                return self._every(node)
             case "start", _:
                 return checked.StartEvent()
             case "recover", _:
@@ -167,6 +214,17 @@ class _HandlerCheck:
                 return checked.TimeoutEvent(timer, patterns)
             case kind, _:
                 raise ValueError(f"no such event: {kind} {name}")
+
+    def _every(self, node: tree.Event) -> checked.Event:
+        assert node.delay is not None
+        if node.delay[0] > node.delay[1]:
+            help_ = "both are milliseconds, and the minimum comes first"
+            message = f"`{node.span.text}` is not a range of delays"
+            self.symbols.diagnostics.error(Code.BAD_DELAY, message, node.span, help_)
+        timers = self.symbols.timers[self.type.name]
+        name, doc = numbered("every", timers), f"`{node.span.text}` starts its task."
+        timers[name] = checked.Timer(name, self.type, (), node.delay, doc, node.span)
+        return checked.TimeoutEvent(timers[name], ())
 
     def _message(
         self, code: Expressions, node: tree.Event, name: tree.Name
@@ -332,7 +390,7 @@ def _report_unreachable(
                 "put this one first, or give the other a `when`",
                 (Label(found[min(earlier)].span, "this one comes first"),),
             )
-        if _accepts_all(handler):
+        if accepts_all(handler):
             certain.setdefault((key, handler.state), number)
         first_only = isinstance(handler.event, checked.StartEvent) or (
             isinstance(handler.event, checked.RecoverEvent) and role.durable_state is None
@@ -360,9 +418,9 @@ def _event_key(event: checked.Event) -> object:
             return "recover"
 
 
-def _accepts_all(handler: checked.Handler) -> bool:
+def accepts_all(handler: checked.Handler) -> bool:
     """Whether a handler takes its event whatever the node's variables are."""
     return handler.guard is None and not any(
-        isinstance(statement, checked.Require | checked.PickFrom | checked.PickAbove)
+        isinstance(statement, checked.Require | checked.PickFrom | checked.PickAbove | control.Task)
         for statement in all_statements(handler.body)
     )

@@ -37,6 +37,9 @@ from accordant.typecheck.stalled_timers import report_stalled_timers
 from accordant.typecheck.starvation import report_starvation
 from accordant.typecheck.suggestions import listing
 from accordant.typecheck.symbols import Symbols
+from accordant.typecheck.tasks.names import with_call_type
+from accordant.typecheck.tasks.rules import check_declarations, check_fresh
+from accordant.typecheck.tasks.whole import Rewrite
 from accordant.typecheck.temporal import check_handlers, check_history
 from accordant.typecheck.time_bounds import check_bounds
 from accordant.typecheck.types import (
@@ -81,12 +84,12 @@ def survey(
     """
     unresolved = Diagnostics()
     resolved = resolve(protocol, source, unresolved, known)
-    protocol = resolved.protocol
+    protocol = with_call_type(resolved.protocol)
     final = _ProtocolCheck(protocol, source, None)
     result = final.run()
     if not final.diagnostics.has_errors:  # else nothing more would be found
         final = _ProtocolCheck(protocol, source, final.symbols.traffic)
-        result = final.run()
+        result = final.run(result)
     found = unresolved if unresolved.has_errors else final.diagnostics  # others follow from these
     final.declarations.files = resolved.files
     result = replace(result, imports=tuple(resolved.files))
@@ -96,6 +99,7 @@ def survey(
         check_handlers(result, found)
         check_bounds(result, found)
         objects.check_marked(result, found)
+        check_fresh(result, found)
     diagnostics.items.extend(found.sorted())
     if found.has_errors:
         return None, final.declarations
@@ -125,7 +129,7 @@ def vocabulary(
 
     Types, functions and definitions are those of `protocol`; all else is taken from `known`.
     """
-    check = _ProtocolCheck(protocol, known.source, Traffic())
+    check = _ProtocolCheck(with_call_type(protocol), known.source, Traffic())
     symbols = check.symbols
     symbols.messages = {one.name: one for one in known.messages}
     symbols.requests = {one.name: one for one in known.requests}
@@ -178,8 +182,12 @@ class _ProtocolCheck:
         """Check a property that need not be one of the spec's."""
         return self._property(declaration)
 
-    def run(self) -> checked.Protocol:
-        """Check everything; the result means something only if no error was recorded."""
+    def run(self, earlier: checked.Protocol | None = None) -> checked.Protocol:
+        """Check everything; the result means something only if no error was recorded.
+
+        The `earlier` pass has found the variables of tasks, which formulas can read.
+        """
+        check_declarations(self.declarations, self.diagnostics)
         named = self._types()
         network = links.network(self.protocol, self.diagnostics)
         self._signatures(network)
@@ -189,13 +197,18 @@ class _ProtocolCheck:
             self._role_parts(role)
         self.symbols.claims += objects.claims(self.symbols)
         ghosts = self._ghosts()
+        if earlier is not None:
+            self.symbols.ghosts |= {v.name: v for v in earlier.ghosts if v not in ghosts}
+            for known in earlier.roles:
+                own = self.symbols.variables[known.type.name]
+                own |= {v.name: v for v in known.variables if v.name not in own}
         parameters = self._parameters()
         quorums = self._quorums()
         byzantine = [most_faulty(self.symbols, d) for d in self.declarations.byzantine.values()]
         for declaration in self.declarations.names.values():
             if isinstance(declaration, tree.DefinitionDeclaration):
                 self._definition(declaration, declaration.name.span)
-        roles = tuple(self._role(role) for role in self.declarations.roles())
+        rewrite = Rewrite(self.symbols, [self._role(role) for role in self.declarations.roles()])
         specifications = tuple(map(self._object, sequential))
         properties = [
             self._property(p)
@@ -227,7 +240,7 @@ class _ProtocolCheck:
             facts=tuple(p for p in properties if p.kind == "fact"),
             definitions=definitions,
             ghosts=ghosts,
-            roles=roles,
+            roles=rewrite.roles,
             properties=tuple(p for p in properties if p.kind not in ("fact", "assume")),
             docs=self._docs(),
             span=self.protocol.span,
@@ -245,7 +258,7 @@ class _ProtocolCheck:
         )
         # Cycles would wait for the collector.
         del self.symbols.definition, self.symbols.routine, self.symbols.default
-        return result
+        return rewrite.added_to(result)
 
     # --- types and signatures ---
 
@@ -542,6 +555,7 @@ class _ProtocolCheck:
             doc=role.doc,
             span=role.span,
             stops=role.stops,
+            service=role.service,
         )
 
     def _object(self, declaration: tree.RoleDeclaration) -> checked.Role:

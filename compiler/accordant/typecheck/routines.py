@@ -18,6 +18,7 @@ from accordant.typecheck.mode import Mode
 from accordant.typecheck.resolve import mentions_quorum
 from accordant.typecheck.statements import Statements
 from accordant.typecheck.symbols import Symbols
+from accordant.typecheck.tasks.statements import Sequential, result_type
 from accordant.typecheck.types import RoleType
 
 _CHOICES = {tree.Require: "require", tree.Pick: "pick", tree.Assume: "assume"}
@@ -130,7 +131,7 @@ class Routines:
             ("ask", n.span) for n in nodes(declaration) if isinstance(n, tree.AskExpression)
         ]
         for word, span in choices:
-            if word is not None:
+            if word is not None and not (word == "pick" and declaration.asynchronous):
                 code.error(
                     Code.NOT_EXECUTABLE,
                     f"`{word}` is not allowed in a procedure",
@@ -146,7 +147,11 @@ class Routines:
                     "pass the node as a parameter, and write `send … to n`",
                 )
         nobody = code.scope.anonymous("_", ERROR, declaration.span)
-        body = Statements(symbols, role, code, nobody).block(declaration.body)
-        body = resolve_loops(body, code.scope, symbols.diagnostics)
+        if declaration.asynchronous:
+            result = result_type(symbols, declaration)
+            body = Sequential(symbols, role, code, nobody, result=result).block(declaration.body)
+        else:
+            body = Statements(symbols, role, code, nobody).block(declaration.body)
+            body = resolve_loops(body, code.scope, symbols.diagnostics)
         name = declaration.name.text
         return checked.Procedure(name, parameters, body, declaration.doc, declaration.span)

@@ -212,6 +212,8 @@ class _ScenarioCheck:
         node = self._node(item.node)
         sender = None if item.sender is None else self._node(item.sender)
         role = ERROR if node is None else node.type
+        if item.service is not None:
+            return node and self._call(item, node)
         if item.event is None:
             if isinstance(role, RoleType):
                 self._require_event(item, role)
@@ -238,6 +240,35 @@ class _ScenarioCheck:
             self._require_handler(item, event, role, sender)
         values = self._values(item.event, event)
         return checked.GivenStep(node, event, values, sender, item.span, forged)
+
+    def _call(self, item: tree.GivenStep, node: checked.Binding) -> checked.GivenStep | None:
+        """Return `n: S.f(a) runs`, or another event of a call that `n` has made."""
+        assert item.service is not None
+        assert item.event is not None
+        label, symbols = f"{item.service.text}.{item.event.name.text}", self.symbols
+        own = {call.label: call for call in symbols.calls if call.role == str(node.type)}
+        if label not in own:
+            if not symbols.diagnostics.has_errors:
+                help_ = f"its calls are {listing(own)}" if own else "name the node that calls"
+                self._error(f"no task of {node.type} awaits {label}", item.span, help_)
+            return None
+        call = own[label]
+        events = {"runs": call.runs, "answered": call.answered, "unknown": call.unknown}
+        if call.delayed and call.lands:
+            events |= {"delayed": call.delayed, "lands": call.lands}
+        if item.kind not in events:
+            help_ = f"end the line with one of {listing(events)}"
+            self._error(f"`{item.kind}` is no event of this call", item.span, help_)
+            return None
+        fields = symbols.call_requests[call.unknown].fields[call.keys :]
+        signature = checked.Request(label, fields, (), None, call.span)
+        request, keys = symbols.call_requests[events[item.kind]], (None,) * call.keys
+        caller = checked.Local(node, item.span)
+        first = {"runs": (caller, *keys), "delayed": (None, caller, *keys), "lands": (None,)}
+        values = (*first.get(item.kind, keys), *self._values(item.event, signature))
+        values += (None,) * (len(request.fields) - len(values))
+        at = self._node(item.service) if item.kind in first else node
+        return at and checked.GivenStep(at, request, values, None, item.span)
 
     def _require_faults(
         self,
@@ -268,7 +299,7 @@ class _ScenarioCheck:
         if item.kind == "crash":
             if declaration.never_crashes:
                 self._error(f"{role} never crashes", item.span, "remove the step", label)
-        elif not any(handler.event.kind == item.kind for handler, _ in handlers(declaration)):
+        elif not any(own.event.kind in (item.kind, "every") for own, _ in handlers(declaration)):
             self._error(
                 f"{role} has no handler `on {item.kind}`, so this is not a step",
                 item.span,
@@ -285,6 +316,8 @@ class _ScenarioCheck:
     ) -> None:
         declaration = self.symbols.declarations.names[role.name]
         assert isinstance(declaration, tree.RoleDeclaration)
+        if item.kind == "timeout" and all(t.name.text != event.name for t in declaration.timers):
+            return  # of `every` or `sleep`
         if not any(
             handler.event.kind == item.kind
             and handler.event.name is not None

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass, replace
 from typing import assert_never
+
+from msgspec import structs
 
 from accordant.diagnostics import Code, Label, Span
 from accordant.syntax import tree
@@ -19,15 +22,18 @@ from accordant.typecheck import (
     walk,
 )
 from accordant.typecheck.channels import statements
+from accordant.typecheck.declarations import is_service
 from accordant.typecheck.error_type import ERROR, broken, failure
 from accordant.typecheck.expressions import Expressions
 from accordant.typecheck.mentions import nodes
 from accordant.typecheck.suggestions import suggest
 from accordant.typecheck.symbols import Symbols
+from accordant.typecheck.tasks import control
 from accordant.typecheck.types import (
     BOOL,
     EnumType,
     ListType,
+    OpaqueType,
     OptionType,
     RecordType,
     RoleType,
@@ -51,6 +57,7 @@ class Statements:
     sender: checked.Binding | None
     ghostly: bool = False
     event: checked.Event | None = None
+    parallel: bool = False  # in a `for` that does not await
 
     def block(self, body: tuple[tree.Statement, ...]) -> tuple[checked.Statement, ...]:
         """Return a block's statements; the names it binds are forgotten at its end."""
@@ -75,6 +82,12 @@ class Statements:
         """Return a statement, or None where a mistake leaves nothing of it."""
         node = assignments.desugared(self.code, node)
         match node:
+            case tree.Await() | tree.Return() | tree.Jump() | tree.While() | tree.Try():
+                return self._misplaced(node)
+            case tree.Let(value=tree.FreshExpression() as value):
+                return self._fresh(node, value)
+            case tree.Assign(value=tree.FreshExpression()):
+                return self.by_way_of_let(node)
             case tree.Assign():
                 return assignments.assign(self.code, node)
             case tree.Perform():
@@ -125,6 +138,43 @@ class Statements:
                 return operations.linearize(self.code.as_formula(), node, self.event)
             case _:
                 assert_never(node)
+
+    def _misplaced(self, node: tree.Statement) -> checked.Statement:
+        """Report a statement of sequential code."""
+        word = re.findall(r"\w+", node.span.text)[0]
+        message = f"`{word}` is allowed only in an async handler or procedure"
+        help_ = "write `async on …` or `async procedure`"
+        if isinstance(node, tree.Jump) or self.parallel:
+            message = f"`{word}` is allowed only in a loop that awaits"
+            help_ = "a `for` without `await` covers all elements at once: filter them with an `if`"
+            help_ += ", or find one with `any` and `pick`"
+        elif word == "return":
+            help_ = "a plain handler has no early exit: use `if` and `else`, or " + help_
+        self.code.error(Code.BAD_TASK, message, node.span, help_)
+        return control.Broken((), node.span)
+
+    def _fresh(self, node: tree.Let, value: tree.FreshExpression) -> checked.Statement:
+        type_ = self.symbols.types.named(value.type)
+        pattern = self.code.pattern(node.pattern, type_)
+        if isinstance(type_, OpaqueType) and not broken(type_) and not self.parallel:
+            return control.Fresh((), value.span, type=type_, pattern=pattern)
+        if self.parallel:
+            help_ = "make one value before the loop, and pair it with the loop's variable"
+            message = "`fresh` is not allowed in a `for` without `await`"
+            self.code.error(Code.BAD_TASK, message, value.span, help_)
+        elif not broken(type_):
+            help_ = "declare `opaque NAME`; for a greater value, write `pick x in T where x > …`"
+            self.code.error(Code.BAD_TASK, f"{type_} is not an opaque type", value.type.span, help_)
+        return control.Broken((), node.span)
+
+    def by_way_of_let(self, node: tree.Assign | tree.Return) -> checked.Statement:
+        """Return a statement whose value is `await …` or `fresh T`, behind a `let` for that."""
+        assert node.value is not None
+        span = node.value.span
+        name = tree.Name("the value", span)
+        first = tree.Let(tree.NamePattern(name, span), node.value, span)
+        second = structs.replace(node, value=tree.NameExpression(name, span))
+        return control.Block((), node.span, self.block((first, second)))
 
     # --- control ---
 
@@ -179,7 +229,8 @@ class Statements:
                 statement, tree.If | tree.Match | tree.Let | tree.For | tree.Assert | tree.Linearize
             ):
                 return False
-        return not any(isinstance(part, tree.AskExpression) for part in nodes(node))
+        acts = tree.AskExpression | tree.AwaitExpression | tree.FreshExpression
+        return not any(isinstance(part, acts) for part in nodes(node))
 
     def _is_code(self, condition: tree.Expression) -> bool:
         diagnostics = self.symbols.diagnostics
@@ -206,7 +257,8 @@ class Statements:
                 domain = self.code.as_set(node.domain)
                 element = formulas.element_of(self.code, domain, node.domain, "`for` iterates over")
                 pattern = self.code.pattern(node.pattern, element)
-            return checked.For(pattern, domain, self.block(node.body), node.span)
+            body = replace(self, parallel=True).block(node.body)
+            return checked.For(pattern, domain, body, node.span)
 
     def _assert(self, node: tree.Assert) -> checked.Statement:
         """Return an assertion: as code if it can be code, else as a formula."""
@@ -275,6 +327,7 @@ class Statements:
         if found is None:
             return self._nothing(message.arguments)
         if isinstance(receiver.type, RoleType):
+            self._require_role(receiver.type, span)
             self.symbols.traffic.record(found.name, self.role, receiver.type, broadcast=False)
         arguments = self._arguments(message, found.fields, found.span)
         return checked.Send(found, arguments, receiver, span)
@@ -297,8 +350,14 @@ class Statements:
         arguments = self._arguments(message, found.fields, found.span)
         if role is None:
             return None
+        self._require_role(role, span)
         self.symbols.traffic.record(found.name, self.role, role, broadcast=True)
         return checked.Broadcast(found, arguments, role, span)
+
+    def _require_role(self, receiver: RoleType, span: Span) -> None:
+        if is_service(self.symbols.declarations.names.get(receiver.name)):
+            help_ = f"call an operation in an async handler: `await {receiver}.NAME(…)`"
+            self.code.error(Code.BAD_SERVICE, "a service receives no messages", span, help_)
 
     def _receiving_role(self, node: tree.Broadcast) -> RoleType | None:
         name = node.role

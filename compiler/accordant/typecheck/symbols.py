@@ -59,6 +59,10 @@ class Symbols:
     # In a migration, what `old(e)` means; in an `upgrade invariant`, the variable for `upgraded`.
     earlier: Callable[[Scope, Mode, tree.Expression], checked.Expression] | None = None
     upgraded: str | None = None
+    # What `tasks` adds: the questions for `fresh`, and the calls with their requests.
+    drawn: dict[str, checked.Question] = field(default_factory=dict)
+    calls: list[checked.CallSite] = field(default_factory=list)
+    call_requests: dict[str, checked.Request] = field(default_factory=dict)
     numbers: count[int] = field(default_factory=lambda: count(1))
     warnings: dict[str, Diagnostic] = field(default_factory=dict)
     _known_everywhere: dict[str, tuple[Span, str]] | None = None
@@ -188,6 +192,8 @@ class Symbols:
         if not isinstance(declaration, tree.RoleDeclaration):
             return False
         events = {handler.event.kind for handler in declaration.handlers}
+        if "every" in events:
+            events |= {"start"} if declaration.never_crashes else {"start", "recover"}
         if word == "new":
             return "start" in events and word not in own
         can_be_down = declaration.stops or "recover" in events

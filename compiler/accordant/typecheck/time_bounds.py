@@ -106,7 +106,7 @@ def _excluded(p: checked.Protocol, clocks: checked.Clocks) -> Iterator[tuple[str
         }
         for handler in (h for h in one.handlers if _is_awaited(h.event, clocks, receives)):
             for part in walk.all_statements(handler.body):
-                if isinstance(part, checked.Assume):
+                if isinstance(part, checked.Assume) and not part.implied:
                     text = "time waits for this handler, so an `assume` in it could stop time"
                     yield text, part.span, "use `require`, which lets the node ignore the event"
 

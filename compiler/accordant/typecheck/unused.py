@@ -37,7 +37,7 @@ def report_unused(
         _timers(role, diagnostics)
     mentioned = Counter(mentions(declarations.protocol))
     for role in (*declarations.roles(), *declarations.objects()):
-        for routine in routines_of(role):
+        for routine in (*routines_of(role), *(() if role.library else role.operations)):
             if mentioned[routine.name.text] == 1:
                 message_ = f"`{routine.name.text}` is never used"
                 diagnostics.warning(Code.UNUSED_NAME, message_, routine.name.span)
@@ -52,7 +52,7 @@ def report_unused(
                 for member in declaration.members
             )
         own = declaration.span.source.path == protocol.source.path
-        if mentioned[name] == 1 and own and not quiet:
+        if mentioned[name] == 1 and own and not quiet and name != declarations.protocol.call_type:
             diagnostics.warning(Code.UNUSED_NAME, f"`{name}` is never used", declaration.name.span)
 
 

@@ -54,6 +54,8 @@ def inner_blocks(statement: checked.Statement) -> tuple[tuple[checked.Statement,
             return (*(branch.body for branch in branches), otherwise)
         case checked.For(body=body) | checked.Perform(body=body):
             return (body,)
+        case checked.Control():
+            return statement.body, statement.otherwise
         case (
             checked.Assign()
             | checked.Clear()
@@ -96,6 +98,11 @@ def all_statements(body: tuple[checked.Statement, ...]) -> Iterator[checked.Stat
         yield statement
         for block in inner_blocks(statement):
             yield from all_statements(block)
+
+
+def is_code(node: object) -> bool:
+    """Whether a node is an expression, a plain statement or a part of one, and no declaration."""
+    return type(node) in _CODE
 
 
 def with_fields(node: _T, change: Callable[[Any], Any]) -> _T:

@@ -1,0 +1,57 @@
+"""Tasks and calls to services: which requests, outputs and variables of a model stand for them.
+
+`typecheck/tasks/rewrite.py` has their meaning. Safety needs nothing from here.
+"""
+
+from __future__ import annotations
+
+from accordant.diagnostics import Span
+from accordant.diagnostics.placed import Placed
+
+
+class Task(Placed, frozen=True):
+    """An async handler, with so many `keys` after `by`.
+
+    Its `variables` belong to its role: `T.awaits`, and then the locals. Its `mailbox` are ghosts of
+    the protocol, each a map from the node. With keys, all have a further column for each key.
+    """
+
+    role: str
+    name: str
+    keys: int
+    variables: tuple[str, ...]
+    mailbox: tuple[str, ...]
+    span: Span
+
+
+class CallSite(Placed, frozen=True):
+    """An `await S.f(…)` in a task, whose `awaits` is `label` there.
+
+    | name | of | fields |
+    | --- | --- | --- |
+    | `call` | an output of the caller | keys, arguments |
+    | `runs` | a request to the service | caller, keys, arguments |
+    | `returns` | an output of the service | result |
+    | `answered` | a request to the caller | keys, arguments, result |
+    | `unknown` | a request to the caller | keys, arguments |
+    | `delayed` | a request to the service | `Call`, caller, keys, arguments |
+    | `lands` | a request to the service | `Call`, arguments |
+
+    An operation may have no result. The last two are None if it has no effect. Sites of one
+    operation share `returns` and `lands`.
+    """
+
+    role: str
+    task: str
+    label: str
+    service: str
+    operation: str
+    keys: int
+    call: str
+    returns: str
+    runs: str
+    answered: str
+    unknown: str
+    delayed: str | None
+    lands: str | None
+    span: Span

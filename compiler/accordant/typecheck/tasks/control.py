@@ -1,0 +1,92 @@
+"""The checked statements that plain handlers lack. Their expressions are all in `arguments`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from accordant.diagnostics import Span
+from accordant.diagnostics.placed import Placed
+from accordant.typecheck import checked, walk
+from accordant.typecheck.types import OpaqueType, RoleType, Type
+
+
+class Operation(Placed, frozen=True):
+    """The signature of an operation of a service."""
+
+    service: RoleType
+    name: str
+    fields: tuple[checked.Field, ...]
+    result: Type | None
+    span: Span
+
+
+class Task(checked.Control, frozen=True, kw_only=True):
+    """The whole body of an async handler. `arguments` are the values of its `keys`."""
+
+    name: str
+    keys: tuple[checked.Binding, ...]
+    periodic: bool
+
+
+class Call(checked.Control, frozen=True, kw_only=True):
+    """`let p = await S.f(a)`; `repeated` is `until answered`."""
+
+    operation: Operation
+    pattern: checked.Pattern | None
+    repeated: bool
+
+
+class Sleep(checked.Control, frozen=True, kw_only=True):
+    """`await sleep(low, high)`."""
+
+    delay: tuple[int, int]
+
+
+class Inline(checked.Control, frozen=True, kw_only=True):
+    """`let p = await f(a)`, of an async procedure; the `body` is the procedure's."""
+
+    procedure: checked.Procedure
+    pattern: checked.Pattern | None
+    returns: bool
+
+
+class Fresh(checked.Control, frozen=True, kw_only=True):
+    """`let p = fresh T`."""
+
+    type: OpaqueType
+    pattern: checked.Pattern
+
+
+class Try(checked.Control, frozen=True, kw_only=True):
+    """`try:` with its `body`, and `except Unknown:`. The `kept` names stay in scope after it."""
+
+    kept: frozenset[int]
+
+
+class While(checked.Control, frozen=True, kw_only=True):
+    """A sequential loop; its one argument is the condition."""
+
+
+class Take(checked.Control, frozen=True, kw_only=True):
+    """Binds any element of its argument, a set that is not empty."""
+
+    binding: checked.Binding
+
+
+class Jump(checked.Control, frozen=True, kw_only=True):
+    """`break`, `continue` or `return`; only the last can have an argument."""
+
+    word: str
+
+
+class Block(checked.Control, frozen=True, kw_only=True):
+    """Several statements in the place of one. What they bind ends with them."""
+
+
+class Broken(checked.Control, frozen=True, kw_only=True):
+    """Stands for an `await` with an error, so that no error about its absence follows."""
+
+
+def controls(body: Iterable[checked.Statement]) -> list[checked.Control]:
+    """Return the control statements in a block, at any depth."""
+    return [s for s in walk.all_statements(tuple(body)) if isinstance(s, checked.Control)]

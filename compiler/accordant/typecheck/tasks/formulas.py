@@ -1,0 +1,117 @@
+"""What formulas can say of tasks and calls: `n.T.awaits`, `T.used` and `delayed(S.f(a))`.
+
+The first pass over a spec meets some formulas before their tasks, and leaves them to the second.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from accordant.diagnostics import Code, Span
+from accordant.syntax import tree
+from accordant.typecheck import checked, events
+from accordant.typecheck.context import Context
+from accordant.typecheck.declarations import is_service
+from accordant.typecheck.error_type import ERROR, broken, failure
+from accordant.typecheck.mode import Mode
+from accordant.typecheck.suggestions import listing
+from accordant.typecheck.tasks import build
+from accordant.typecheck.tasks.names import IDLE, task_names
+from accordant.typecheck.types import EnumType, RoleType, SetType, TupleType, Type
+
+
+def is_label(place: Context, node: tree.Expression) -> bool:
+    """Whether an expression can only be a value of `awaits`."""
+    if isinstance(node, tree.FieldExpression):
+        service = place.symbols.declarations.names.get(node.subject.span.text)
+        own = place.symbols.variables.get(node.subject.span.text, {})
+        return is_service(service) and node.field.text not in (*own, "now")
+    named = isinstance(node, tree.NameExpression) and not place.is_known(node.name.text)
+    return named and node.span.text.partition("_")[0] == "sleep"
+
+
+def special(place: Context, node: tree.Expression, hint: Type | None) -> checked.Expression | None:
+    """Return an expression about tasks or calls; None if it is an ordinary one."""
+    symbols = place.symbols
+    if isinstance(hint, EnumType) and IDLE in hint.members:  # no declared enum has that member
+        if (written := "".join(node.span.text.split())) in hint.members:
+            return checked.EnumValue(hint, written, node.span)
+        if is_label(place, node):
+            help_ = f"it can await {listing(hint.members)}"
+            return place.error(Code.BAD_TASK, f"{hint} never awaits this", node.span, help_)
+    match node:
+        case _ if hint is not None and broken(hint) and is_label(place, node):
+            return failure(node.span)
+        case tree.FieldExpression(subject=tree.FieldExpression() as task):
+            return _member(place, task, node)
+        case tree.FieldExpression(subject=tree.NameExpression(name=name), field=field) if (
+            field.text == "used"
+            and isinstance(symbols.declarations.names.get(name.text), tree.OpaqueDeclaration)
+            and place.scope.find(name.text) is None
+        ):
+            symbols.declarations.note(name)
+            help_ = f"it exists only if the spec has `fresh {name.text}`"
+            return _ghost(place, f"{name.text}.used", node.span, help_)
+        case tree.CallExpression(function=tree.Name(text="delayed"), node=None) if (
+            not place.is_declared("delayed") and symbols.declarations.protocol.call_type
+        ):
+            return _delayed(place, node)
+        case _:
+            return None
+
+
+def _ghost(place: Context, name: str, span: Span, help_: str) -> checked.Expression:
+    if place.mode is not Mode.FORMULA:
+        help_ = "only properties and ghosts can; keep what a node needs in a variable"
+        return place.error(Code.FORMULA_IN_CODE, f"code can't read `{span.text}`", span, help_)
+    if name in place.symbols.ghosts:
+        return checked.Read(None, place.symbols.ghosts[name], span)
+    if place.symbols.channels_known:
+        place.error(Code.BAD_TASK, f"there is no `{span.text}`", span, help_)
+    return failure(span)
+
+
+def _member(
+    place: Context, task: tree.FieldExpression, node: tree.FieldExpression
+) -> checked.Expression | None:
+    symbols, name = place.symbols, task.field.text
+    roles = [role.name.text for role in symbols.declarations.roles() if name in task_names(role)]
+    role = place.as_formula().glance(task.subject).type if roles else None
+    if not isinstance(role, RoleType) or role.name not in roles:
+        return None
+    subject, whole = place.infer(task.subject), f"{name}.{node.field.text}"
+    variables = symbols.variables[role.name]
+    if whole in variables and place.mode is Mode.FORMULA:
+        return checked.Read(subject, variables[whole], node.span)
+    known = (*variables, *(ghost.removeprefix(f"{role}.") for ghost in symbols.ghosts))
+    own = [one.partition(".")[2] for one in known if one.startswith(f"{name}.")]
+    help_ = f"{name} has {listing(own)}; a local is there only if the task uses it after an `await`"
+    found = _ghost(place, f"{role}.{whole}", node.span, help_)
+    return found if broken(found.type) else build.entry(found, [subject])
+
+
+def _delayed(place: Context, node: tree.CallExpression) -> checked.Expression:
+    call, *identity = node.arguments or (node,)
+    if not isinstance(call, tree.CallExpression) or call.node is None or len(identity) > 1:
+        help_ = "write `delayed(SERVICE.OPERATION(a, _))`"
+        return place.error(Code.BAD_TASK, "`delayed` takes a call", node.span, help_)
+    name = f"{call.node.span.text}.{call.function.text}"
+    help_ = "only a call that a task makes, of an operation with an effect, can be delayed"
+    calls = _ghost(place, name, node.span, help_)
+    if not isinstance(calls.type, SetType):
+        for argument in (a for a in (*call.arguments, *identity) if a.span.text != "_"):
+            place.infer(argument, ERROR)
+        return calls
+    row = calls.type.element
+    first, *types = row.parts if isinstance(row, TupleType) else (row,)
+    service = place.symbols.declarations.names[call.node.span.text]
+    assert is_service(service)
+    declared = next(one for one in service.operations if one.name.text == call.function.text)
+    place.symbols.declarations.uses.note(call.function, declared.name.span)
+    parameters = tuple(zip((p.name.text for p in declared.parameters), types, strict=True))
+    wildcards: list[checked.Binding] = []
+    inner, any_ = replace(place, wildcards=wildcards), tree.Name("_", node.span)
+    which = inner.check(identity[0] if identity else tree.NameExpression(any_, node.span), first)
+    values = inner.arguments(name, parameters, call.arguments, call.span, declared.name.span)
+    member = checked.Member(build.joined([which, *values]), calls, node.span)
+    return events.for_some(tuple(wildcards), member)

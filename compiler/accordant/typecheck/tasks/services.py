@@ -1,0 +1,162 @@
+"""A service as a single role: each operation is a procedure, which requests run.
+
+A call that its task no longer waits for is *delayed*. It is then a row of the ghost set `S.f`,
+with a value of the type `Call` and its arguments, until the request `S.f.lands` removes it and runs
+the operation. A row need never land. If a call is delayed under a `Call` that an equal one has, the
+two merge, which is the case that one never runs. So every execution of the model is a real one for
+any number of `Call`s, and every real one is in the model once there are enough.
+
+An operation without effects is never delayed, since nobody could tell that it ran.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+
+from accordant.diagnostics import Span
+from accordant.syntax import tree
+from accordant.typecheck import checked, walk
+from accordant.typecheck.checked import Expression, Statement
+from accordant.typecheck.error_type import ERROR
+from accordant.typecheck.expressions import Expressions
+from accordant.typecheck.handlers import finished
+from accordant.typecheck.mode import Mode
+from accordant.typecheck.symbols import Symbols
+from accordant.typecheck.tasks import build, control
+from accordant.typecheck.tasks.names import numbered
+from accordant.typecheck.tasks.segments import Segments, Stop, report_no_return
+from accordant.typecheck.tasks.statements import Sequential, operation
+from accordant.typecheck.types import SetType, Type
+
+_EFFECTS = checked.Assign | checked.Clear | checked.Emit | checked.Linearize
+
+
+@dataclass(frozen=True, slots=True)
+class Body:
+    """An operation as one segment, which the `early` draws of fresh values precede."""
+
+    operation: control.Operation
+    parameters: tuple[checked.Binding, ...]
+    early: tuple[checked.Let, ...]
+    statements: tuple[Statement, ...]
+    doc: str | None
+
+    @property
+    def writes(self) -> bool:
+        """Whether a call can make a difference if nobody learns its result."""
+        return any(isinstance(one, _EFFECTS) for one in walk.all_statements(self.statements))
+
+
+def body_of(symbols: Symbols, service: tree.RoleDeclaration, name: str) -> Body | None:
+    """Check an operation; None if it has errors. Raises `TooLargeError`."""
+    declared = next(one for one in service.operations if one.name.text == name)
+    mark, signature = len(symbols.diagnostics.items), operation(symbols, service, name)
+    code = Expressions(symbols, symbols.scope(signature.service), Mode.CODE, signature.service)
+    parameters = tuple(
+        code.scope.bind(written.name, own.type, symbols.diagnostics)
+        for written, own in zip(declared.parameters, signature.fields, strict=True)
+    )
+    nobody = code.scope.anonymous("_", ERROR, declared.span)
+    checker = Sequential(symbols, signature.service, code, nobody, result=signature.result)
+    written = checker.block(declared.body)
+    if len(symbols.diagnostics.items) > mark:
+        return None
+    segments = Segments(symbols)
+    statements = segments.start(written, parameters, declared.span, bound=True, acted=True)
+    stops = (one for one in walk.all_statements(statements) if isinstance(one, Stop))
+    if signature.result is not None and not all(stop.arguments for stop in stops):
+        report_no_return(symbols, name, declared.name.span)
+        return None
+    own = build.expanded(statements, lambda one: () if id(one) in segments.made else (one,))
+    statements = finished(code.scope, symbols, None, statements, own)
+    return Body(signature, parameters, tuple(segments.early.values()), statements, declared.doc)
+
+
+@dataclass(slots=True)
+class Services:
+    """The requests, outputs and handlers that calls give the services; `call` is `Call`."""
+
+    symbols: Symbols
+    call: Type
+    bodies: dict[tuple[str, str], Body | None] = field(default_factory=dict)
+    requests: dict[str, checked.Request] = field(default_factory=dict)
+    outputs: dict[str, checked.Output] = field(default_factory=dict)
+    handlers: dict[str, dict[str, checked.Handler]] = field(default_factory=dict)
+
+    def result(self, called: control.Operation) -> checked.Output:
+        """Return the output that carries an operation's result to the driver."""
+        name, span = f"{called.service}.{called.name}.returns", called.span
+        fields = build.fields([("result", called.result)] if called.result else [], span)
+        doc = f"{called.service}.{called.name} has run."
+        output = checked.Output(name, fields, (called.service,), doc, span, volatile=True)
+        return self.outputs.setdefault(name, output)
+
+    def run(
+        self, body: Body, arguments: Sequence[Expression], answer: checked.Assign | None = None
+    ) -> tuple[Statement, ...]:
+        """Return statements that run an operation. `answer` assigns a ghost, to get its result."""
+        called, span = body.operation, body.operation.span
+
+        def returned(stop: Statement, answer: checked.Assign | None) -> Iterable[Statement]:
+            if not isinstance(stop, Stop):
+                return (stop,)
+            named = build.bound(self.symbols, self.result(called).fields, stop.span)
+            lets = map(checked.Let, build.patterns(named), stop.arguments, [stop.span])
+            kept = (
+                checked.Assign(answer.variable, answer.keys, "set", build.held(value), stop.span)
+                for value in named
+                if answer is not None
+            )
+            return (*lets, *kept, checked.Emit(self.result(called), tuple(named), stop.span))
+
+        drawn = [binding for let in body.early for binding in walk.bindings(let.pattern)]
+        code = build.expanded(body.statements, lambda one: returned(one, None))
+        doc = body.doc or f"The operation {called.name}."
+        procedure = checked.Procedure(called.name, (*body.parameters, *drawn), code, doc, span)
+        meaning = build.expanded(body.statements, lambda one: returned(one, answer))
+        given = {p.number: value for p, value in zip(body.parameters, arguments, strict=True)}
+        values = (*arguments, *(checked.Local(binding, span) for binding in drawn))
+        perform = checked.Perform(procedure, values, walk.substituted(meaning, given), span)
+        return (*body.early, perform)
+
+    def add(
+        self,
+        name: str,
+        request: checked.Request,
+        locals_: Iterable[checked.Local],
+        body: Iterable[Statement],
+    ) -> None:
+        """Give the service of a request its handler."""
+        self.requests[request.name] = request
+        own = self.handlers.setdefault(request.roles[0].name, {})
+        name, event = numbered(name, own), checked.RequestEvent(request, build.patterns(locals_))
+        own[name] = checked.Handler(name, event, None, None, tuple(body), request.doc, request.span)
+
+    def delayed(self, body: Body) -> checked.Variable:
+        """Return the ghost with the delayed calls of an operation, and let these land."""
+        called, span = body.operation, body.operation.span
+        name = f"{called.service}.{called.name}"
+        if f"{name}.lands" not in self.requests:
+            fields = self.fields([("call", self.call)], called, span)
+            locals_ = build.bound(self.symbols, fields, span)
+            row = build.joined(locals_)
+            ghost = checked.Variable(None, name, SetType(row.type), "ghost", None, None, span)
+            self.symbols.ghosts[name] = ghost
+            doc = f"A call of {name} takes effect although nobody waits for it."
+            there = checked.Member(row, checked.Read(None, ghost, span), span)
+            *early, perform = self.run(body, locals_[1:])
+            gone = checked.Assign(ghost, (), "remove", row, span)
+            statements = (checked.Assume(there, span, implied=True), *early, gone, perform)
+            request = checked.Request(f"{name}.lands", fields, (called.service,), doc, span)
+            self.add(f"{called.name}_lands", request, locals_, statements)
+        return self.symbols.ghosts[name]
+
+    @staticmethod
+    def fields(
+        first: Sequence[tuple[str, Type]], called: control.Operation, span: Span
+    ) -> tuple[checked.Field, ...]:
+        """Return some fields and then an operation's, which keep their names."""
+        own = [(one.name, one.type) for one in called.fields]
+        found = build.fields([*own, *first], span)
+        return (*found[len(own) :], *found[: len(own)])

@@ -1,0 +1,310 @@
+"""Checks sequential code: async handlers, async procedures and operations."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from typing import TypeAlias
+
+from accordant.diagnostics import Code, Label, Span
+from accordant.syntax import tree
+from accordant.typecheck import checked, formulas, integers, lists, walk
+from accordant.typecheck.declarations import is_service, kind_of
+from accordant.typecheck.error_type import ERROR, broken
+from accordant.typecheck.mentions import nodes
+from accordant.typecheck.statements import Statements
+from accordant.typecheck.suggestions import suggest_or_list
+from accordant.typecheck.symbols import Symbols
+from accordant.typecheck.tasks import control
+from accordant.typecheck.types import INT, ListType, OrderedType, RoleType, SetType, Type
+
+_Bind: TypeAlias = "Callable[[Type | None], checked.Pattern | None]"
+"""Binds the names for a result of some type, or for none."""
+
+
+def result_type(symbols: Symbols, declaration: tree.ProcedureDeclaration) -> Type | None:
+    """Return what an operation or an async procedure returns."""
+    written = declaration.result
+    return None if written is None else symbols.types.value(written, "a result")
+
+
+def operation(symbols: Symbols, service: tree.RoleDeclaration, name: str) -> control.Operation:
+    """Return the signature of an operation that a service has."""
+    declared = next(one for one in service.operations if one.name.text == name)
+    fields = symbols.types.fields(declared.parameters, "an operation", compound=True)
+    type_ = RoleType(service.name.text, service.span)
+    return control.Operation(type_, name, fields, result_type(symbols, declared), declared.span)
+
+
+def _awaits(node: object) -> bool:
+    return any(isinstance(part, tree.AwaitExpression) for part in nodes(node))
+
+
+def _exits(body: tuple[tree.Statement, ...]) -> bool:
+    """Whether no path reaches the end of a block."""
+    match body[-1] if body else None:
+        case tree.Return() | tree.Jump():
+            return True
+        case tree.If(branches=branches, otherwise=otherwise):
+            return _exits(otherwise or ()) and all(_exits(branch.body) for branch in branches)
+        case _:
+            return False
+
+
+@dataclass(frozen=True, slots=True)
+class Sequential(Statements):
+    """`Statements`, with those of sequential code. `result` is what `return` must give."""
+
+    result: Type | None = None
+    looping: bool = False
+
+    def statement(self, node: tree.Statement) -> checked.Statement | None:
+        """Return a statement, or None where a mistake leaves nothing of it."""
+        match node:
+            case tree.Await(value=value):
+                return self._await(value, lambda _: None)
+            case tree.Let(value=tree.AwaitExpression() as value):
+                return self._await(value, lambda type_: self._result(node.pattern, value, type_))
+            case tree.Return(value=tree.AwaitExpression() | tree.FreshExpression()):
+                return self.by_way_of_let(node)
+            case tree.Assign(value=tree.AwaitExpression(), operator=":="):
+                return self.by_way_of_let(node)
+            case tree.Return():
+                return self._return(node)
+            case tree.Jump(word=word) if self.looping:
+                return control.Jump((), node.span, word=word)
+            case tree.While():
+                with self.code.scope.nested():
+                    condition = self.code.condition(node.condition)
+                    return self._loop(condition, (), node.body, node.span)
+            case tree.Try():
+                return self._try(node)
+            case tree.For() if _awaits(node.body):
+                return self._each(node)
+            case tree.For():
+                plain = Statements(self.symbols, self.role, self.code, self.sender, self.ghostly)
+                return replace(plain, event=self.event, parallel=True).statement(node)
+            case _:
+                return Statements.statement(self, node)
+
+    def _fail(self, message: str, span: Span, help_: str | None, *labels: Label) -> control.Broken:
+        self.code.error(Code.BAD_TASK, message, span, help_, labels)
+        return control.Broken((), span)
+
+    def _return(self, node: tree.Return) -> checked.Statement:
+        if node.value is None and self.result is not None:
+            return self._fail(f"this must return a {self.result}", node.span, "add the value")
+        if node.value is not None and self.result is None:
+            self.code.infer(node.value, ERROR)
+            help_ = (
+                "an operation or async procedure declares its result after its parameters, as in "
+                "`f(x: T): R:`; a handler reports one with `output`"
+            )
+            return self._fail("nothing can be returned here", node.value.span, help_)
+        value = node.value and self.result and self.code.check(node.value, self.result)
+        return control.Jump((value,) if value else (), node.span, word="return")
+
+    # --- await ---
+
+    def _result(
+        self, pattern: tree.Pattern, node: tree.AwaitExpression, type_: Type | None
+    ) -> checked.Pattern:
+        if type_ is None:
+            help_ = f"write `{node.span.text}` on a line of its own"
+            self._fail(f"`{node.call.span.text}` returns nothing", node.span, help_)
+        return self.code.pattern(pattern, type_ or ERROR)
+
+    def _await(self, node: tree.AwaitExpression, bind: _Bind) -> checked.Statement:
+        call, declarations = node.call, self.symbols.declarations
+        if not isinstance(call, tree.CallExpression):
+            bind(ERROR)
+            help_ = f"write `await {call.span.text}(…)`"
+            return self._fail("only a call can be awaited", call.span, help_)
+        if call.node is not None and call.node.span.text != "self":
+            return self._call(node, call, call.node, bind)
+        name = call.function.text
+        declared = declarations.routine(self.role.name, name)
+        if node.repeated:
+            help_ = "only a call to a service can be repeated; write a `while` loop with `try`"
+            self._fail(f"`{name}` can't be awaited `until answered`", node.span, help_)
+        if isinstance(declared, tree.ProcedureDeclaration) and declared.asynchronous:
+            return self._inline(node, call, declared, bind)
+        if declared is None and name == "sleep":
+            bind(None)
+            return self._sleep(node, call)
+        bind(ERROR)
+        if declared is not None:
+            help_ = "remove `await`, or declare it `async procedure`"
+            label = Label(declared.name.span, "declared here")
+            return self._fail(f"`{name}` is not async", call.span, help_, label)
+        offering = (s for s in declarations.roles() for o in s.operations if o.name.text == name)
+        help_ = next(
+            (f"name its service: `await {s.name.text}.{call.span.text}`" for s in offering),
+            "await an operation of a service, an `async procedure`, or `sleep(50, 100)`",
+        )
+        return self._fail(f"{self.role} has no async procedure `{name}`", call.span, help_)
+
+    def _call(
+        self,
+        node: tree.AwaitExpression,
+        call: tree.CallExpression,
+        subject: tree.Expression,
+        bind: _Bind,
+    ) -> checked.Statement:
+        declarations, name = self.symbols.declarations, call.function
+        service = declarations.names.get(subject.span.text)
+        if not isinstance(subject, tree.NameExpression) or not is_service(service):
+            bind(ERROR)
+            known = [role.name.text for role in declarations.roles() if role.service]
+            what = "not" if service is None else f"{kind_of(service)}, not"
+            help_ = "declare `service NAME:` with its operations; nodes exchange messages"
+            if known and service is None:
+                help_ = suggest_or_list(subject.span.text, known, "services")
+            return self._fail(f"`{subject.span.text}` is {what} a service", subject.span, help_)
+        declarations.note(subject.name)
+        own = {one.name.text: one for one in service.operations}
+        if name.text not in own:
+            bind(ERROR)
+            if service.library is not None and not own:  # that has been reported
+                return control.Broken((), node.span)
+            declarations.uses.unknown(name, own)
+            message = f"{service.name.text} has no operation `{name.text}`"
+            return self._fail(message, name.span, suggest_or_list(name.text, own, "operations"))
+        declarations.uses.note(name, own[name.text].name.span)
+        called = operation(self.symbols, service, name.text)
+        parameters = tuple((field.name, field.type) for field in called.fields)
+        arguments = self.code.arguments(
+            name.text, parameters, call.arguments, call.span, own[name.text].name.span
+        )
+        pattern = bind(called.result)
+        return control.Call(
+            arguments, node.span, operation=called, pattern=pattern, repeated=node.repeated
+        )
+
+    def _inline(
+        self,
+        node: tree.AwaitExpression,
+        call: tree.CallExpression,
+        declared: tree.ProcedureDeclaration,
+        bind: _Bind,
+    ) -> checked.Statement:
+        self.symbols.declarations.uses.note(call.function, declared.name.span)
+        procedure = self.symbols.routine(declared, self.role, call.function.span)
+        result = result_type(self.symbols, declared)
+        if not isinstance(procedure, checked.Procedure):
+            bind(result)
+            return control.Broken((), node.span)
+        parameters = tuple((p.name, p.type) for p in procedure.parameters)
+        arguments = self.code.arguments(
+            procedure.name, parameters, call.arguments, call.span, procedure.span
+        )
+        pattern, returns = bind(result), result is not None
+        return control.Inline(
+            arguments,
+            node.span,
+            procedure.body,
+            procedure=procedure,
+            pattern=pattern,
+            returns=returns,
+        )
+
+    def _sleep(self, node: tree.AwaitExpression, call: tree.CallExpression) -> checked.Statement:
+        delays = [integers.constant(self.code.check(one, INT)) for one in call.arguments]
+        known = [delay for delay in delays if delay is not None]
+        if known == delays and len(known) in (1, 2) and 0 <= known[0] <= known[-1]:
+            return control.Sleep((), node.span, delay=(known[0], known[-1]))
+        help_ = "write constant milliseconds, the minimum first: `await sleep(50, 100)`"
+        self.code.error(Code.BAD_DELAY, "this is not a range of delays", call.span, help_)
+        return control.Broken((), node.span)
+
+    def _try(self, node: tree.Try) -> checked.Statement:
+        scope, name = self.code.scope, node.exception
+        if name is None or name.text != "Unknown":
+            help_ = "write `except Unknown:`; an operation reports a failure in its result"
+            self._fail("the only exception is `Unknown`", (name or node).span, help_)
+        if not _awaits(node.body):
+            help_ = "only a call can have an unknown outcome: remove the `try`"
+            self._fail("nothing in this `try` awaits", node.span, help_)
+        body, otherwise = self.block(node.body), self.block(node.otherwise)
+        patterns = [s.pattern for s in body if hasattr(s, "pattern") and _exits(node.otherwise)]
+        own = (s.pattern for s in body if isinstance(s, checked.For))
+        kept = [b for p in patterns if p and p not in own for b in walk.bindings(p)]
+        for binding in kept:
+            scope.keep(binding)
+        numbers = frozenset(binding.number for binding in kept)
+        return control.Try((), node.span, body, otherwise, kept=numbers)
+
+    # --- loops ---
+
+    def _loop(
+        self,
+        condition: checked.Expression,
+        first: tuple[checked.Statement, ...],
+        body: tuple[tree.Statement, ...],
+        span: Span,
+    ) -> checked.Statement:
+        rest = replace(self, looping=True).block(body)
+        return control.While((condition,), span, (*first, *rest))
+
+    def _each(self, node: tree.For) -> checked.Statement:
+        """Return a `for` that awaits as a `while` over what remains of its collection.
+
+        A `Let` of a binding that is in scope gives it its next value.
+        """
+        code, span, written = self.code, node.domain.span, node.domain
+        before, first = list[checked.Statement](), list[checked.Statement]()
+
+        def let(
+            block: list[checked.Statement], name: checked.Local, value: checked.Expression
+        ) -> None:
+            block.append(checked.Let(checked.BindPattern(name.binding), value, span))
+
+        def hidden(name: str, value: checked.Expression) -> checked.Local:
+            local = checked.Local(code.scope.anonymous(name, value.type, span), span)
+            let(before, local, value)
+            return local
+
+        one = checked.IntValue(1, span)
+        pattern, index = node.pattern, None
+        if isinstance(written, tree.CallExpression) and written.function.text == "enumerate":
+            parts = pattern.parts if isinstance(pattern, tree.TuplePattern) else ()
+            if (
+                len(parts) == 2
+                and len(written.arguments) == 1
+                and not code.is_declared("enumerate")
+            ):
+                (index, pattern), written = parts, written.arguments[0]
+        domain = lists.as_list(code, written, "`enumerate`") if index else code.as_set(written)
+        type_ = formulas.element_of(code, domain, written, "`for` iterates over")
+        element: checked.Expression
+        following: checked.Expression
+        if isinstance(domain, checked.Interval):
+            element = state = hidden("next", domain.start)
+            stop = domain.stop if isinstance(domain.stop, checked.IntValue) else None
+            more = checked.Compare("<", state, stop or hidden("stop", domain.stop), span)
+            following = checked.Arithmetic("+", state, one, span)
+            if isinstance(type_, OrderedType):
+                following = checked.Neighbour(type_, state, "next", span)
+        elif isinstance(domain.type, ListType):
+            state, start = hidden("remaining", domain), checked.IntValue(0, span)
+            more = checked.Compare("<", start, checked.Length(state, span), span)
+            element = checked.Element(type_, state, start, span)
+            following = checked.Slice(domain.type, state, one, None, span)
+        else:
+            whole = SetType(type_)
+            state = hidden("remaining", domain)
+            more = checked.Compare("!=", state, checked.SetValue(whole, (), span), span)
+            element = checked.Local(code.scope.anonymous("element", type_, span), span)
+            first.append(control.Take((state,), span, binding=element.binding))
+            following = checked.Changed(whole, state, "remove", element, span)
+        with code.scope.nested():
+            first.append(checked.Let(code.pattern(pattern, type_), element, span))
+            let(first, state, following)
+            if index is not None:
+                position = hidden("position", checked.IntValue(0, span))
+                first.append(checked.Let(code.pattern(index, INT), position, span))
+                let(first, position, checked.Arithmetic("+", position, one, span))
+            loop = self._loop(more, tuple(first), node.body, node.span)
+        return (
+            control.Broken((), span) if broken(type_) else control.Block((), span, (*before, loop))
+        )

@@ -1,0 +1,199 @@
+"""Rewrites all services, tasks and uses of `fresh` in a spec."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+
+from msgspec.structs import replace
+
+from accordant.diagnostics import Code, Span
+from accordant.typecheck import checked, types, walk
+from accordant.typecheck.checked import Expression, Statement
+from accordant.typecheck.context import all_of
+from accordant.typecheck.error_type import ERROR
+from accordant.typecheck.handlers import accepts_all
+from accordant.typecheck.mentions import mentions
+from accordant.typecheck.symbols import Symbols
+from accordant.typecheck.tasks import build, control
+from accordant.typecheck.tasks.names import numbered
+from accordant.typecheck.tasks.rewrite import TaskRewrite, checked_segment, event_bindings
+from accordant.typecheck.tasks.segments import Segments, Stop, TooLargeError, matched, used_ghost
+from accordant.typecheck.tasks.services import Services, body_of
+
+
+class Rewrite:
+    """Makes the `roles` plain, and collects what the spec gains by that."""
+
+    def __init__(self, symbols: Symbols, roles: Sequence[checked.Role]) -> None:
+        self._symbols, declarations = symbols, symbols.declarations
+        call = declarations.names.get(declarations.protocol.call_type or "")
+        self._services = Services(symbols, symbols.types.named(call.name) if call else ERROR)
+        self._tasks: list[TaskRewrite] = []
+        for service in (role for role in declarations.roles() if role.service):
+            for name, span in ((one.name.text, one.span) for one in service.operations):
+                self._services.bodies[service.name.text, name] = None
+                with self._limited(span):
+                    self._services.bodies[service.name.text, name] = body_of(symbols, service, name)
+        roles = [self._role(role) for role in roles]
+        symbols.calls = [call for task in self._tasks for call in task.calls]
+        symbols.call_requests = self._services.requests
+        self.roles = tuple(map(self._completed, roles))
+
+    def added_to(self, protocol: checked.Protocol) -> checked.Protocol:
+        """Return the spec with the declarations that its roles now need."""
+        services, written = self._services, self._symbols.declarations.protocol
+        needed = any(call.lands for call in self._symbols.calls)
+        needed |= sum(name == written.call_type for name in mentions(written)) > 1
+        return replace(
+            protocol,
+            enums=(*protocol.enums, *(task.enum for task in self._tasks)),
+            opaques=tuple(t for t in protocol.opaques if needed or t != services.call),
+            requests=(*protocol.requests, *services.requests.values()),
+            outputs=(*protocol.outputs, *services.outputs.values()),
+            questions=(*protocol.questions, *self._symbols.drawn.values()),
+            ghosts=tuple(v for v in self._symbols.ghosts.values() if v.kind == "ghost"),
+            tasks=tuple(task.task() for task in self._tasks),
+            calls=tuple(self._symbols.calls),
+        )
+
+    @contextmanager
+    def _limited(self, span: Span) -> Iterator[None]:
+        try:
+            yield
+        except (TooLargeError, RecursionError):
+            self._symbols.diagnostics.error(
+                Code.TOO_LARGE,
+                "this has too many paths from one `await` to the next",
+                span,
+                "what follows an `if` with `await`, `return` or `fresh` in it is copied into each "
+                "branch: merge such `if`s, or split the work among several handlers",
+            )
+
+    def _can_rewrite(self, handler: checked.Handler) -> bool:
+        """Whether a handler and all that it calls are free of errors."""
+        bodies, found = self._services.bodies, control.controls(handler.body)
+        called = (one.operation for one in found if isinstance(one, control.Call))
+        broken = any(isinstance(one, control.Broken) for one in found)
+        return not broken and all(bodies[one.service.name, one.name] for one in called)
+
+    def _role(self, role: checked.Role) -> checked.Role:
+        handlers, on_crash = list[checked.Handler](), list[Statement]()
+        labels = set(self._symbols.timers[role.type.name])
+        arming: list[Statement] = []
+        for handler in role.handlers:
+            found = control.controls(handler.body)
+            if not found:
+                handlers.append(handler)
+            elif self._can_rewrite(handler):
+                with self._limited(handler.span):
+                    if not isinstance(found[0], control.Task):
+                        handlers.append(self._with_fresh(role, handler))
+                        continue
+                    self._tasks.append(
+                        task := TaskRewrite(self._services, role.type, handler, labels)
+                    )
+                    handlers += task.handlers()
+                    on_crash += task.on_crash()
+                    if found[0].periodic and isinstance(handler.event, checked.TimeoutEvent):
+                        arming.append(checked.Arm(handler.event.timer, (), handler.span))
+        if arming:
+            handlers = _arming(handlers, checked.StartEvent(), "on_start", arming, role)
+        if arming and not (role.stops or role.never_crashes):
+            handlers = _arming(handlers, checked.RecoverEvent(), "on_recover", arming, role)
+        # A node that stops keeps its variables, so its call stays open in its mailbox.
+        return replace(role, handlers=tuple(handlers), on_crash=() if role.stops else (*on_crash,))
+
+    def _with_fresh(self, role: checked.Role, handler: checked.Handler) -> checked.Handler:
+        segments = Segments(self._symbols)
+        body = segments.start(handler.body, event_bindings(handler), handler.span)
+        body = checked_segment(segments, role.type, handler.guard, body)
+        return replace(handler, body=build.expanded(body, lambda s: [s] * (type(s) is not Stop)))
+
+    def _completed(self, role: checked.Role) -> checked.Role:
+        symbols, name = self._symbols, role.type.name
+        handlers: dict[str, checked.Handler] = {}
+        for handler in (*role.handlers, *self._services.handlers.get(name, {}).values()):
+            own = numbered(handler.name, handlers)
+            handlers[own] = self._noting_used(replace(handler, name=own))
+        return replace(
+            role,
+            variables=tuple(symbols.variables[name].values()),
+            timers=tuple(symbols.timers[name].values()),
+            handlers=tuple(handlers.values()),
+        )
+
+    def _noting_used(self, handler: checked.Handler) -> checked.Handler:
+        """Count as used the values in a client's request that `fresh` could otherwise make."""
+        event, symbols = handler.event, self._symbols
+        if (
+            not isinstance(event, checked.RequestEvent)
+            or event.request.name not in symbols.requests
+        ):
+            return handler
+        named = [b for pattern in event.patterns for b in walk.bindings(pattern)]
+        values = (checked.Local(binding, handler.span) for binding in named)
+        noted = [statement for value in values for statement in self._using(value)]
+        return replace(handler, body=(*noted, *handler.body))
+
+    def _using(self, value: Expression) -> Iterator[Statement]:
+        """Yield ghost code that adds the opaque values inside a value to those that are used."""
+        symbols, span, type_ = self._symbols, value.span, value.type
+        if {q.result for q in symbols.drawn.values()}.isdisjoint(types.components(type_)):
+            return
+        match type_:
+            case types.OpaqueType():
+                yield checked.Assign(used_ghost(symbols, type_), (), "add", value, span)
+            case types.RecordType(fields=fields):
+                for index, (name, part) in enumerate(fields):
+                    yield from self._using(checked.FieldOf(part, value, name, index, span))
+            case types.TupleType(parts=parts):
+                for index, part in enumerate(parts):
+                    yield from self._using(checked.FieldOf(part, value, str(index), index, span))
+            case types.OptionType(content=content):
+                inner = self._using(checked.Content(content, value, span))
+                yield _when(checked.IsSome(value, span), inner)
+            case types.UnionType(cases=cases):
+                for case in cases:
+                    inner = self._using(checked.Content(case, value, span))
+                    yield _when(checked.IsCase(value, case, span), inner)
+            case types.SetType(element=element) | types.ListType(element=element):
+                each = build.bound(symbols, [checked.Field("element", element, span)], span)
+                yield checked.For(*build.patterns(each), value, (*self._using(each[0]),), span)
+            case _:  # `rules` refuses a map
+                pass
+
+
+def _when(condition: Expression, body: Iterator[Statement]) -> Statement:
+    span = condition.span
+    return checked.If((checked.Branch(condition, tuple(body), span),), (), span)
+
+
+def _arming(
+    handlers: Sequence[checked.Handler],
+    event: checked.Event,
+    name: str,
+    arming: Sequence[Statement],
+    role: checked.Role,
+) -> list[checked.Handler]:
+    """Return a role's handlers such that an event starts the timers of its `every` tasks.
+
+    A further handler does so if no other accepts the event. A proof covers all enabled handlers, so
+    its guard excludes the others as far as their guards say when they are enabled.
+    """
+    own = [handler for handler in handlers if handler.event == event]
+    found = [replace(h, body=(*h.body, *arming)) if h.event == event else h for h in handlers]
+    span, others = arming[0].span, list[Expression]()
+    for handler in own:
+        guard = handler.guard
+        asks = any(isinstance(part, checked.AskValue) for part in checked.walk(guard))
+        if asks or matched(guard) or not accepts_all(replace(handler, guard=None)):
+            continue
+        state = handler.state and checked.InState(
+            checked.SelfNode(role.type, span), handler.state, span
+        )
+        if not (tests := [test for test in (state, guard) if test]):
+            return found
+        others.append(checked.Not(all_of(tests), span))
+    guard = all_of(others) if others else None
+    return [*found, checked.Handler(name, event, None, guard, tuple(arming), None, span)]
