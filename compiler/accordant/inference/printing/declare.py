@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import chain, count
 from typing import TypeAlias
 
@@ -29,6 +30,7 @@ from accordant.model.term import (
     Not,
     Or,
     Term,
+    exists,
     free_variables,
     subterms,
 )
@@ -171,19 +173,38 @@ def _either(cases: Sequence[str], *, bare: bool) -> str:
 
 
 def _said(phrases: Phrases, meaning: Meaning) -> _Said:
-    meaning = _with_faults_stated(phrases.model, meaning)
+    meaning = _with_calls_open(phrases, _with_faults_stated(phrases.model, meaning))
     times = Counter(v for t in meaning.terms for v in occurrences(t) if v in free_variables(t))
     left_out = {v for term in meaning.given for v in phrases.replaceable(term) if times[v] == 1}
     variables = [variable for variable in times if variable not in left_out]
     names = {**name_variables(variables, phrases.reserved), **dict.fromkeys(left_out, ANY)}
-    meaning = _positively(phrases.model, meaning)
+    meaning = _changed(meaning, partial(_positive, phrases.model))
     return _Said(
         f"forall {phrases.declared(variables, names)}:" if variables else "",
         tuple((phrases.say(term, names, AND),) for term in meaning.given),
         tuple(_clause(phrases, names, c, bare=len(meaning.clauses) == 1) for c in meaning.clauses),
-        tuple(titles(meaning)),
+        tuple(titles(_changed(meaning, phrases.tasks.for_titles))),
         meaning.lemmas,
     )
+
+
+def _with_calls_open(phrases: Phrases, meaning: Meaning) -> Meaning:
+    """Write `_` in the delayed calls that a clause rules out, where it says no more of a value."""
+
+    def opened(clause: Implication) -> Implication:
+        terms = (*meaning.given, *clause.given, *clause.then)
+        times = Counter(v for term in terms for v in occurrences(term))
+
+        def some(term: Term) -> Term:
+            if isinstance(term, Apply) and term.symbol in phrases.tasks.delayed:
+                loose = phrases.replaceable(term)
+                return exists([v for v in occurrences(term) if v in loose and times[v] == 1], term)
+            return term
+
+        then = (Not(some(t.operand)) if isinstance(t, Not) else t for t in clause.then)
+        return Implication((), tuple(map(some, clause.given)), tuple(then))
+
+    return replace(meaning, clauses=tuple(map(opened, meaning.clauses)))
 
 
 def _with_faults_stated(model: Model, meaning: Meaning) -> Meaning:
@@ -204,17 +225,16 @@ def _clause(phrases: Phrases, names: Names, clause: Implication, *, bare: bool) 
     return f"({given} implies {' or '.join(then)})" if given else _either(then, bare=bare)
 
 
-def _positively(model: Model, meaning: Meaning) -> Meaning:
-    """Say what a value is, and not what it is not, where its enum has two members."""
-
+def _changed(meaning: Meaning, change: Callable[[Term], Term]) -> Meaning:
     def said(terms: Iterable[Term]) -> tuple[Term, ...]:
-        return tuple(_positive(model, term) for term in terms)
+        return tuple(map(change, terms))
 
     clauses = (Implication((), said(one.given), said(one.then)) for one in meaning.clauses)
     return Meaning(said(meaning.given), tuple(clauses), meaning.lemmas)
 
 
 def _positive(model: Model, term: Term) -> Term:
+    """Say what a value is, and not what it is not, where its enum has two members."""
     match term:
         case Not(operand=Equal(left=value, right=Element(name=name, sort=sort))):
             others = [other for other in model.enums[sort] if other != name]

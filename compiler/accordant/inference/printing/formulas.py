@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import count
 from typing import TypeAlias, assert_never
 
@@ -20,12 +21,14 @@ from accordant.inference.printing.membership import Binders, call
 from accordant.inference.printing.pending import PendingPhrases
 from accordant.inference.printing.spec_names import declared_names
 from accordant.inference.printing.stages import stage_atoms
+from accordant.inference.printing.tasks import TaskWords
 from accordant.inference.printing.values import ANY as ANY
 from accordant.inference.printing.values import (
     UNWRITTEN,
     Projection,
     Values,
     column_text,
+    parts_of,
 )
 from accordant.inference.printing.values import Unsayable as Unsayable
 from accordant.inference.printing.values import some as _some
@@ -114,6 +117,7 @@ class Phrases:
     def __init__(self, model: Model) -> None:
         self.model = model
         self.reserved = declared_names(model)
+        self.tasks = TaskWords(model)
         self._parts = (name for i in count(1) if (name := f"part{i}") not in self.reserved)
         self._whole = Values(model, lambda term: self._value(term, {}))
         self._tags, self._collections = tag_sorts(model), collection_sorts(model)
@@ -129,7 +133,9 @@ class Phrases:
         self._pending = PendingPhrases(links, self.reserved, self._records, self.say, self._value)
         self._stages = stage_atoms(model, self._whole.text)
         self._atoms |= self._stages
-        self._sets = {s: place for s, place in self._sets.items() if s not in self._stages}
+        calls = {s: partial(self.tasks.call, s, self._whole) for s in self.tasks.delayed}
+        self._atoms |= calls
+        self._sets = {s: at for s, at in self._sets.items() if s not in {*self._stages, *calls}}
         for kind, signatures in (
             ("sent", model.messages),
             ("pending", links.signatures),
@@ -206,6 +212,8 @@ class Phrases:
         if variable.arity and isinstance(stored, StoredMap):
             called = call(variable.name, variable.arity, stored.key, self._whole.text)
             self._stored(stored.value, called, len(leaves(stored.key)))
+        elif isinstance(stored, StoredMap) and (own := self.tasks.mailbox.get(variable.name)):
+            self._stored(stored.value, lambda row: f"{row[0]}.{own}", 1)
         else:
             self._stored(stored, place, int(owned))
 
@@ -261,6 +269,8 @@ class Phrases:
 
     def declared(self, variables: Sequence[Var], names: Names) -> str:
         """Return variables with their types, as a quantifier has them."""
+        if any(variable.sort in self.tasks.sites for variable in variables):
+            raise Unsayable("any value of `awaits`")
         return declared(variables, names, self._whole.sort_text)
 
     def _formula(self, term: Term, names: Names, yes: bool) -> tuple[str, int]:
@@ -528,6 +538,8 @@ class Phrases:
             bound = frozenset(term.variables)
             if body.symbol in self._histories:
                 return self._record(body, names, bound, yes)
+            if body.symbol in self.tasks.delayed and bound <= self.replaceable(body):
+                return self._formula(body, {**names, **dict.fromkeys(bound, ANY)}, yes)
             some = self._some_content(body, bound, names, yes)
             if some is not None:
                 return some, COMPARISON
@@ -675,6 +687,12 @@ class Phrases:
         `sent M(t) to p implies e`, whoever `p` is, says no more than `sent M(t) implies e`.
         """
         atom = term.body if isinstance(term, Quantified) else term
+        if isinstance(atom, Apply) and atom.symbol in self.tasks.delayed:
+            row, shape = atom.arguments, self.tasks.delayed[atom.symbol][1]
+            parts = parts_of(shape, row) if isinstance(shape, Product) else [(shape, [*row])]
+            plain = (own[0] for part, own in parts if isinstance(part, Leaf))
+            once = frozenset(x for x in plain if isinstance(x, Var) and row.count(x) == 1)
+            return once & free_variables(term)
         if not isinstance(atom, Apply) or atom.symbol not in self._histories:
             return frozenset()
         _, signature, history = self._histories[atom.symbol]
