@@ -69,21 +69,44 @@ def test_recording_keeps_the_tests_that_did_not_run(tmp_path):
     assert stages.durations(table) == {kept: 5, run: 3}
 
 
-def test_a_failed_stage_ends_the_run(tmp_path):
-    shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
-    shutil.copy(ROOT / "README.md", tmp_path)
-    (programs := tmp_path / ".venv/bin").mkdir(parents=True)
-    for name, code in (("ruff", 0), ("mypy", 7), ("pytest", 0)):
-        (programs / name).write_text(f"#!/bin/sh\necho {name} ran\nexit {code}\n")
+def checkout(root, **scripts):
+    """Make a checkout whose environment has these shell scripts as its programs."""
+    shutil.copytree(ROOT / ".ci", root / ".ci")
+    shutil.copy(ROOT / "README.md", root)
+    (programs := root / ".venv/bin").mkdir(parents=True)
+    for name, script in scripts.items():
+        (programs / name).write_text(f"#!/bin/sh\necho {name} ran\n{script}\n")
         (programs / name).chmod(0o755)
+
+
+def summary(done):
+    rows = (line.split() for line in done.stdout.rpartition("\n\n")[2].splitlines())
+    return [f"{row[0]} {row[-1]}" for row in rows]
+
+
+@pytest.mark.parametrize(
+    ("released", "build", "code", "rows"),
+    [
+        ("exit 0", "exit 0", 0, ["released passed", "build passed", "lint passed"]),
+        ("exit 0", "exit 5", 5, ["released passed", "build FAILED"]),
+        ("exit 7", "sleep 600; echo survived", 7, ["released FAILED"]),
+    ],
+    ids=["neither", "build", "released"],
+)
+def test_either_of_two_concurrent_stages_can_end_the_run(tmp_path, released, build, code, rows):
+    checkout(root := tmp_path / "checkout", ruff="", pytest=f"touch building; {build}")
+    (script := tmp_path / "shared/released/try").parent.mkdir(parents=True)
+    script.write_text(f"until [ -e building ]; do sleep 0.01; done; {released}")
+    done = ci("released", "build", "lint", root=root)
+    assert (done.returncode, summary(done)) == (code, [*rows, "total s"])
+    assert "survived" not in done.stdout
+
+
+def test_a_failed_stage_ends_the_run(tmp_path):
+    checkout(tmp_path, ruff="", mypy="exit 7", pytest="")
     done = ci("lint", "types", "guards", root=tmp_path)
     assert (done.returncode, "pytest ran" in done.stdout) == (7, False)
-    summary = [line.split() for line in done.stdout.splitlines()[-3:]]
-    assert [(row[0], row[-1]) for row in summary] == [
-        ("lint", "passed"),
-        ("types", "FAILED"),
-        ("total", "s"),
-    ]
+    assert summary(done) == ["lint passed", "types FAILED", "total s"]
     unknown = ci("lint", "typos", root=tmp_path)
     assert (unknown.returncode, unknown.stdout) == (2, "")
     assert "there is no stage typos" in unknown.stderr
