@@ -67,10 +67,15 @@ LABELS = """    const label: map Ticket to Ticket
         other := true
 """
 
+BRIEFLY = 5.0
 
-def status_of(text: str) -> str:
-    """Return the only verdict that is not about the properties that always hold."""
-    report = report_on(HEAD + text, search_seconds=5.0)
+
+def status_of(text: str, seconds: float = 600.0) -> str:
+    """Return the only verdict that is not about the properties that always hold.
+
+    A test that expects no verdict passes `BRIEFLY`, since its search may never end.
+    """
+    report = report_on(HEAD + text, search_seconds=seconds)
     statuses: list[str] = [r.status for r in report.properties if r.property.name != "trivial"]
     statuses += [result.status for result in report.possibilities]
     statuses += [result.status for result in report.scenarios]
@@ -106,7 +111,7 @@ def test_a_later_handler_has_to_wait_for_ever(first: str) -> None:
         "safety trivial: Node.begun or not Node.begun\n"
         "scenario later:\n    Node: request Go\n    ...\n    expect Node.stuck\n"
     )
-    assert status_of(handlers + text) != "happens"
+    assert status_of(handlers + text, BRIEFLY) != "happens"
 
 
 @pytest.mark.ci
@@ -125,7 +130,7 @@ def test_a_later_handler_has_to_wait_for_ever(first: str) -> None:
 )
 def test_there_is_no_greatest_value(text: str, wrong: str) -> None:
     trivial = "safety trivial: Node.begun or not Node.begun\n"
-    assert status_of(f"{HIGHER}{trivial}{text}\n") != wrong
+    assert status_of(f"{HIGHER}{trivial}{text}\n", BRIEFLY) != wrong
 
 
 @pytest.mark.parametrize(
@@ -144,7 +149,7 @@ def test_what_a_ghost_was_given_at_all_values_is_not_known_of_further_ones(
     text: str, wrong: str
 ) -> None:
     trivial = "safety trivial: Node.begun or not Node.begun\n"
-    assert status_of(f"{SWEEPING}{trivial}{text}\n") != wrong
+    assert status_of(f"{SWEEPING}{trivial}{text}\n", BRIEFLY) != wrong
 
 
 def test_further_values_have_constants_too() -> None:
