@@ -30,18 +30,17 @@ def run(*command: str | Path) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.fixture(scope="module")
-def directory(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A directory with the modules for all specs of the house."""
-    path = tmp_path_factory.mktemp("generated")
-    for spec in SPECS:
-        (path / f"{Path(spec).stem}.py").write_text(emitted(spec), encoding="utf-8")
-    return path
-
-
 @pytest.mark.slow
-def test_ruff_formats_nothing_anew(directory: Path) -> None:
-    run(TOOLS / "ruff", "format", "--diff", "--config", ROOT / "pyproject.toml", directory)
+def test_ruff_and_mypy_accept_the_module_of_every_spec(tmp_path: Path) -> None:
+    """One test, since compiling the specs takes longer than the three checks."""
+    (directory := tmp_path / "generated").mkdir()
+    for spec in SPECS:
+        (directory / f"{Path(spec).stem}.py").write_text(emitted(spec), encoding="utf-8")
+    config, modules = ROOT / "pyproject.toml", sorted(directory.glob("*.py"))
+    run(TOOLS / "ruff", "format", "--diff", "--config", config, directory)
+    run(TOOLS / "ruff", "check", "--config", config, "--ignore", "RUF", directory)
+    cache = tmp_path / "cache"
+    run(TOOLS / "mypy", "--strict", "--config-file", os.devnull, "--cache-dir", cache, *modules)
 
 
 @pytest.mark.parametrize("seed", [1, 2])
@@ -71,28 +70,6 @@ def stretch(text: str, word: str, random: Random) -> str:
     """Return a spec with a longer name for `word`, or with the same."""
     longer = word + "_long" * random.choice([0, 1, 3, 6])
     return re.sub(rf"\b{word}\b", longer, text)
-
-
-@pytest.mark.slow
-def test_ruff_finds_nothing(directory: Path) -> None:
-    config = ROOT / "pyproject.toml"
-    run(TOOLS / "ruff", "check", "--config", config, "--ignore", "RUF", directory)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("pattern", ["all_*.py", pytest.param("*.py", marks=pytest.mark.ci)])
-def test_mypy_strict_finds_nothing(pattern: str, directory: Path, tmp_path: Path) -> None:
-    modules = sorted(directory.glob(pattern))
-    assert len(modules) >= 3
-    run(
-        TOOLS / "mypy",
-        "--strict",
-        "--config-file",
-        os.devnull,
-        "--cache-dir",
-        tmp_path / "cache",
-        *modules,
-    )
 
 
 @pytest.mark.slow

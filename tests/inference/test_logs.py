@@ -106,19 +106,9 @@ def test_the_written_invariants_are_proved(name):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "name",
-    [
-        "textbook_raft",
-        "plain_raft",
-        "pre_vote",
-        "step_down",
-        "read_index",
-        "terms",
-        "high_watermark",
-    ],
-)
+@pytest.mark.parametrize("name", ["textbook_raft", "pre_vote", "step_down", "read_index", "terms"])
 def test_it_is_proved_from_safety_alone(name):
+    """test_spelling.py proves `plain_raft`, and test_reproducible.py `high_watermark`."""
     one = without_invariants(name)
     assert verdict(one, infer(one.model)) == "proved"
 

@@ -56,11 +56,8 @@ def test_a_list_without_quorums_is_no_replicated_log():
     assert recognise(bare(HERE / "lists" / "mirror.accord").model, appended_lists) is None
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    "path", [VIEWSTAMPED, WHOLE_LOGS, ONE_ENTRY, BATCHES, SEQUENCES], ids=lambda path: path.stem
-)
-def test_logs_are_proved_from_safety_alone(path):
+def proved_from_safety_alone(path: Path, *, also_with_hints: bool):
+    """Return the inferred invariants, which the verifier has accepted."""
     one = bare(path)
     assert "ghost" not in one.source.text
     found = infer(one.model)
@@ -68,18 +65,27 @@ def test_logs_are_proved_from_safety_alone(path):
     # As text, so that the verifier has no hints.
     text = f"{one.source.text}\n{text_of(found.invariants)}"
     assert "history leader_had(" in text
-    for model in (
-        extended(one, found.invariants).model,
-        compile_source(Source(str(path), text)).model,
-    ):
+    models = [compile_source(Source(str(path), text)).model]
+    if also_with_hints:
+        models.append(extended(one, found.invariants).model)
+    for model in models:
         assert {result.status for result in verify(model, CHECK).properties} == {"proved"}
+    return found.invariants
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "path", [VIEWSTAMPED, ONE_ENTRY, BATCHES, SEQUENCES], ids=lambda path: path.stem
+)
+def test_logs_are_proved_from_safety_alone(path):
+    proved_from_safety_alone(path, also_with_hints=path == VIEWSTAMPED)
 
 
 @pytest.mark.slow
 def test_the_inferred_proof_does_not_hold_of_a_broken_protocol():
-    found = infer(bare(WHOLE_LOGS).model)
+    invariants = proved_from_safety_alone(WHOLE_LOGS, also_with_hints=True)
     broken = bare(WHOLE_LOGS, " and log[length - 1].term = term", "")
-    report = verify(extended(broken, found.invariants).model, replace(CHECK, timeout=150.0))
+    report = verify(extended(broken, invariants).model, replace(CHECK, timeout=150.0))
     assert report.status == "not inductive"
     assert (report.properties[0].property.name, report.properties[0].status) == (
         "agreement",

@@ -13,7 +13,7 @@ import sys, zlib
 from pathlib import Path
 import z3
 from accordant.modelcheck.bmc.sat import Solver
-from benchmarks.infer import bare
+from benchmarks.infer import bare, verdict
 from tests.inference.patiently import infer
 
 def traced(owner, name):
@@ -25,9 +25,13 @@ def traced(owner, name):
 
 traced(Solver, "solve")
 traced(z3.Solver, "from_string")
-found = infer(bare(Path(sys.argv[1])).model)
+spec = bare(Path(sys.argv[1]))
+found = infer(spec.model)
 assert found.complete
 print(*(one.text for one in found.invariants))
+if sys.argv[2] == "1":
+    sys.stdout = sys.stderr
+    assert verdict(spec, found) == "proved"
 """
 
 
@@ -36,15 +40,15 @@ print(*(one.text for one in found.invariants))
     "name",
     [
         "tests/inference/protocols/handover",
-        pytest.param("specs/shard_transfer", marks=pytest.mark.slow),
-        pytest.param("specs/consistent_hashing", marks=pytest.mark.slow),
-        pytest.param("tests/inference/logs/high_watermark", marks=pytest.mark.slow),
+        "specs/shard_transfer",
+        "specs/consistent_hashing",
+        "tests/inference/logs/high_watermark",
     ],
 )
 def test_two_processes_ask_the_solvers_the_same_questions(name):
     first, second = (
         subprocess.run(
-            [sys.executable, "-c", TRACE, f"{name}.accord"],
+            [sys.executable, "-c", TRACE, f"{name}.accord", seed],
             cwd=ROOT,
             env={**os.environ, "PYTHONHASHSEED": seed},
             capture_output=True,

@@ -21,23 +21,24 @@ def work(name, rewrite=None):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("name", "rewrite"),
+    ("name", "rewrites"),
     [
         ("protocols/ledger", "variable_to_states"),  # a quorum's members are in a state, and behind
         ("protocols/election", "counted_quorums"),  # the quorum comes before the arithmetic
         ("protocols/hotel", "counter_to_int"),  # only a successor bounds an integer
         ("protocols/german", "counter_to_int"),  # and that in a message with an option
-        ("protocols/abd", "counter_to_int"),  # all integers above a bound; a ghost's sets
-        ("protocols/abd", "fields_to_record"),  # a part of a record is left open
+        # All integers above a bound, and a ghost's sets; a part of a record is left open.
+        ("protocols/abd", "counter_to_int,fields_to_record"),
         ("crdts/or_set_state", "counter_to_int"),  # a message has a set of integers
         ("protocols/last_write_wins", "opaque_to_int"),  # lemmas about all keys of a map
         ("logs/plain_raft", "counter_to_int"),  # a request has an index
-        ("replication/sequence_paxos", "merge_handlers"),  # most steps do nothing
-        ("replication/sequence_paxos", "counted_quorums"),
+        ("replication/sequence_paxos", "merge_handlers,counted_quorums"),  # most steps do nothing
     ],
 )
-def test_a_rewritten_spec_takes_at_most_three_times_the_work(name, rewrite):
-    assert work(name, rewrite) <= 3 * work(name)
+def test_a_rewritten_spec_takes_at_most_three_times_the_work(name, rewrites):
+    original = work(name)
+    for rewrite in rewrites.split(","):
+        assert work(name, rewrite) <= 3 * original, rewrite
 
 
 @pytest.mark.slow

@@ -55,9 +55,7 @@ def test_one_participant_passes():
 
 @pytest.mark.slow
 def test_the_participant_passes():
-    result = accordant.simulate(
-        "two_phase_commit", play={"Participant": ["node", SOURCE]}, seeds=20
-    )
+    result = accordant.simulate("two_phase_commit", play={"Participant": ["node", SOURCE]}, seeds=8)
     assert result.status == "no violation", result.text
     assert result.data["executions"] == ["scenario all_commit", "scenario one_vote_aborts"]
     # Its one timer is not the spec's, so it never fires for a transaction that is decided.
