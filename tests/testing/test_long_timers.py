@@ -87,7 +87,7 @@ def only_seeds(monkeypatch):
     monkeypatch.setattr("accordant.pipeline.model_search._found", lambda *_: None)
 
 
-@pytest.mark.ci
+@pytest.mark.ci_cases("*-week-*", "*-5s-heartbeat")
 @pytest.mark.parametrize("setting", SETTINGS)
 @pytest.mark.parametrize("delay", DELAYS)
 @pytest.mark.parametrize("faults", ["all", "none"], ids=str)
@@ -130,7 +130,7 @@ class Replica:
         node.store("elements", sorted(self.elements))
 
 
-@pytest.mark.ci
+@pytest.mark.ci_cases("*-week-*", "*-5s-heartbeat")
 @pytest.mark.parametrize("setting", SETTINGS)
 @pytest.mark.parametrize("delay", DELAYS)
 @pytest.mark.parametrize("prefix", ["", "my_"], ids=["declared", "private"])

@@ -98,6 +98,7 @@ class Role:
 
 
 @pytest.mark.parametrize("path", [*CHEAP, *(pytest.param(p, marks=pytest.mark.ci) for p in OTHERS)])
+@pytest.mark.slow_cases("*/raft.accord", "*/multi_paxos*", "*/three_phase*", "*/viewstamped*")
 def test_real_steps_are_the_models_and_the_predicted_ones(path):
     compiled, text = compile_spec(path), emitted(path)
     code, ran = compile(text, path, "exec", dont_inherit=True), []
