@@ -15,6 +15,7 @@ Why it is sound: every run of a real cluster is an execution of the composed mod
   assigned, or reset. A node that first starts in the new version has the flag from the beginning.
 - *Stops.* After the stop no old node takes a step, and before it no new one does. A message on
   lossy links does not survive the stop, so its history may be forgotten; durable links keep theirs.
+- *Services and tasks.* See `services`.
 - *Assumptions.* Those on parameters and constants are both versions', since the cluster has to meet
   both. Whatever else differs in what is assumed is refused: see `conflicts`.
 
@@ -40,7 +41,7 @@ from accordant.model.validate import validate
 from accordant.syntax import parse, tree
 from accordant.typecheck import checked, terms
 from accordant.typecheck.finiteness import check_finiteness, uses_integers
-from accordant.upgrade import texts
+from accordant.upgrade import services, texts
 from accordant.upgrade.extension import top_level_names
 from accordant.upgrade.gates import gated
 from accordant.upgrade.joining import Joined, Joining
@@ -135,10 +136,12 @@ def compose(
     modes: Sequence[Mode] = earlier or ["stop" if mode == "stop" else "rolling"] * (len(old) - 1)
     taken = {name for one in compiled for name in top_level_names(one.protocol)}
     taken.update(name for one in compiled for _, name in variables_of(one.protocol))
-    numbers, joined = count(UNIQUE), Joined.of(Spec.of(old[0]))
-    for index, (one, how) in enumerate(zip(compiled[1:], (*modes, mode), strict=True), 1):
+    first, *later = services.with_same_buckets([Spec.of(one) for one in compiled])
+    numbers, joined = count(UNIQUE), Joined.of(first)
+    for index, (one, how) in enumerate(zip(later, (*modes, mode), strict=True), 1):
         suffix = f"_{index}" if index < len(old) else ""
-        joined = Joining(joined, Spec.of(one), how, numbers, taken, suffix).joined()
+        spec = services.with_sites_of(joined.protocol, one)
+        joined = Joining(joined, spec, how, numbers, taken, suffix).joined()
     whole = joined.protocol
     _check_written(whole, len([p for p in new.protocol.properties if p.kind == "safety"]))
     versions = tuple(Version(*pair) for pair in zip(compiled, joined.names, strict=True))
@@ -233,7 +236,8 @@ def _as_code(whole: checked.Protocol) -> checked.Protocol:
 
 
 def _lowered(whole: checked.Protocol, steps: Sequence[Step], versions: Sequence[Version]) -> Model:
-    known = {name for v in versions[:-1] for key, name in v.names.items() if key[0] == "message"}
+    kinds = "message", "request"
+    known = {name for v in versions[:-1] for key, name in v.names.items() if key[0] in kinds}
     model = gated(lower(whole), steps, known)
     if flaws := validate(model):
         raise InternalError("the composed model is not well formed: " + "; ".join(flaws))

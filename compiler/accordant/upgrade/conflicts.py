@@ -48,6 +48,8 @@ def _roles(last: checked.Protocol, pairing: Pairing) -> Iterator[Incompatible]:
             continue
         if all(one.type != role.type for one in last.roles):
             message = f"the role {role.type} was removed, and comes back"
+        elif before.service != role.service:
+            message = f"{role.type} is a service in only one version"
         elif before.single != role.single:
             message = f"the role {role.type} is `single` in only one version"
         elif _failures(old, before) != _failures(new, role):
@@ -120,9 +122,8 @@ def _has_field(protocol: checked.Protocol, owner: str, name: str) -> bool:
 def _assumptions(pairing: Pairing) -> Iterator[Incompatible]:
     """An `assume` excludes steps, so it must not depend on what the other version does not keep."""
     for old, protocol in (True, pairing.last), (False, pairing.new):
-        assumed = (
-            part for part in checked.walk(protocol.roles) if isinstance(part, checked.Assume)
-        )
+        parts = checked.walk(protocol.roles)
+        assumed = (part for part in parts if isinstance(part, checked.Assume) and not part.implied)
         for place, span in _foreign_reads(tuple(assumed)):
             pair = pairing.pairs.get(place)
             own = None if pair is None or pair.shared else pair.old if old else pair.new

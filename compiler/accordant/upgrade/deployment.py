@@ -13,7 +13,7 @@ from accordant.upgrade.composition import Composed
 def limits(composed: Composed) -> Iterator[str]:
     """Yield notes on what the proof of an upgrade leaves open, or a cluster cannot do."""
     old, new = (version.compiled.protocol for version in composed.versions[-2:])
-    before, after = ({role.type.name for role in one.roles} for one in (old, new))
+    before, after = ({r.type.name for r in one.roles if not r.service} for one in (old, new))
     for role in sorted(before ^ after):
         yield (
             f"only one version has the role {role}; a deployed cluster can't gain or lose a role, "

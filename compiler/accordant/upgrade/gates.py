@@ -1,6 +1,7 @@
 """A full stop, as guards on the finished model: before it only old nodes run, then only new ones.
 
 These are no guards of handlers, since a node that does not run must not consume a message either.
+A service never stops: it runs the calls of nodes that run, and lets any delayed call land.
 """
 
 from __future__ import annotations
@@ -15,9 +16,11 @@ from accordant.model.term import TRUE, Apply, Symbol, Term, conjunction, equival
 from accordant.upgrade.result import Step
 
 
-def gated(model: Model, steps: Sequence[Step], old_messages: Collection[str]) -> Model:
-    """Return the model with the stops among `steps`. Earlier versions have the `old_messages`."""
+def gated(model: Model, steps: Sequence[Step], old_events: Collection[str]) -> Model:
+    """Return the model with the stops among `steps`. Earlier versions have the `old_events`."""
     roles = {role.name: role for role in model.roles}
+    callers = {site.runs: 0 for site in model.calls}  # the field that has the caller
+    callers |= {site.delayed: 1 for site in model.calls if site.delayed}
 
     def gate(action: Action, index: int, step: Step) -> Term:
         trigger = action.trigger
@@ -25,7 +28,7 @@ def gated(model: Model, steps: Sequence[Step], old_messages: Collection[str]) ->
             return TRUE
         stopped = Apply(symbol_of(model.ghosts, step.stopped), ())
         if isinstance(trigger, Forged):
-            return TRUE if trigger.message in old_messages else stopped
+            return TRUE if trigger.message in old_events else stopped
         request = trigger.request if isinstance(trigger, Requested) else ""
         if request == step.stop:
             return negation(stopped)
@@ -33,7 +36,12 @@ def gated(model: Model, steps: Sequence[Step], old_messages: Collection[str]) ->
             return stopped
         if any(request in (earlier.upgrade, earlier.stop) for earlier in steps[:index]):
             return TRUE  # a node catches up while it is stopped
-        return equivalence(Apply(symbol_of(roles[action.role], step.flag), (action.node,)), stopped)
+        node = action.node
+        if isinstance(trigger, Requested) and request in callers:
+            (node,) = trigger.fields[callers[request]].variables
+        elif any(request == site.lands for site in model.calls):
+            return TRUE if request in old_events else stopped
+        return equivalence(Apply(symbol_of(roles[node.sort.name], step.flag), (node,)), stopped)
 
     if not any(step.stopped for step in steps):
         return model

@@ -38,7 +38,7 @@ def canonical(root: _T) -> _T:
     return walk.mapped(walk.mapped(root, inlined), rule)
 
 
-def _without_ghosts(handler: checked.Handler, ghosts: Collection[Place]) -> checked.Handler:
+def without_ghosts(handler: checked.Handler, ghosts: Collection[Place]) -> checked.Handler:
     """Return a handler without its marks, ghost assertions, and assignments to some ghosts."""
 
     def is_gone(node: object) -> bool:
@@ -64,14 +64,15 @@ def _without_ghosts(handler: checked.Handler, ghosts: Collection[Place]) -> chec
 def merged(
     olds: Sequence[checked.Handler],
     news: Sequence[checked.Handler],
-    upgraded: Callable[[checked.Handler], checked.Expression],
+    upgraded: Callable[[checked.Handler], checked.Expression | None],
     added_ghosts: Collection[Place] | None,
 ) -> tuple[list[checked.Handler], dict[str, str]]:
     """Return the handlers of both versions, and the composed names of the old ones.
 
     A handler of both is there once, and any other is guarded by the node's version. For each event,
     the order of either version is kept. With `added_ghosts`, an old handler also counts as the new
-    one if that only adds ghost code: nothing can tell the two apart.
+    one if that only adds ghost code: nothing can tell the two apart. If `upgraded` gives None, the
+    handler acts in all versions.
     """
     groups = defaultdict[object, tuple[list[checked.Handler], list[checked.Handler]]](
         lambda: ([], [])
@@ -82,7 +83,10 @@ def merged(
             groups[type(handler.event), signature and signature.name][side].append(handler)
     taken, names, found = {handler.name for handler in news}, {}, []
 
-    def guarded(handler: checked.Handler, test: checked.Expression) -> checked.Handler:
+    def guarded(handler: checked.Handler, new: bool = True) -> checked.Handler:
+        if (test := upgraded(handler)) is None:
+            return handler
+        test = test if new else terms.negated(test)
         return replace(handler, guard=terms.all_of((test, handler.guard), test.span))
 
     for own, later in groups.values():
@@ -93,18 +97,16 @@ def merged(
             if same is None:
                 names[old.name] = terms.fresh(f"{old.name}_old", taken)
                 taken.add(names[old.name])
-                found.append(
-                    guarded(replace(old, name=names[old.name]), terms.negated(upgraded(old)))
-                )
+                found.append(guarded(replace(old, name=names[old.name]), new=False))
                 continue
-            found += (guarded(new, upgraded(new)) for new, _ in waiting[:same])
+            found += (guarded(new) for new, _ in waiting[:same])
             found.append(waiting[same][0])
             names[old.name], waiting = found[-1].name, waiting[same + 1 :]
-        found += (guarded(new, upgraded(new)) for new, _ in waiting)
+        found += (guarded(new) for new, _ in waiting)
     return found, names
 
 
 def _forms(handler: checked.Handler, ghosts: Collection[Place] | None) -> Iterator[checked.Handler]:
     yield canonical(handler)
     if ghosts is not None:
-        yield canonical(_without_ghosts(handler, ghosts))
+        yield canonical(without_ghosts(handler, ghosts))

@@ -16,12 +16,12 @@ from accordant.emit.effects import durability
 from accordant.typecheck import checked, terms, types
 from accordant.typecheck.checked import Expression
 from accordant.typecheck.finiteness import uses_integers
-from accordant.upgrade import handlers, lemmas, texts
+from accordant.upgrade import handlers, lemmas, services, texts
 from accordant.upgrade.claims import Continuity
 from accordant.upgrade.conflicts import conflicts, is_given_up
 from accordant.upgrade.extension import events_of, named_types
-from accordant.upgrade.pairing import Pairing, state_variable, variables_of
-from accordant.upgrade.programs import Programs
+from accordant.upgrade.pairing import Pairing, periodic, state_variable, variables_of
+from accordant.upgrade.programs import Programs, reset
 from accordant.upgrade.renaming import Translation, owner_of
 from accordant.upgrade.result import Incompatible, Key, Kind, Lemma, Mode, Step
 from accordant.upgrade.texts import Block, Spec
@@ -92,6 +92,8 @@ class Joining:
             before, old.last.protocol, new.protocol, taken, numbers, stop
         )
         pairing.from_old.lost = _lost_claims(old.last.protocol, new.protocol)
+        for conflict in services.changed_state(pairing, new):
+            raise conflict
         self.programs = Programs(pairing, old.last, new, old.embed, numbers, mode == "rollback")
 
         def name(word: str, used: bool = True) -> str | None:
@@ -121,7 +123,7 @@ class Joining:
     def _flag(self, role: checked.Role) -> checked.Variable:
         span, name = role.span, role.type.name
         initial: Expression = checked.BoolValue(name in self._news, span)
-        if name in self._olds and name in self._news:
+        if name in self._olds and name in self._news and not role.service:
             initial = checked.Read(checked.SelfNode(role.type, span), self._born(role), span)
         return checked.Variable(
             role.type, self.step.flag, types.BOOL, "durable", initial, None, span
@@ -133,7 +135,7 @@ class Joining:
     def _variables(self, role: checked.Role) -> Iterator[checked.Variable]:
         name = role.type.name
         flag, earlier = self._flags[name], {step.flag for step in self._old.steps}
-        if name in self._olds and name in self._news:
+        if name in self._olds and name in self._news and not role.service:
             yield self._born(role)
         yield flag
         for (owner, _), variable in self.pairing.variables.items():
@@ -204,6 +206,7 @@ class Joining:
                     timer for (owner, _), timer in pairing.timers.items() if owner == name
                 ),
                 handlers=tuple(own.get(name, ())),
+                on_crash=() if role.stops else tuple(services.emptied(pairing, role)),
                 **({} if name in self._news else {"states": (), "initial_state": None}),
             )
             for name, role in self._roles.items()
@@ -240,7 +243,12 @@ class Joining:
         pairing, step, old, new = self.pairing, self.step, self._old.protocol, self._new.protocol
         for conflict in (*conflicts(self._old.last.protocol, pairing), *pairing.conflicts):
             raise conflict
-        views = (*map(self._translated, self._old.views), *map(self._view, self.both))
+        for conflict in services.changed_operations(
+            pairing, self._old.last, self._old.embed, self._new
+        ):
+            raise conflict
+        own_views = (self._view(role) for role in self.both if not role.service)
+        views = (*map(self._translated, self._old.views), *own_views)
         own = {name: self._handlers(role, views) for name, role in self._roles.items()}
         requests = list(self._changes(own, views))
         skeleton = self.skeleton(own)
@@ -261,6 +269,8 @@ class Joining:
                 for o in new.objects
             ),
             linearizables=pairing.from_new.of(new.linearizables),
+            tasks=services.tasks(pairing),
+            calls=services.calls(pairing),
         )
         steps = (*self._old.steps, step)
         continuity = Continuity(pairing, self.programs)
@@ -309,7 +319,7 @@ class Joining:
     def _view(self, role: checked.Role) -> View:
         name, pairing = role.type.name, self.pairing
         crashed = pairing.stop and not durability(pairing.new, role).whole
-        program = self.programs.upgrade(name, observed=not pairing.stop, crashed=crashed)
+        program = self.programs.upgrade(name, observed=not pairing.stop, crashed=pairing.stop)
         olds = {
             key[2]: t
             for key, t in pairing.from_old.signatures.items()
@@ -358,11 +368,18 @@ class Joining:
             for place, pair in pairing.pairs.items()
             if pair.old is None and pair.new and pair.new.kind == "ghost"
         } - self.programs.assigned["upgrade"]
+        sites = services.calls(pairing)
+
+        def upgraded(handler: checked.Handler) -> Expression | None:
+            own = checked.SelfNode(role.type, handler.span)
+            node = services.caller(sites, handler) if role.service else own
+            return None if node is None else self._upgraded(node)
+
         found, names = handlers.merged(
             [handler for handler in olds if handler not in changes],
             news,
-            lambda handler: self._upgraded(checked.SelfNode(role.type, handler.span)),
-            None if pairing.stop else added,
+            upgraded,
+            None if pairing.stop and not role.service else added,
         )
         self._renamed |= {("handler", name, before): after for before, after in names.items()}
         return [*found, *changes]
@@ -372,10 +389,11 @@ class Joining:
     ) -> Iterator[checked.Request]:
         """Add the handlers that change versions, and yield their requests."""
         step, programs = self.step, self.programs
-        restarting = [role for role in self.both if not is_given_up(self.pairing.new, role)]
+        nodes = [role for role in self.both if not role.service]
+        restarting = [role for role in nodes if not is_given_up(self.pairing.new, role)]
         self.pairing.notes += (
             f"the nodes of {role.type} can't be restarted, so each keeps its first version"
-            for role in self.both
+            for role in nodes
             if role not in restarting
         )
         for name, forward in (step.upgrade, True), (step.rollback, False):
@@ -397,18 +415,35 @@ class Joining:
                 when: Literal["up", "restart"] = (
                     "up" if durability(self.pairing.new, role).whole else "restart"
                 )
+                if when == "up":
+                    body = (*self._ending_tasks(role, forward), *body)
                 own[text].append(
                     replace(found, guard=terms.all_of(tests, span), body=(*body, switch), when=when)
                 )
         if step.stop is not None:
-            role = next(iter(self._roles.values()))
+            role = min(self._roles.values(), key=lambda role: role.service)
             yield (request := self.request(step.stop, (role,)))
             found = self.handler(
-                request, role, "stop", viewed(programs.upgrade(""), views, self._numbers)
+                request,
+                role,
+                "stop",
+                viewed(programs.upgrade("", crashed=True), views, self._numbers),
             )
             done = checked.BoolValue(True, found.span)
             switch = checked.Assign(self._stopped(step), (), "set", done, found.span)
             own[role.type.name].append(replace(found, body=(*found.body, switch), when="always"))
+
+    def _ending_tasks(self, role: checked.Role, forward: bool) -> Iterator[checked.Statement]:
+        """Yield what a restart would do to tasks, for a role whose change of version is a pause."""
+        name, pairing, old = role.type.name, self.pairing, self._old
+        for task in (task for task in services.tasks(pairing) if task.role == name):
+            yield from (reset(pairing.variables[name, v], pairing.from_new) for v in task.variables)
+        yield from services.emptied(pairing, role)
+        if forward:
+            timers = pairing.from_new.of(periodic(pairing.new, name))
+        else:
+            timers = pairing.from_old.of(old.embed.of(periodic(old.last.protocol, name)))
+        yield from (checked.Arm(timer, (), role.span) for timer in timers)
 
     # --- lemmas and names ---
 

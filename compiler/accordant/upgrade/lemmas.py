@@ -100,6 +100,10 @@ class Structure:
         read = checked.Read(node, variable, node.span)
         return [key.binding for key in keys], terms.looked_up(read, keys)
 
+    def _is_added(self, variable: checked.Variable) -> bool:
+        pair = self._pairing.pairs.get((str(variable.role), variable.name))
+        return variable.kind != "ghost" and pair is not None and pair.old is None
+
     def _unstarted(self) -> Iterator[tuple[str, Expression]]:
         """A node that has not started has its initial state. Before a stop, no new node has."""
         for role in self._composed.roles:
@@ -107,7 +111,9 @@ class Structure:
             node = self._local("n", role.type, span)
             fresh = checked.InPhase(node, "Fresh", span) if checked.StartEvent in events else None
             parts: list[Expression] = []
-            for variable in role.variables:
+            for variable in (
+                filter(self._is_added, role.variables) if role.service else role.variables
+            ):
                 if variable.kind != "const" and variable is not self._flags[role.type.name]:
                     keys, value = self._entry(node, variable)
                     first = walk.substituted(terms.initial_of(variable), {}, node)
@@ -120,7 +126,8 @@ class Structure:
             if self._stopped is not None:
                 if fresh is None and (role.stops or checked.RecoverEvent in events):
                     parts.append(terms.negated(checked.InPhase(node, "Down", span)))
-                waits = terms.all_of((terms.negated(self._stopped), self._upgraded(node)), span)
+                new = None if role.service else self._upgraded(node)
+                waits = terms.all_of((terms.negated(self._stopped), new), span)
                 body = terms.implies(waits, fresh or terms.all_of(parts, span))
                 yield f"{role.type}_waits_for_the_stop", terms.for_all((node.binding,), body)
 
@@ -158,7 +165,7 @@ class Structure:
             else:
                 continue
             old = terms.implies(terms.negated(self._upgraded(node)), body)
-            yield f"{role}_{name}_is_old", terms.for_all((node.binding,), old)
+            yield f"{role}_{name.replace('.', '_')}_is_old", terms.for_all((node.binding,), old)
 
     def _histories(self) -> Iterator[tuple[str, Expression]]:
         """The old version sends only its own messages, and gives added fields their defaults."""

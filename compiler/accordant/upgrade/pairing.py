@@ -40,9 +40,20 @@ class Pair:
 
 
 def is_stored(protocol: checked.Protocol, variable: checked.Variable) -> bool:
-    """Whether a variable survives the restart of its node."""
+    """Whether a variable survives the restart of its node. Those of tasks never do."""
+    for task in protocol.tasks:
+        own = task.variables if owner_of(variable) == task.role else ()
+        if variable.name in (own if variable.role else task.mailbox):
+            return False
     roles = (role for role in protocol.roles if role.type == variable.role)
     return variable.kind != "volatile" or durability(protocol, next(roles)).whole
+
+
+def periodic(protocol: checked.Protocol, role: str) -> tuple[checked.Timer, ...]:
+    """Return the timers that start a role's `every` tasks: each begins where its task does."""
+    starts = {(task.span.line, task.span.column) for task in protocol.tasks if task.role == role}
+    timers = (timer for one in protocol.roles if one.type.name == role for timer in one.timers)
+    return tuple(timer for timer in timers if (timer.span.line, timer.span.column) in starts)
 
 
 def state_variable(role: checked.Role) -> checked.Variable | None:
@@ -91,6 +102,7 @@ class Pairing:
         self.notes: list[str] = []
         self.conflicts: list[Incompatible] = []
         self.diagnostics = Diagnostics()
+        self._apart = set(self._changed_calls())
         self.messages = self._events(old.messages, new.messages)
         self.requests = self._events(old.requests, new.requests)
         self.outputs = self._events(old.outputs, new.outputs)
@@ -105,11 +117,23 @@ class Pairing:
 
     # --- messages, requests and outputs ---
 
+    def _changed_calls(self) -> Iterator[str | None]:
+        """Yield the events of the old call sites that differ from the new ones of their names."""
+        olds, news = ({one.name: one.fields for one in p.requests} for p in (self.old, self.new))
+        for site in self.old.calls:
+            requests = site.runs, site.answered, site.unknown, site.delayed
+            if site not in self.new.calls or any(
+                self.from_old.of(olds[name]) != news[name] for name in filter(None, requests)
+            ):
+                yield from (site.call, *requests)
+
     def _events(self, olds: Sequence[_Event], news: Sequence[_Event]) -> tuple[_Event, ...]:
         found = {one.name: one for one in news}
         for before in olds:
             old, new = self._with_types(before), found.get(before.name)
-            merged = None if new is None else self._merged(before, old, new)
+            merged = (
+                None if new is None or new.name in self._apart else self._merged(before, old, new)
+            )
             if merged is None:
                 merged = replace(old, name=self.extension.old_name(old.name))
                 self.defaults += (
@@ -232,7 +256,7 @@ class Pairing:
                 old = _untimed(old) if timed and self.old.clocks is None else old
                 alike = new and (before.fields, old.delay[0]) == (new.fields, new.delay[0])
                 if new and (old.fields != new.fields or (timed and not alike)):
-                    if timed and durability(self.old, role).whole:
+                    if timed and durability(self.old, role).whole and not _of_task(self.new, new):
                         message = f"the timer `{new.name}` has changed, and runs on in an upgrade"
                         help_ = "give the new timer another name"
                         self.conflicts.append(incompatible(message, new.span, help_, old.span))
@@ -257,7 +281,7 @@ class Pairing:
             if before.kind != "const" and self.extension.changes(before.type):
                 old = replace(old, initial=self.from_old.of(terms.initial_of(before)))
             alike, kept = self._relation(before, old, new, place in upgraded)
-            same = new is not None and alike and old.kind == new.kind and _same_start(old, new)
+            same = new is not None and alike and old.kind == new.kind and same_start(old, new)
             if new is not None and same and place not in upgraded and place not in reverted:
                 old = new
             elif before.name == "state":
@@ -302,7 +326,7 @@ class Pairing:
         elif not alike:
             problem = f"the type of `{new.name}` has changed"
             help_ = f"assign it in `on upgrade:`, from `old({new.name})`"
-        elif isinstance(new.type, types.MapType) and not _same_start(old, new):
+        elif isinstance(new.type, types.MapType) and not same_start(old, new):
             problem = f"the initial value of the entries of `{new.name}` has changed"
             help_ = f"assign its entries in `on upgrade:`, from `old({new.name})`"
         if problem is not None and stored and not assigned:
@@ -324,13 +348,22 @@ def _sort(variable: checked.Variable) -> str:
     return variable.kind if variable.kind in ("const", "ghost") else "variable"
 
 
-def _same_start(old: checked.Variable, new: checked.Variable) -> bool:
+def same_start(old: checked.Variable, new: checked.Variable) -> bool:
+    """Whether two variables have the same initial value."""
     if old.kind == "const":
         return True
     before, after = terms.initial_of(old), terms.initial_of(new)
     if isinstance(before, checked.EnumValue) and isinstance(after, checked.EnumValue):
         return before.member == after.member
     return before == after
+
+
+def _of_task(protocol: checked.Protocol, timer: checked.Timer) -> bool:
+    """Whether a timer is that of a `sleep` or an `every`, which start again after an upgrade."""
+    role = owner_of(timer)
+    names = {f"{role}.{task.name}" for task in protocol.tasks if task.role == role}
+    sleeps = any(timer.name in enum.members for enum in protocol.enums if enum.name in names)
+    return sleeps or timer.name in (one.name for one in periodic(protocol, role))
 
 
 def _untimed(timer: checked.Timer) -> checked.Timer:

@@ -137,11 +137,11 @@ class Programs:
                 continue
             if pair.shared:
                 if crashed and not is_stored(self._pairing.new, new):
-                    found.append(_reset(new, self._pairing.from_new))
+                    found.append(reset(new, self._pairing.from_new))
             elif pair.old and (pair.kept or (observed and pair.alike and not assigned)):
                 found += self._copy(pair.old, new, "upgrade")
             elif new.kind != "ghost" or assigned or pair.old or self._pairing.stop:
-                found.append(_reset(new, self._pairing.from_new))
+                found.append(reset(new, self._pairing.from_new))
         return (*found, *self.written.get(("upgrade", role), ()))
 
     def stored(self, role: str) -> Block:
@@ -164,7 +164,7 @@ class Programs:
             elif not pair.shared and (
                 old.kind != "ghost" or (role, name) in self.assigned["rollback"]
             ):
-                found.append(_reset(old, self._pairing.from_old))
+                found.append(reset(old, self._pairing.from_old))
         return (*found, *self.written.get(("rollback", role), ()))
 
     def _goes_back(self, place: Place, pair: Pair) -> bool:
@@ -239,7 +239,7 @@ class Programs:
             for state in source.type.members
             if state in target.type.members
         )
-        return _reset(target, writing), *((checked.If(branches, (), span),) if branches else ())
+        return reset(target, writing), *((checked.If(branches, (), span),) if branches else ())
 
     def move(self, direction: Direction, role: str, request: str) -> Move:
         """Return how a deployment converts the stored state of a role."""
@@ -320,7 +320,8 @@ def _read_of(variable: checked.Variable) -> Expression:
     return checked.Read(None if variable.role is None else _self(variable), variable, variable.span)
 
 
-def _reset(variable: checked.Variable, translation: Translation) -> Statement:
+def reset(variable: checked.Variable, translation: Translation) -> Statement:
+    """Return the statement that gives a variable its initial value."""
     span: Span = variable.span
     if isinstance(variable.type, types.MapType):
         always = checked.BoolValue(True, span)

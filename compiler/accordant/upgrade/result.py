@@ -62,6 +62,7 @@ class Step:
 
     Every role has the Boolean variable `flag`, which says that the node runs the later version or a
     still later one. The constant `born` is its initial value, in the roles of both versions.
+    A service has no `born`, and its flag never changes.
     `upgrade`, `rollback` and `stop` are requests without fields. The first two restart their node,
     whether it is up or down, unless its restarts are pauses; `on recover` is the next step. `stop`
     sets the global ghost `stopped`: from then on only upgraded nodes run.

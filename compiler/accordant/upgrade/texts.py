@@ -213,7 +213,9 @@ def _skeleton(new: tree.Protocol, composed: checked.Protocol) -> tree.Protocol:
     ]
     known = {d.name.text for d in kept if not isinstance(d, tree.ByzantineDeclaration)}
     lines = ["protocol Composed"]
+    known |= {f"{task.role}.{task.name}" for task in composed.tasks}  # the enums of `awaits`
     lines += (_declaration(type_) for type_ in named_types(composed) if str(type_) not in known)
+    requests = {request.name: request for request in composed.requests}
     lines += (f"parameter {p.name}" for p in composed.parameters if p.name not in known)
     for constant in composed.constants:
         if constant.arity and constant.name not in known:
@@ -223,6 +225,13 @@ def _skeleton(new: tree.Protocol, composed: checked.Protocol) -> tree.Protocol:
             parameters = _fields([(f"x{index}", type_) for index, type_ in enumerate(keys)])
             lines.append(f"const {constant.name}{parameters}: {constant.type.value}")
     for name, role in roles.items():
+        if role.service:  # formulas name an operation only in `delayed(…)`
+            lands = {c.operation: c.lands for c in composed.calls if c.service == name and c.lands}
+            lines += f"service {name}:", "    unused: bool"
+            for operation, request in lands.items():
+                fields = [(one.name, one.type) for one in requests[request].fields[1:]]
+                lines.append(f"    operation {operation}{_fields(fields)}: pass")
+            continue
         lines.append(f"role {name}{' single' * role.single}{' stops' * role.stops}:")
         events = {type(handler.event) for handler in role.handlers}
         lines += ["    on start: pass"] * (checked.StartEvent in events)

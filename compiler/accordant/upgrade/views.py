@@ -76,6 +76,8 @@ def _reading(
             return tuple(map(visit, node))
         if not isinstance(node, Struct) or type(node).__module__ != checked.__name__:
             return node
+        if isinstance(node, checked.Assume) and node.implied:
+            return node  # it speaks of a call as its caller's own version has it
         if id(node) not in done:
             base, keys = walk.lookups(node)  # type: ignore[arg-type]  # its module tells its kind
             if isinstance(base, checked.Observed):

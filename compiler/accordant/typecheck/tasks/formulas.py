@@ -16,7 +16,7 @@ from accordant.typecheck.error_type import ERROR, broken, failure
 from accordant.typecheck.mode import Mode
 from accordant.typecheck.suggestions import listing
 from accordant.typecheck.tasks import build
-from accordant.typecheck.tasks.names import IDLE, task_names
+from accordant.typecheck.tasks.names import AWAITS, IDLE, task_names
 from accordant.typecheck.types import EnumType, RoleType, SetType, TupleType, Type
 
 
@@ -76,6 +76,8 @@ def _member(
 ) -> checked.Expression | None:
     symbols, name = place.symbols, task.field.text
     roles = [role.name.text for role in symbols.declarations.roles() if name in task_names(role)]
+    # A composition of versions has only the variables of its tasks.
+    roles += (role for role, own in symbols.variables.items() if f"{name}.{AWAITS}" in own)
     role = place.as_formula().glance(task.subject).type if roles else None
     if not isinstance(role, RoleType) or role.name not in roles:
         return None
