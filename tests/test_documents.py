@@ -31,6 +31,7 @@ CLAIMS = {
         "docs/coming-from.md": "console",
         "docs/generated-code.md": "console",
         "docs/operating.md#moving-a-node-to-a-new-disk": "sh=2",
+        "docs/services.md": "console",
         "docs/tutorial.md": "console python=2 sh=3",
         "docs/upgrades.md": "console",
     },

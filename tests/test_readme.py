@@ -84,6 +84,7 @@ def finish_the_tutorial(shell: Shell) -> None:
 AFTERWARDS: dict[str, Callable[[Shell], None] | None] = {
     "README.md": None,
     "docs/tutorial.md": finish_the_tutorial,
+    "docs/services.md": None,
     "docs/coming-from.md": None,
     "docs/upgrades.md": None,
     "docs/generated-code.md": None,

@@ -198,7 +198,7 @@ def test_the_pins_cover_every_kind_of_node():
         "PendingSum",
         "QuorumOf",
     }
-    never_code |= {"Call", "Perform"}  # these count as what they expand to
+    never_code |= {"Call", "Perform", "Control"}  # these count as what they expand to
     assert kinds - set(re.findall(r"(\w+)\(", text)) == never_code
 
 

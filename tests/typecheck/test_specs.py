@@ -131,7 +131,7 @@ def test_all_constructs_has_them_all() -> None:
         checked.Event,
         checked.Pattern,
     )
-    wanted = {class_ for union in closed for class_ in get_args(union)}
+    wanted = {class_ for union in closed for class_ in get_args(union)} - {checked.Control}
     wanted |= {
         types.BoolType,
         types.EnumType,

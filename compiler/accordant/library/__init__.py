@@ -15,7 +15,7 @@ _HERE: Final = Path(__file__).parent
 ROOT: Final = _HERE if (_HERE / "specs").is_dir() else _HERE.parents[2]
 
 ROOT_OF_STARTERS: Final = _HERE / "starters"
-STARTERS: Final = ("lock", "log", "outbox", "lease")
+STARTERS: Final = ("lock", "log", "outbox", "lease", "jobs")
 """What `accordant init` can begin with: a spec each, and a test of it."""
 
 GUIDE: Final = _HERE / "guide.md"

@@ -803,9 +803,9 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         return tree.While(condition, block[1], self._span(meta))
 
     def try_statement(
-        self, meta: Meta, block: Body, exception: tree.Name | None, otherwise: Body
+        self, meta: Meta, block: Body, exception: tree.Name | None, otherwise: Body | None
     ) -> tree.Try:
-        return tree.Try(block[1], exception, otherwise[1], self._span(meta))
+        return tree.Try(block[1], exception, otherwise[1] if otherwise else (), self._span(meta))
 
     def perform(
         self, meta: Meta, name: tree.Name, arguments: tuple[tree.Expression, ...]

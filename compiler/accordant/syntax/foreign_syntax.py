@@ -17,6 +17,15 @@ _TYPES = {
     "tuple": "write `(T, U)`",
 }
 
+_SEQUENTIAL = {
+    "OPERATION": "write `operation f(x: T):` or `operation f(x: T): R:` and a block, or "
+    "`operation f(x: T): R = …`",
+    "ASYNC": "write `async on request R(k, v) by k when …:`, or `async procedure f(x: T): R:`",
+    "EVERY": "write the delay in milliseconds: `every 50 to 100:`",
+    "TRY": "write `try:` and its block, and then `except Unknown:`",
+    "EXCEPT": "write `except Unknown:`, after the block of a `try:`",
+}
+
 IMPORTS = (
     "write `import lib.common` or `from lib.common import A, B` for the file `lib/common.accord`, "
     "relative to this one"
@@ -78,6 +87,8 @@ def _for_systems(token: Token, line: Sequence[Token], kinds: Sequence[str]) -> s
         return f"write `{last} percent`" if token.type == "REMAINDER" else DRIFT
     if first.type == "LINEARIZABLE":
         return "write `linearizable NAME: Object`, or `linearizable NAME: Object by FIELD`"
+    if first.type == "SERVICE":
+        return "write `service NAME:` and its operations, or `service NAME: Bucket of K to V`"
     if first.type == "OBJECT":
         return "write `object NAME:`, with its variables and request handlers indented below"
     if token.type == "AT" and "PENDING" in types and "TO" in kinds:
@@ -167,7 +178,9 @@ def advice(token: Token, line: Sequence[Token], kinds: Sequence[str]) -> str | N
     if first.type in {"IMPORT", "FROM"}:
         return IMPORTS
     if first.type == "PROCEDURE" and last.type != "COLON":
-        return "write `procedure NAME(x: T):`; only a `function` has a result"
+        return "write `procedure NAME(x: T):`; a `function` or an `async procedure` has a result"
+    if first.type in _SEQUENTIAL:
+        return _SEQUENTIAL[first.type]
     if first.type == "CONST" and token.type == "EQUAL" and last.type != "COLON" and "DOC" in kinds:
         return "a constant function has no body: remove it, or write `function` for `const`"
     if first.type == "CONST" and last.type == "RPAR" and list(kinds) == ["COLON"]:

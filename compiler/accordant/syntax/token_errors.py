@@ -167,6 +167,8 @@ def _report(
             kind, help = _FOREIGN.get(str(token)) or (None, _step(str(token), lines, span.source))
             if token == "->" and lines.line and str(lines.line[0]) in ("def", "function"):
                 kind, help = "COLON", FUNCTIONS
+            if token == "->" and lines.line and lines.line[0].type in {"OPERATION", "ASYNC"}:
+                kind, help = "COLON", "a colon precedes the result: `f(x: T): R`"
             if token == "|" and lines.line and lines.line[0].type in {"UNION", "ENUM"}:
                 kind, help = "COMMA", "separate the alternatives with commas"
             if token == "|" and lines.line and lines.line[0].type == "CASE":

@@ -171,8 +171,8 @@ def is_name_here(tokens: Sequence[Token], index: int) -> bool:
         return (
             not named or follower.type in _LINKS | _INFIXES or follower.line != tokens[index].line
         )
-    if word == "TRY":
-        return follower.type != "COLON"
+    if word in {"TRY", "EXCEPT"}:
+        return follower.type not in {"COLON", "NAME"}
     if word in _CONTROL:
         head = takewhile(lambda kind: kind != "COLON", _rest_of_line(tokens, index))
         declared = follower.type == "LPAR" and ("procedure", tokens[index]) in (

@@ -65,6 +65,11 @@ def _of_service(service: tree.RoleDeclaration) -> Iterator[_Problem]:
             yield "a service has no `self`", node.span, help_
 
 
+def is_allowed(operation: tree.ProcedureDeclaration) -> bool:
+    """Whether an operation has only statements that a service can have."""
+    return not any(type(node) in _FORBIDDEN for node in nodes(operation))
+
+
 def _of_role(role: tree.RoleDeclaration, declarations: Declarations) -> Iterator[_Problem]:
     for operation in role.operations:
         help_ = "declare it in `service NAME:`; a role has `procedure` and `async procedure`"

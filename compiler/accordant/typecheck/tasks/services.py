@@ -25,6 +25,7 @@ from accordant.typecheck.mode import Mode
 from accordant.typecheck.symbols import Symbols
 from accordant.typecheck.tasks import build, control
 from accordant.typecheck.tasks.names import numbered
+from accordant.typecheck.tasks.rules import is_allowed
 from accordant.typecheck.tasks.segments import Segments, Stop, report_no_return
 from accordant.typecheck.tasks.statements import Sequential, operation
 from accordant.typecheck.types import SetType, Type
@@ -51,6 +52,8 @@ class Body:
 def body_of(symbols: Symbols, service: tree.RoleDeclaration, name: str) -> Body | None:
     """Check an operation; None if it has errors. Raises `TooLargeError`."""
     declared = next(one for one in service.operations if one.name.text == name)
+    if not is_allowed(declared):  # that has been reported
+        return None
     mark, signature = len(symbols.diagnostics.items), operation(symbols, service, name)
     code = Expressions(symbols, symbols.scope(signature.service), Mode.CODE, signature.service)
     parameters = tuple(

@@ -220,8 +220,8 @@ class Sequential(Statements):
     def _try(self, node: tree.Try) -> checked.Statement:
         scope, name = self.code.scope, node.exception
         if name is None or name.text != "Unknown":
-            help_ = "write `except Unknown:`; an operation reports a failure in its result"
-            self._fail("the only exception is `Unknown`", (name or node).span, help_)
+            help_ = "that is the only exception; an operation reports a failure in its result"
+            self._fail("a `try` needs `except Unknown:`", (name or node).span, help_)
         if not _awaits(node.body):
             help_ = "only a call can have an unknown outcome: remove the `try`"
             self._fail("nothing in this `try` awaits", node.span, help_)
