@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from accordant.interpreter import events, time_bounds
+from accordant.interpreter import events, task_formulas, time_bounds
 from accordant.interpreter.binders import bind, elements, generated, inside, is_builtin, quantified
 from accordant.interpreter.conversion import Unconvertible, convert, counterpart
 from accordant.interpreter.patterns import matcher
@@ -158,6 +158,8 @@ def _builtin(node: tree.CallExpression, scope: Scope, expected: Type) -> Code:
             return scope.defined(combined(BOOL, _is_prefix, *scope.alike(node.arguments)))
         case "age":
             return time_bounds.age(first)
+        case "delayed":
+            return task_formulas.delayed(node, scope)
         case "deadline":
             return _deadline(first, scope)
     return undecided(f"the interpreter has no rule for `{name}`")

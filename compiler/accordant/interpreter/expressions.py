@@ -8,7 +8,7 @@ from dataclasses import replace
 from math import floor
 from typing import Final
 
-from accordant.interpreter import calls, domains, events, time_bounds
+from accordant.interpreter import calls, domains, events, task_formulas, time_bounds
 from accordant.interpreter.binders import elements, inside, is_builtin, local, map_from
 from accordant.interpreter.patterns import matcher
 from accordant.interpreter.scope import (
@@ -105,7 +105,7 @@ def _map(node: tree.MapExpression, scope: Scope, expected: Type) -> Code:
 
 @meaning.register
 def _name(node: tree.NameExpression, scope: Scope, expected: Type) -> Code:
-    name, spec = node.name.text, scope.spec
+    name, spec = scope.local(node.name.text), scope.spec
     if scope.clocks is not None and f"exact {name}" in scope.names:
         name = f"exact {name}"
     if name in scope.names:
@@ -119,6 +119,8 @@ def _name(node: tree.NameExpression, scope: Scope, expected: Type) -> Code:
             return Code(Type("role", scope.role.name.text), lambda f: f.node)
         if variable := named(scope.role.variables, name):
             return _variable(variable, lambda f: f.node, scope)
+    if name not in spec.declared and (label := task_formulas.label(name, spec, expected)):
+        return label
     if (number := expected.case(name)) is not None:
         return calls.case(expected, number, (), scope)
     match spec.declared.get(name):
@@ -160,6 +162,8 @@ def _clock(written: str, node: Run, scope: Scope) -> Code:
 
 @meaning.register
 def _field(node: tree.FieldExpression, scope: Scope, expected: Type) -> Code:
+    if (special := task_formulas.field(node, scope, expected)) is not None:
+        return special
     name = node.field.text
     subject = scope.value(node.subject)
     if subject.type.kind in ("any", "int"):  # `zero.next`
@@ -212,7 +216,7 @@ def _is_literal(node: tree.Expression, scope: Scope) -> bool:
             return _is_literal(operand, scope)
         case tree.BinaryExpression(left=left, right=right):
             return _is_literal(left, scope) and _is_literal(right, scope)
-        case tree.NameExpression(name) if name.text not in scope.names:
+        case tree.NameExpression(name) if scope.local(name.text) not in scope.names:
             found = scope.spec.declared.get(name.text)
             return isinstance(found, tree.FunctionDeclaration) and _is_literal(found.body, scope)
     return isinstance(node, tree.IntLiteral)

@@ -8,15 +8,16 @@ from fractions import Fraction
 from functools import partial
 from typing import NamedTuple
 
-from accordant.interpreter import operations, time_bounds
+from accordant.interpreter import operations, tasks, time_bounds
 from accordant.interpreter.patterns import fields_matcher
 from accordant.interpreter.scope import Run, Scope
-from accordant.interpreter.spec import Spec, handlers_of, walk
+from accordant.interpreter.spec import OF_CALLS, Spec, handlers_of, walk
 from accordant.interpreter.state import (
     CLOCK,
     PHASE,
     SHARED,
     STATE,
+    TASKS,
     Activation,
     Choose,
     Frame,
@@ -24,20 +25,17 @@ from accordant.interpreter.state import (
     Instance,
     State,
 )
-from accordant.interpreter.statements import Disabled, Failed, block, send
+from accordant.interpreter.statements import Disabled, Failed, Impossible, block, send
 from accordant.interpreter.unknowns import attempt
 from accordant.interpreter.values import NONE, Map, Type, Undefined, Value, default, join
 from accordant.syntax import tree
-
-
-class Impossible(Exception):
-    """A step cannot be taken; the argument says why."""
 
 
 class Step(NamedTuple):
     """One step of `node`.
 
     `kind` is that of a handler's event, `crash`, `forge`, or `tick`; an upgrade has further ones.
+    So has a call: those in `OF_CALLS` count as steps of the caller, and `lands` of the service.
     `peer` sent the message, or receives the forged one. `handler` is None if the event is ignored.
     The `arguments` of a tick are what the clock of each node gains in the real `time`.
     """
@@ -71,31 +69,42 @@ class Machine:
         self.uses: dict[int, set[str]] = {}  # by the `id` of a handler
         self._runs: dict[int, Run] = {}
         self._initials: dict[int, Run] = {}
+        self.tasks = tasks.Tasks(spec)
         spec.compiled[operations.Claim] = [
             self._linearizable(one) for one in spec.properties if one.kind == "linearizable"
         ]
         for name, role in spec.roles.items():
+            timers = {id(task.handler): task.timer for task in spec.tasks[name].values()}
             for state, handler in handlers_of(role):
                 event = handler.event
                 key = (name, event.kind, event.name.text if event.name else "")
+                if timers.get(id(handler)):
+                    key = (name, "timeout", timers[id(handler)])
                 self.handlers.setdefault(key, []).append(handler)
                 self._runs[id(handler)] = self._handler(role, state, handler)
+            for label, site in spec.sites[name].items():
+                for kind in OF_CALLS if site.service else ("timeout",):
+                    self.handlers[name, kind, label] = [site.task.handler]
+
+    def has(self, role: str, kind: str) -> bool:
+        """Whether `start` or `recover` is a step of a role: it is handled, or starts `every`."""
+        periodic = any(task.timer for task in self.spec.tasks[role].values())
+        return periodic or (role, kind, "") in self.handlers
 
     # --- handlers ----------------------------------------------------------------------
 
     def _handler(self, role: tree.RoleDeclaration, state: str | None, handler: tree.Handler) -> Run:
         event, spec = handler.event, self.spec
         name = event.name.text if event.name else ""
-        names: dict[str, Type] = {}
-        match_ = fields_matcher(event.patterns, spec.event(role.name.text, event.kind, name), names)
-        senders = []
-        if event.kind == "message":
-            origin = spec.named(event.sender_role.text) if event.sender_role else spec.ends(name)[0]
-            senders = ["the sender", *([event.sender.text] if event.sender else [])]
-            names |= dict.fromkeys(senders, origin)
-        scope = Scope(spec, role, formula=False, names=names)
-        guard = (tree.Require(handler.guard, handler.span),) if handler.guard else ()
-        body = block((*guard, *handler.body), scope)
+        match_ = fields_matcher(event.patterns, spec.event(role.name.text, event.kind, name), {})
+        senders = ["the sender", *([event.sender.text] if event.sender else [])]
+        scope = Scope(spec, role, formula=False, names=spec.bound_by(role.name.text, event))
+        if handler.asynchronous:
+            body = self.tasks.starting(handler, scope)
+        else:
+            guard = (tree.Require(handler.guard, handler.span),) if handler.guard else ()
+            body = block((*guard, *handler.body), scope)
+        origin = event.sender_role
         self.uses[id(handler)] = scope.uses
 
         def run(frame: Frame) -> None:
@@ -103,7 +112,7 @@ class Machine:
             sender, _, *values = frame.activation.row
             if state is not None and frame.state.get(frame.node, STATE) != state:
                 raise Disabled
-            if event.sender_role and sender not in frame.state.instance.elements[origin.name]:
+            if origin and sender not in frame.state.instance.elements[origin.text]:
                 raise Disabled
             if not match_(values, frame.names):
                 raise Disabled
@@ -156,14 +165,15 @@ class Machine:
             state.instance.meter.spend(len(values))
             values |= {f"timer {timer.name.text}": Map((), NONE) for timer in role.timers}
             values[STATE] = next((s.name.text for s in role.states if s.initial), "")
-            values[PHASE] = "new" if (role.name.text, "start", "") in self.handlers else "up"
+            values[PHASE] = "new" if self.has(role.name.text, "start") else "up"
+            values[TASKS] = {}
             values[CLOCK] = state.instance.clocks.get(holder, Fraction(0))
         return values
 
     def initial(self, instance: Instance) -> State:
         """Return the initial state."""
         state = State(instance, dict(instance.constants))
-        state.variables[SHARED] = self.initial_values(None, SHARED, state)
+        state.variables[SHARED] = self.initial_values(None, SHARED, state) | self.tasks.initial()
         for name, role in self.spec.roles.items():
             for node in instance.elements[name]:
                 state.variables[node] = self.initial_values(role, node, state)
@@ -226,7 +236,14 @@ class Machine:
             if self.role_of(state.instance, step.node).never_crashes:
                 raise Impossible("the role never crashes")
             _require_phase(after, step.node, "up")
-            self.crash(after, step.node)
+            self.crash(after, step.node, choose)
+        elif step.kind == "lands":
+            service = self.role_of(state.instance, step.node).name.text
+            self.tasks.land(after, service, step.name, step.arguments, choose)
+        elif step.kind in OF_CALLS:
+            if step.kind in ("answered", "unknown"):
+                _require_phase(after, step.node, "up")
+            self._proceed(after, step, choose)
         elif step.kind == "forge":
             if step.node not in state.instance.faulty:
                 raise Impossible("the node is not faulty")
@@ -236,21 +253,34 @@ class Machine:
             self._consume(after, step)
             if step.handler is None:
                 self._ignore(after, step, choose)
+            elif self._is_sleep(state, step):
+                self._proceed(after, step, choose)
             elif not self._handle(after, step, step.handler, choose):
                 raise Impossible("the handler is not enabled")
+            if step.kind in ("start", "recover"):
+                self.tasks.schedule(after, self.role_of(state.instance, step.node), step.node)
             after.put(step.node, PHASE, "up")
         return after
 
-    def crash(self, state: State, node: int) -> None:
+    def _is_sleep(self, state: State, step: Step) -> bool:
+        role = self.role_of(state.instance, step.node).name.text
+        return step.kind == "timeout" and step.name in self.spec.sites[role]
+
+    def _proceed(self, state: State, step: Step, choose: Choose) -> None:
+        role = self.role_of(state.instance, step.node).name.text
+        self.tasks.proceed(state, role, step.node, step.kind, step.name, step.arguments, choose)
+
+    def crash(self, state: State, node: int, choose: Choose) -> None:
         """Crash a node in this state."""
         role = self.role_of(state.instance, node)
         initial = self.initial_values(role, node, state)
         lost = [f"timer {timer.name.text}" for timer in role.timers]
-        if not role.stops:
+        if not role.stops:  # else nothing of it changes any more, and its open calls can still run
+            self.tasks.end_all(state, role.name.text, node, choose)
             lost += [v.name.text for v in role.variables if v.kind == "volatile"]
             lost += [] if role.durable_state else [STATE]
         state.variables[node] = state.variables[node] | {name: initial[name] for name in lost}
-        if role.stops or (role.name.text, "recover", "") in self.handlers:
+        if role.stops or self.has(role.name.text, "recover"):
             state.put(node, PHASE, "down")
 
     def _consume(self, state: State, step: Step) -> None:
@@ -293,6 +323,7 @@ class Machine:
             request, row = step.name, (step.node, None, *step.arguments)
             if not operations.request(self.spec, state, request, row):
                 raise Impossible("the identifier is that of another request")
+            self.tasks.note_used(state, step.arguments, self.spec.named(request))
         activation = Activation(row, choose, request)
         if answers is not None:
             activation.assuming, activation.answers = False, answers
@@ -306,6 +337,8 @@ class Machine:
 
     def _ignore(self, state: State, step: Step, choose: Choose) -> None:
         answers: dict[object, Value] = {}
+        if self._is_sleep(state, step):
+            raise Impossible("the end of a sleep is not ignored")
         for handler in self.handlers_for(state, step):
             try:
                 enabled = self._handle(state.successor(), step, handler, choose, answers)
@@ -313,6 +346,10 @@ class Machine:
                 enabled = True
             if enabled:
                 raise Impossible(f"the handler at line {handler.span.line} accepts the event")
+        if step.kind == "timeout":
+            self.tasks.schedule(
+                state, self.role_of(state.instance, step.node), step.node, step.name
+            )
 
     # --- claims ------------------------------------------------------------------------
 

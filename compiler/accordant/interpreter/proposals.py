@@ -28,6 +28,8 @@ from accordant.interpreter.values import (
 )
 from accordant.syntax import tree
 
+_FAULTS = ("unknown", "delayed", "lands")
+
 
 def literals(specs: Sequence[Spec]) -> list[int]:
     """Return the integers that the specs mention."""
@@ -115,7 +117,9 @@ class Proposer:
                 if name in byzantine:
                     instance.faulty |= set(random.sample(members, random.randint(0, 1 + size // 5)))
             elif isinstance(one, tree.OpaqueDeclaration):
-                instance.elements[name] = tuple(range(max(self._size(4), self._size(3))))
+                size = max(self._size(4), self._size(3))
+                size += 3 * any(name in (spec.call, *spec.drawn) for spec in specs)
+                instance.elements[name] = tuple(range(size))
         for name, one in declared.items():
             if isinstance(one, tree.OrderedDeclaration) and one.owner:
                 owners = instance.elements[one.owner.text]
@@ -168,7 +172,9 @@ class Proposer:
         nodes = [node for role in spec.roles for node in instance.elements[role]]
         waiting = [node for node in nodes if state.variables[node][PHASE] != "up"]
         inputs = [key for key in machine.handlers if key[1] in ("request", "timeout")]
+        calls = list(machine.tasks.possible(state))
         kinds = {
+            "call": 12 * bool(calls),
             "message": 8 * any(kind == "sent" for kind, _ in state.events),
             "input": 3 * bool(inputs),
             "resume": 6 * bool(waiting),
@@ -178,6 +184,11 @@ class Proposer:
             "": 0.01,
         }
         match random.choices(list(kinds), [w * self.weight(k) for k, w in kinds.items()])[0]:
+            case "call":
+                weights = [
+                    self.weight(kind) * (0.4 if kind in _FAULTS else 1) for kind, *_ in calls
+                ]
+                return Step(*random.choices(calls, weights)[0])
             case "message":
                 return self._delivery(spec, state)
             case "input":

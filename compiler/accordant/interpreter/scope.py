@@ -71,7 +71,7 @@ class Scope:
 
     `uses` collects `formula` if something here is no code, `old` if it reads the previous state,
     and `assigns NAME`. `clocks` is set where clocks are read exactly, and collects whose they are.
-    In a migration, `other` is the version that `old` reads.
+    In a migration, `other` is the version that `old` reads. `return` gives a `result`.
     """
 
     spec: Spec
@@ -81,6 +81,7 @@ class Scope:
     uses: set[str] = field(default_factory=set)
     clocks: list[str | None] | None = None
     other: Spec | None = None
+    result: Type = ANY
 
     def binding(self, names: Mapping[str, Type]) -> Scope:
         """Return the scope with further local names."""
@@ -89,7 +90,12 @@ class Scope:
     def knows(self, name: str) -> bool:
         """Whether a name is in scope."""
         variable = self.role is not None and named(self.role.variables, name) is not None
-        return variable or name in self.names or name in self.spec.declared
+        return variable or self.local(name) in self.names or name in self.spec.declared
+
+    def local(self, name: str) -> str:
+        """Return the key of a name in `names`. It is another one if a `try` has left it there."""
+        kept = [key for key in self.names if key.startswith(f"{name} after ")]
+        return kept[-1] if kept and name not in self.names else name
 
     def value(self, node: tree.Expression, expected: Type = ANY) -> Code:
         """Return the meaning of an expression in which clocks are rounded."""

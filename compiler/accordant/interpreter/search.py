@@ -7,10 +7,11 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from random import Random
 
-from accordant.interpreter.machine import Claim, Impossible, Machine, Step
+from accordant.interpreter.machine import Claim, Machine, Step
 from accordant.interpreter.proposals import Proposer, literals
+from accordant.interpreter.spec import OF_CALLS
 from accordant.interpreter.state import Instance, Meter, OutOfWork, State
-from accordant.interpreter.statements import Failed
+from accordant.interpreter.statements import Failed, Impossible
 from accordant.interpreter.text import execution_text
 from accordant.interpreter.upgrades import Upgrade
 from accordant.interpreter.values import Type, Undecided, Undefined, Value
@@ -148,13 +149,18 @@ class _Searcher:
                 self.steps += 1
                 changed = not after.is_like(state)
                 step = taken[-1][0]
-                observed = step.handler or step.kind in ("crash", "upgrade", "rollback")
-                self._check(after, ("state",) * changed + ("step",) * bool(observed))
+                self._check(after, ("state",) * changed + ("step",) * self._observed(step))
                 if changed:
                     state = after
                 else:
                     taken.pop()
         self._check(state, ("state",), always=self.executions % 4 == 1)
+
+    def _observed(self, step: Step) -> bool:
+        """Whether step properties are about a step."""
+        if step.kind == "lands":
+            return any(name == step.name for _, name in self.machine.tasks.writing)
+        return step.handler is not None or step.kind in ("crash", "upgrade", "rollback")
 
     def _step(self, proposer: Proposer, state: State, taken: list[_Taken]) -> State | None:
         """Take a random step, and add it to `taken`; or return None."""
@@ -177,7 +183,7 @@ class _Searcher:
 
         handlers = list(self.machine.handlers_for(state, proposed))
         self.random.shuffle(handlers)
-        ignored = not handlers or proposed.kind != "request"
+        ignored = not handlers or proposed.kind not in ("request", *OF_CALLS)
         for handler in [*handlers, *[None] * ignored]:
             choices.clear()
             step = proposed._replace(handler=handler)
@@ -248,7 +254,7 @@ class _Searcher:
                     return [*kept, (step, choices)], states
                 continue
             kept.append((step, choices))
-            observed = step.handler or step.kind in ("crash", "upgrade", "rollback")
+            observed = self._observed(step)
             if any(
                 (observed or c.about != "step") and not self._holds(c, states[-1]) for c in claims
             ):

@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from fractions import Fraction
-from typing import Any, TypeVar
+from itertools import count
+from typing import Any, NamedTuple, TypeVar
+
+from msgspec.structs import replace
 
 from accordant.diagnostics import Diagnostics, Source
+from accordant.interpreter.patterns import fields_matcher
 from accordant.interpreter.values import BOOL, INT, Type, option_of
 from accordant.syntax import load, parse, tree
 
@@ -18,6 +22,8 @@ _NOT_IMPORTED = (
     tree.ParameterDeclaration,
     tree.QuorumDeclaration,
 )
+OF_CALLS = ("runs", "answered", "unknown", "delayed")
+"""The kinds of steps that concern the call for which a task waits."""
 _UNNAMED = (tree.PropertyDeclaration, tree.ScenarioDeclaration, tree.ByzantineDeclaration)
 
 
@@ -76,6 +82,46 @@ def _imported(protocol: tree.Protocol, known: Sequence[Source]) -> dict[str, Any
     return offered
 
 
+class Async(NamedTuple):
+    """An async handler, with the types of its `keys`, and the `timer` that starts an `every`."""
+
+    name: str
+    handler: tree.Handler
+    keys: tuple[Type, ...]
+    timer: str
+
+
+class Site(NamedTuple):
+    """Where a task can wait: the `awaits` of the procedures that it is in, then a call or sleep."""
+
+    task: Async
+    awaits: tuple[tree.AwaitExpression, ...]
+    service: str
+    operation: tree.ProcedureDeclaration | None
+
+
+def _numbered(name: str, taken: Container[str]) -> str:
+    names = (f"{name}_{number}" if number > 1 else name for number in count(1))
+    return next(one for one in names if one not in taken)
+
+
+def _awaits(
+    body: Sequence[tree.Statement], role: tree.RoleDeclaration
+) -> Iterator[tuple[tree.AwaitExpression, ...]]:
+    for node in walk(body, tree.AwaitExpression):
+        service, call = awaited(node)
+        procedure = None if service else named(role.procedures, call.function.text)
+        inner = _awaits(procedure.body, role) if procedure else [()]
+        yield from ((node, *rest) for rest in inner)
+
+
+def awaited(node: tree.AwaitExpression) -> tuple[str, tree.CallExpression]:
+    """Return the service that an `await` calls, or nothing, and the call."""
+    assert isinstance(node.call, tree.CallExpression)
+    subject = "self" if node.call.node is None else node.call.node.span.text
+    return "" if subject == "self" else subject, node.call
+
+
 class Spec:
     """A spec that compiles. Imported files are read, unless they are among `imports`."""
 
@@ -102,6 +148,57 @@ class Spec:
             tuple[str, str, str], None
         ] = {}  # sending role, message, receiving role
         self._types: dict[str, Type] = {}
+        self.drawn = sorted({one.type.text for one in walk(protocol, tree.FreshExpression)})
+        self.call = "Call"  # the type that tells equal calls apart
+        while self.call in self.declared or self.unions_with(self.call):
+            self.call += "_"
+        if any(role.service for role in self.roles.values()):
+            call = tree.Name(self.call, protocol.span)
+            self.declared[self.call] = tree.OpaqueDeclaration(call, None, call.span)
+        self.tasks: dict[str, dict[str, Async]] = {}  # by role and name
+        self.sites: dict[str, dict[str, Site]] = {}  # by role and label, such as `Table.put_2`
+        for name, role in self.roles.items():
+            self.roles[name] = self.declared[name] = self._with_tasks(role)
+
+    def _with_tasks(self, role: tree.RoleDeclaration) -> tree.RoleDeclaration:
+        """Note a role's tasks and sites. Return it with a timer for each `every` and `sleep`."""
+        own, timers = role.name.text, {timer.name.text: timer for timer in role.timers}
+        tasks, sites = self.tasks.setdefault(own, {}), self.sites.setdefault(own, {})
+
+        def timer(word: str, fields: Sequence[tree.Parameter], delay: Any, at: Any) -> str:
+            name = tree.Name(_numbered(word, timers), at.span)
+            timers[name.text] = tree.TimerDeclaration(name, tuple(fields), delay, None, at.span)
+            return name.text
+
+        handlers = (one for _, one in handlers_of(role) if one.asynchronous)
+        for handler in sorted(handlers, key=lambda one: one.span.line):
+            event, keys = handler.event, []
+            name = event.name.text if event.name else event.kind
+            name = _numbered(name, {*tasks, *(v.name.text for v in role.variables)})
+            for key in handler.keys:
+                written = tree.Name(f"{own}.{name}.{key.text}", key.span)
+                self._types[written.text] = self.bound_by(own, event)[key.text]
+                keys.append(tree.Parameter(key, tree.NamedType(written, key.span), key.span))
+            starts = timer("every", (), event.delay, event) if event.delay else ""
+            tasks[name] = task = Async(name, handler, self.record("", keys).parts, starts)
+            for awaits in _awaits(handler.body, role):
+                service, call = awaited(awaits[-1])
+                if service:
+                    operation = named(self.roles[service].operations, call.function.text)
+                    label = _numbered(f"{service}.{call.function.text}", sites)
+                else:  # `Tasks` computes the delay
+                    operation, label = None, timer("sleep", keys, None, call)
+                sites[label] = Site(task, awaits, service, operation)
+        return replace(role, timers=tuple(timers.values())) if tasks else role
+
+    def bound_by(self, role: str, event: tree.Event) -> dict[str, Type]:
+        """Return the types of the names that an event binds."""
+        name, names = event.name.text if event.name else "", dict[str, Type]()
+        fields_matcher(event.patterns, self.event(role, event.kind, name), names)
+        if event.kind == "message":
+            origin = self.named(event.sender_role.text) if event.sender_role else self.ends(name)[0]
+            names |= {"the sender": origin} | ({event.sender.text: origin} if event.sender else {})
+        return names
 
     def all(self, kind: type[_Node]) -> list[_Node]:
         """Return the declarations of one class."""
@@ -170,7 +267,20 @@ class Spec:
         return next((case.fields for case in cases if case.name.text == record), ())
 
     def event(self, role: str, kind: str, name: str) -> Type:
-        """Return the type of the fields of an event at a role."""
+        """Return the type of the fields of an event at a role.
+
+        Those of a call are its task's keys, its arguments, and any result that is answered. One
+        that `lands` has its identity and its arguments.
+        """
+        if kind == "lands":
+            own = self.record(name, named(self.declared[role].operations, name).parameters)
+            return Type("tuple", name, (self.named(self.call), *own.parts))
+        if kind in OF_CALLS:
+            task, _, _, operation = self.sites[role][name]
+            assert operation is not None
+            result = [self.type(operation.result)] if operation.result else []
+            parts = (*task.keys, *self.record(name, operation.parameters).parts)
+            return Type("tuple", name, (*parts, *result * (kind == "answered")))
         if kind == "timeout":
             return self.record(name, named(self.declared[role].timers, name).fields)
         return self.named(name) if name else Type("tuple")

@@ -18,9 +18,13 @@ SHARED: Final = ""
 STATE: Final = "state"
 PHASE: Final = "phase"  # new, up or down
 CLOCK: Final = "exact clock"  # in milliseconds
+TASKS: Final = "running tasks"  # by name and keys, each a `Task`
 
 Choose: TypeAlias = Callable[[str, Type, Sequence[Value]], Value]
-"""Decides a `pick`, `ask`, `min` or `max`, given that word, the type and some possible values."""
+"""Decides a `pick`, `ask`, `min`, `max` or `fresh`, given that word, the type and some possible
+values. Also whether an abandoned call is `lost`, and if not, its identity as a `call`."""
+Position: TypeAlias = tuple[Callable[["Frame", Value], Value] | None, Value]
+"""An entry of a task's stack: a block, loop or `try`, and where it is; or None, at an `await`."""
 
 
 class OutOfWork(Exception):
@@ -88,6 +92,23 @@ class Copy(NamedTuple):
         return any(a is b and i != j for a, i in self.loops for b, j in other.loops)
 
 
+class Task(NamedTuple):
+    """A task that waits at the site `label`. The outermost position of its `stack` is the last.
+
+    `names` are the handler's locals, and `visible` all that are in scope, also in procedures. Its
+    call is `open`, `answered` with a `result`, or `delayed`: then no answer comes.
+    """
+
+    label: str
+    stack: tuple[Position, ...]
+    names: dict[str, Value]
+    visible: dict[str, Value]
+    event: tuple[tuple[Value, ...], str]  # the row and the request of its first activation
+    arguments: tuple[Value, ...]
+    status: str = "open"
+    result: Value = None
+
+
 @dataclass(slots=True)
 class State:
     """A global state. Only the step that makes it changes it, and never a part in place.
@@ -142,7 +163,11 @@ class State:
 
 @dataclass(slots=True)
 class Activation:
-    """A handler's run: the event's row, how choices are made, and the enclosing loops over sets."""
+    """A handler's run: the event's row, how choices are made, and the enclosing loops over sets.
+
+    While a task resumes, `stack` has the positions that it has yet to enter again, and `answer`
+    the result of its call, unless that is `unknown`.
+    """
 
     row: tuple[Value, ...]
     choose: Choose
@@ -150,6 +175,9 @@ class Activation:
     assuming: bool = True  # if not, `assume` is skipped, as generated code does
     answers: dict[object, Value] = field(default_factory=dict)
     loops: tuple[tuple[object, int], ...] = ()
+    stack: list[Position] = field(default_factory=list)
+    answer: Value = None
+    unknown: bool = False
 
 
 class Frame:

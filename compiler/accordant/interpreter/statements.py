@@ -1,7 +1,10 @@
 """Statements. They change the state of their frame.
 
-The iterations of a loop run one after the other. The rules for loops make that the same as running
-them at once.
+The iterations of a loop run one after the other. Unless it awaits, the rules for loops make that
+the same as running them at once.
+
+An `await` raises `Suspended`, and each block, loop and `try` that this leaves adds its position.
+To resume, they are entered again at these positions, from the outside in.
 """
 
 from __future__ import annotations
@@ -15,12 +18,12 @@ from typing import TypeAlias
 
 from accordant.diagnostics import Span
 from accordant.interpreter import expressions, operations
-from accordant.interpreter.binders import elements
+from accordant.interpreter.binders import elements, is_builtin
 from accordant.interpreter.patterns import matcher
 from accordant.interpreter.scope import Code, Run, Scope, combined, packed
-from accordant.interpreter.spec import named
-from accordant.interpreter.state import CLOCK, SHARED, STATE, Copy, Frame, State
-from accordant.interpreter.values import ANY, NONE, Map, Type, Undecided, Undefined, Value
+from accordant.interpreter.spec import named, walk
+from accordant.interpreter.state import CLOCK, SHARED, STATE, Copy, Frame, Position, State
+from accordant.interpreter.values import ANY, INT, NONE, Map, Type, Undecided, Undefined, Value
 from accordant.syntax import tree
 
 Effect: TypeAlias = tuple[Run, dict[str, Type]]
@@ -32,6 +35,30 @@ class Disabled(Exception):
     """The handler is not enabled."""
 
 
+class NoCandidate(Disabled):
+    """No value fits the `pick` whose span is the argument."""
+
+
+class Impossible(Exception):
+    """A step cannot be taken; the argument says why."""
+
+
+class Exit(Exception):
+    """Leaves the enclosing blocks. `word` is `break`, `continue`, `return` or `Unknown`."""
+
+    def __init__(self, word: str, value: Value = None) -> None:
+        self.word, self.value = word, value
+
+
+class Suspended(Exception):
+    """A task waits. `awaits` has the ids of the expressions that it is in, outermost first."""
+
+    def __init__(self, arguments: tuple[Value, ...]) -> None:
+        self.arguments, self.awaits = arguments, list[int]()
+        self.stack: list[Position] = []
+        self.visible: dict[str, Value] = {}
+
+
 class Failed(Exception):
     """An assertion is false."""
 
@@ -41,18 +68,37 @@ class Failed(Exception):
 
 def block(body: Sequence[tree.Statement], scope: Scope) -> Run:
     """Return the meaning of a sequence of statements."""
-    runs = []
+    return _block(body, scope)[0]
+
+
+def _block(body: Sequence[tree.Statement], scope: Scope) -> Effect:
+    """Return a block with the names that its `let`s bind."""
+    runs, bound = list[Run](), dict[str, Type]()
     for statement in body:
         run, names = effect(statement, scope)
         runs.append(run)
         scope = scope.binding(names)
+        bound |= names if isinstance(statement, tree.Let) else {}
 
-    def run_all(frame: Frame) -> None:
+    def run_all(frame: Frame, resumed: int | None = None) -> None:
         frame.state.instance.meter.spend(3 * len(runs))
-        for run in runs:
-            run(frame)
+        for index in range(resumed or 0, len(runs)):
+            try:
+                enter(runs[index], frame, index == resumed)
+            except Suspended as waiting:
+                waiting.stack.append((run_all, index))
+                raise
 
-    return run_all
+    return run_all, bound
+
+
+def enter(run: Run, frame: Frame, resumed: bool) -> None:
+    """Run a statement or block; if it is `resumed`, from the next position of the task's stack."""
+    stack = frame.activation.stack if resumed and frame.activation else ()
+    if stack and (inner := stack[-1][0]) is not None:
+        inner(frame, stack.pop()[1])
+    else:  # a statement evaluates its `await` first, and that takes its own position
+        run(frame)
 
 
 @singledispatch
@@ -241,6 +287,8 @@ def _match(node: tree.Match, scope: Scope) -> Effect:
 
 @effect.register
 def _for(node: tree.For, scope: Scope) -> Effect:
+    if any(walk(node.body, tree.AwaitExpression)):
+        return _each(node, scope)
     scope = _scope_for(node.domain, scope)
     domain = elements(node.domain, scope)
     names: dict[str, Type] = {}
@@ -282,7 +330,7 @@ def _pick(node: tree.Pick, scope: Scope) -> Effect:
         elif not (options := list(islice(filter(fits, islice(count(), 1000)), 3))):
             raise Undecided(f"no small value of {name} fits a `pick`")
         if not options:
-            raise Disabled
+            raise NoCandidate(node.span)
         chosen = frame.choose("pick", type_, options)
         if not fits(chosen) or (domain is not None and chosen not in options):
             raise Disabled
@@ -333,6 +381,120 @@ def _assert(node: tree.Assert, scope: Scope) -> Effect:
 def _linearize(node: tree.Linearize, scope: Scope) -> Effect:
     operation = _as_formula(scope).value(node.operation) if node.operation else None
     return lambda f: operations.mark(scope.spec, f, operation), {}
+
+
+# --- sequential code -------------------------------------------------------------------
+
+
+@effect.register
+def _await(node: tree.Await, scope: Scope) -> Effect:
+    return scope.value(node.value).run, {}
+
+
+@effect.register(tree.Return)
+@effect.register(tree.Jump)
+def _exit(node: tree.Return | tree.Jump, scope: Scope) -> Effect:
+    word, written = ("return", node.value) if isinstance(node, tree.Return) else (node.word, None)
+    value = None if written is None else scope.value(written, scope.result).run
+
+    def run(frame: Frame) -> None:
+        raise Exit(word, None if value is None else value(frame))
+
+    return run, {}
+
+
+def _loop(advance: Run, body: Run) -> Run:
+    """Return the loop that runs its body for as long as `advance` is true."""
+
+    def run(frame: Frame, resumed: bool = False) -> None:
+        while resumed or advance(frame):
+            frame.state.instance.meter.spend(1)
+            try:
+                enter(body, frame, resumed)
+            except Suspended as waiting:
+                waiting.stack.append((run, True))
+                raise
+            except Exit as exit_:
+                if exit_.word == "break":
+                    return
+                if exit_.word != "continue":
+                    raise
+            resumed = False
+
+    return run
+
+
+@effect.register
+def _while(node: tree.While, scope: Scope) -> Effect:
+    test = scope.condition(node.condition)
+    return _loop(test.run, block(node.body, scope.binding(test.binds))), {}
+
+
+def _each(node: tree.For, scope: Scope) -> Effect:
+    """Return a `for` that awaits. How far it is, formulas can read like locals."""
+    domain, names = elements(node.domain, scope), dict[str, Type]()
+    element, counts = domain.type.parts[0], is_builtin(node.domain, "range", scope)
+    match_ = matcher(node.pattern, element, names)
+    remaining, following, stop, position = (
+        f"{word} of {id(node)}" for word in ("remaining", "next", "stop", "position")
+    )
+    if is_builtin(node.domain, "enumerate", scope):
+        names |= {remaining: Type("list", "", element.parts[1:]), position: INT}
+    else:
+        names |= {following: element, stop: element} if counts else {remaining: domain.type}
+    left = f"what is left of {id(node)}"
+
+    def advance(frame: Frame) -> bool:
+        if not (items := frame.names[left]):
+            return False
+        if domain.type.kind == "list":
+            item, rest = items[0], items[1:]
+        elif (item := frame.choose("pick", element, list(items))) in items:
+            rest = items - {item}
+        else:
+            raise Impossible("the loop does not have that element left")
+        frame.names[left] = frame.names[remaining] = rest
+        if position in names:
+            frame.names |= {remaining: tuple(one for _, one in rest), position: item[0] + 1}
+        elif counts:
+            frame.names |= {following: item + 1, stop: items[-1] + 1}
+        return match_(item, frame.names)
+
+    loop = _loop(advance, block(node.body, scope.binding(names)))
+
+    def run(frame: Frame) -> None:
+        frame.names[left] = domain.run(frame)
+        loop(frame)
+
+    return run, {}
+
+
+def _leaves(body: Sequence[tree.Statement]) -> bool:
+    last = body[-1] if body else None
+    if isinstance(last, tree.If):
+        return all(map(_leaves, [last.otherwise or (), *(one.body for one in last.branches)]))
+    return isinstance(last, tree.Return | tree.Jump)
+
+
+@effect.register
+def _try(node: tree.Try, scope: Scope) -> Effect:
+    """The names that outlive it get keys of their own, since inner blocks may bind them again."""
+    (body, bound), otherwise = _block(node.body, scope), block(node.otherwise, scope)
+    kept = {f"{name} after {id(node)}": name for name in bound if _leaves(node.otherwise)}
+
+    def run(frame: Frame, resumed: bool = False) -> None:
+        try:
+            enter(body, frame, resumed)
+        except Suspended as waiting:
+            waiting.stack.append((run, True))
+            raise
+        except Exit as exit_:
+            if exit_.word != "Unknown":
+                raise
+            otherwise(frame)
+        frame.names |= {key: frame.names[name] for key, name in kept.items()}
+
+    return run, {key: bound[name] for key, name in kept.items()}
 
 
 # --- messages, outputs and timers ------------------------------------------------------

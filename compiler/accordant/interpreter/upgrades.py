@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from accordant.interpreter.conversion import Unconvertible, convert, converts
-from accordant.interpreter.machine import Claim, Impossible, Machine, Step
+from accordant.interpreter.machine import Claim, Machine, Step
 from accordant.interpreter.proposals import Proposer, constant_type
 from accordant.interpreter.scope import Run, Scope
 from accordant.interpreter.spec import Spec, named
@@ -28,7 +28,7 @@ from accordant.interpreter.state import (
     Instance,
     State,
 )
-from accordant.interpreter.statements import Disabled, Failed, block
+from accordant.interpreter.statements import Disabled, Failed, Impossible, block
 from accordant.interpreter.values import Undecided, Undefined, Value
 from accordant.syntax import tree
 

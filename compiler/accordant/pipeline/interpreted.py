@@ -8,11 +8,11 @@ from functools import partial
 from typing import TYPE_CHECKING, Literal
 
 from accordant.frontend import Compiled
-from accordant.interpreter.machine import Impossible, Machine, Step
+from accordant.interpreter.machine import Machine, Step
 from accordant.interpreter.search import Search, limited, search
 from accordant.interpreter.spec import Spec
 from accordant.interpreter.state import State
-from accordant.interpreter.statements import Failed
+from accordant.interpreter.statements import Failed, Impossible
 from accordant.interpreter.text import execution_text
 from accordant.interpreter.upgrades import Upgrade
 from accordant.interpreter.values import Type, Undecided, Value

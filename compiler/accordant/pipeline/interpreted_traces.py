@@ -12,7 +12,7 @@ from accordant import verdict
 from accordant.finite.integers import OTHER, lookup
 from accordant.interpreter.machine import Claim, Machine, Step
 from accordant.interpreter.proposals import constant_type
-from accordant.interpreter.spec import Spec
+from accordant.interpreter.spec import OF_CALLS, Spec
 from accordant.interpreter.state import SHARED, Instance
 from accordant.interpreter.values import NONE, Map, Type, Value, default
 from accordant.model import layout, sorts, system
@@ -30,6 +30,11 @@ class Reader:
         self.first = trace.states[0]
         self.sorts = {one.sort: one for one in model.sorts}
         self.numbers: dict[str, dict[Value, int]] = {}
+        self._calls = {
+            getattr(call, kind): (kind, call)
+            for call in model.calls
+            for kind in (*OF_CALLS, "lands")
+        }
         nodes = count()
         for one in model.sorts:
             if isinstance(one, sorts.RoleSort | sorts.OpaqueSort | sorts.OrderedSort):
@@ -169,13 +174,19 @@ class Reader:
 
     def choices(self, step: verdict.Step, word: str, type_: Type) -> list[Value]:
         """Return the values of this type that a step of the model chooses in this way."""
+        if word == "lost":  # a call that can land has been delayed in a step of its own
+            return [True]
+        if word == "call":
+            return [self._field(step, getattr(step.action.trigger, "fields", ())[0], type_)]
         found = []
         for choice in step.action.choices:
-            if (
-                word == f"ask {choice.name}"
-                if choice.kind == "ask"
-                else not word.startswith("ask ")
-            ):
+            if choice.kind != "ask":
+                fits = word in ("pick", "min", "max")
+            elif choice.name in self.model.draws:
+                fits = word == "fresh" and choice.variables[0].sort.name == type_.name
+            else:
+                fits = word == f"ask {choice.name}"
+            if fits:
                 with suppress(LookupError, TypeError, ValueError, StopIteration):  # another type
                     found.append(self._given(step, choice.variables, type_))
         return list(dict.fromkeys(found))
@@ -196,6 +207,8 @@ class Reader:
             case system.Forged(name, role, receiver):
                 kind, peers = "forge", [*self.numbers[role.name].values()]
                 peers = peers if receiver is None else [self._node(step, receiver)]
+            case system.Requested(name, fields) if name in self._calls:
+                return [self._call(index, *self._calls[name], fields)]
             case system.Requested(name):
                 kind = "request"
             case system.TimedOut(name):
@@ -205,6 +218,20 @@ class Reader:
                 kind, name = words.get(type(trigger), "crash"), ""
         node = self._node(step, action.node)
         return self._events(index, [Step(kind, node, name, (), peer) for peer in peers])
+
+    def _call(
+        self, index: int, kind: str, call: system.CallSite, fields: Sequence[system.FieldParameters]
+    ) -> Step:
+        """Return a step of a call. In the model, the service's steps begin with their caller."""
+        step, spec = self.trace.steps[index], self.machine.spec
+        role, name = (call.service, call.operation) if kind == "lands" else (call.role, call.label)
+        node, skipped = step.action.node, {"runs": 1, "delayed": 2}.get(kind, 0)
+        if skipped:
+            (node,) = fields[skipped - 1].variables
+        pairs = zip(fields[skipped:], spec.event(role, kind, name).parts, strict=True)
+        arguments = tuple(self._field(step, *pair) for pair in pairs)
+        handler = None if kind == "lands" else spec.sites[role][name].task.handler
+        return Step(kind, self._node(step, node), name, arguments, handler=handler)
 
     def _events(self, index: int, events: list[Step]) -> list[Step]:
         """Return the events of a step of the model with their arguments and handler."""
@@ -216,6 +243,8 @@ class Reader:
         handlers = self.machine.handlers.get((action.role, first.kind, first.name), [])
         line = None if action.skips or action.span is None else action.span.line
         handler = next((one for one in handlers if one.span.line == line), None)
+        if line and first.name in self.machine.spec.sites.get(action.role, ()):  # a sleep ends
+            (handler,) = handlers
         return [event._replace(arguments=arguments, handler=handler) for event in events]
 
     def _field(self, step: verdict.Step, field: system.FieldParameters, type_: Type) -> Value:
