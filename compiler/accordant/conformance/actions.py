@@ -108,9 +108,11 @@ class Assumed:
     """An action that assumes something.
 
     `free` is the action without that. `parts` has for each line of the spec that assumes something
-    the action with what is assumed there, and nothing else.
+    the action with what is assumed there, and nothing else. `written` has all these parts, and
+    lacks only what the driver provides: the meaning of calls and of `fresh`.
     """
 
+    written: Action
     free: Action
     parts: tuple[tuple[int, Action], ...]
 
@@ -125,8 +127,11 @@ class Assumed:
         return tuple(line for line, part in self.parts if not enabled(part)) or lines
 
 
-def assumed(action: Action) -> Assumed:
-    """Return the parts of an action that assumes something."""
+def assumed(action: Action, driven: bool = False) -> Assumed:
+    """Return the parts of an action that assumes something.
+
+    If it is `driven`, what no line of the spec assumes is up to the driver.
+    """
     given = frozenset(conjuncts(action.assumption))
     needed = [part for part in conjuncts(action.guard) if part not in given]
     by_line: dict[int, list[Term]] = {}
@@ -138,7 +143,9 @@ def assumed(action: Action) -> Assumed:
         guard = conjunction((*needed, *parts))
         return replace(action, name=f"{action.name} {what}", guard=guard, assumption=TRUE)
 
+    written = (part for parts in by_line.values() for part in parts)
     return Assumed(
+        having("as written", written) if driven else action,
         having("unassumed", ()),
         tuple((line, having(f"assuming {line}", parts)) for line, parts in by_line.items()),
     )

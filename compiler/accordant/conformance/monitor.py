@@ -131,7 +131,10 @@ class Monitor:
         for action in actions:
             key = (action.role, type(action.trigger), trigger_name(action))
             self._actions[key].append(action)
-        self._assuming = {a.name: assumed(a) for a in actions if a.assumption != TRUE}
+        driven = bool(model.calls or model.draws)
+        assuming = {a.name: assumed(a, driven) for a in actions if a.assumption != TRUE}
+        self._assuming = {name: one for name, one in assuming.items() if one.parts or not driven}
+        self._written = {name: one.written for name, one in assuming.items() if driven}
         self._vocabulary: Vocabulary | None = None
         self._histories = frozenset(
             history.symbol
@@ -251,9 +254,9 @@ class Monitor:
         if not self._assuming or isinstance(step, Crash | Restart | Forge):
             return ()
         for action, known in self._candidates(step):
-            if self._enabled(action, known):
-                return ()
             given = self._assuming.get(action.name)
+            if self._enabled(self._written.get(action.name, action), known):
+                return ()
             if given is not None and self._enabled(given.free, known):
                 lines = given.broken(partial(self._enabled, known=known))
                 self.coverage.put_off.update((action.name, line) for line in lines)
@@ -423,6 +426,14 @@ class Monitor:
                 return
         if not self.permits(step):
             difference = f"{step.node} took a step that violates an `assume` of the spec"
+        elif not any(self._enabled(*one) for one in candidates) and any(
+            self._enabled(self._written.get(action.name, action), known)
+            for action, known in candidates
+        ):
+            difference = (
+                f"the driver of {step.node} is wrong: this step repeats or invents a call or its "
+                "outcome, or `fresh` got a value that was used before"
+            )
         self._fail(self._nearest)
         self._report("mismatch", self._label(step), self._obstacle(step) or difference)
 

@@ -1,4 +1,4 @@
-"""What a module requires of its driver: links, clocks and shared constants."""
+"""What a module requires of its driver: links, clocks, shared constants, calls and fresh values."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from accordant.emit.open_roles import fixed_roles
-from accordant.emit.scopes import Names
+from accordant.emit.scopes import Names, events
 from accordant.emit.text import WIDTH, literal
 from accordant.emit.wrap import wrap
 from accordant.typecheck import checked
@@ -56,6 +56,15 @@ def _requirements(protocol: checked.Protocol, names: Names) -> Iterator[str]:
     if protocol.constants:
         fields = ", ".join(f"`{names.shared(constant)}`" for constant in protocol.constants)
         yield f"The same {fields} in the `Cluster` of every node."
+    if protocol.calls:
+        yield (
+            "The calls in the table `CALLS`. For the output `call` it requests `runs` of the "
+            "service, at most once. For the service's output `returns` it requests `answered` of "
+            "the caller; or it gives up and requests `unknown`. A call gets one outcome, and none "
+            "after its node has restarted. No client makes these requests or sees these outputs."
+        )
+    if any(question.fresh for question in protocol.questions):
+        yield "For each question in the table `FRESH`, a new value, such as a UUID."
 
 
 def tables(protocol: checked.Protocol, names: Names) -> list[str]:
@@ -82,6 +91,24 @@ def tables(protocol: checked.Protocol, names: Names) -> list[str]:
     if protocol.constants:
         pairs = (f"{literal(c.name)}: {literal(names.shared(c))}" for c in protocol.constants)
         lines += table("SHARED_CONSTANTS", "Mapping[str, str]", f"{{{', '.join(pairs)}}}")
+    if services := [role.type.name for role in protocol.roles if role.service]:
+        called = {s: {c.operation: 0 for c in protocol.calls if c.service == s} for s in services}
+        pairs = (f"{literal(s)}: [{', '.join(map(literal, called[s]))}]" for s in services)
+        lines += table("SERVICES", "Mapping[str, list[str]]", f"{{{', '.join(pairs)}}}")
+    if protocol.calls:
+        pairs = (f"{literal(call.call)}: {_site(call, names)}" for call in protocol.calls)
+        lines += table("CALLS", "Mapping[str, Mapping[str, object]]", f"{{{', '.join(pairs)}}}")
+    if draws := [question for question in protocol.questions if question.fresh]:
+        pairs = (f"{literal(q.name)}: {literal(str(q.result))}" for q in draws)
+        lines += table("FRESH", "Mapping[str, str]", f"{{{', '.join(pairs)}}}")
     fixed = (f"{literal(r)}: {literal(why)}" for r, why in fixed_roles(protocol, names).items())
     lines += table("FIXED_ROLES", "Mapping[str, str]", f"{{{', '.join(fixed)}}}")
     return lines
+
+
+def _site(call: checked.CallSite, names: Names) -> str:
+    """Return an entry of the table `CALLS`."""
+    entry = {key: literal(getattr(call, key)) for key in ("service", "operation", "task")}
+    entry["keys"] = str(call.keys)
+    entry |= {kind: names.module["signature", name] for kind, name in events(call).items()}
+    return f"{{{', '.join(f'{literal(key)}: {value}' for key, value in entry.items())}}}"

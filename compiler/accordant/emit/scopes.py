@@ -144,6 +144,31 @@ class Names:
         return self.fields[class_][name]
 
 
+def events(call: checked.CallSite) -> dict[str, str]:
+    """Return the names of the hidden requests and outputs of a call site, by their kind."""
+    kinds = "call", "runs", "returns", "answered", "unknown", "delayed", "lands"
+    return {kind: name for kind in kinds if (name := getattr(call, kind)) is not None}
+
+
+def hidden(protocol: checked.Protocol) -> dict[tuple[str, ...], str]:
+    """Return Python's names for what the rewrite of tasks has declared, by their keys in scopes."""
+
+    def camel(name: str) -> str:
+        return names.camel_case(names.identifier(name))
+
+    found: dict[tuple[str, ...], str] = {}
+    for call in protocol.calls:
+        for kind, name in events(call).items():
+            found["signature", name] = camel(name) + "Call" * (kind == "call")
+    found |= {("signature", q.name): camel(q.name) for q in protocol.questions if q.fresh}
+    for task in protocol.tasks:
+        found["type", f"{task.role}.{task.name}"] = camel(f"{task.role}.{task.name}.awaits")
+        for name in task.variables:
+            words = (snake_case(part) for part in names.identifier(name).split("_"))
+            found["variable", task.role, name] = "_".join(words)
+    return found
+
+
 def build_names(protocol: checked.Protocol) -> Names:
     """Name everything that `protocol` declares."""
     # In a class, the names of its methods hide those of the module.
@@ -159,13 +184,15 @@ def build_names(protocol: checked.Protocol) -> Names:
     if protocol.constants:
         module.give(("builtin", "KW_ONLY"), "KW_ONLY")
     members: dict[str, Scope] = {}
-    _name_types(protocol, module, members)
+    made = hidden(protocol)
+    _name_types(protocol, module, members, made)
     signatures: tuple[checked.Message | checked.Request | checked.Output, ...]
     signatures = (*protocol.messages, *protocol.requests, *protocol.outputs)
     for signature in signatures:
-        module.give(("signature", signature.name), signature.name)
+        name = signature.name
+        module.give(("signature", name), made.get(("signature", name), name))
     for question in protocol.questions:
-        plain = names.camel_case(question.name)
+        plain = made.get(("signature", question.name)) or names.camel_case(question.name)
         module.give(("signature", question.name), plain, f"{plain}Question")
     for role in protocol.roles:
         module.give(("role", role.type.name), role.type.name)
@@ -208,7 +235,7 @@ def build_names(protocol: checked.Protocol) -> Names:
             fields[module["timer", role.type.name, timer.name]] = _fields(
                 types, tuple(field.name for field in timer.fields)
             )
-    nodes = {role.type.name: _name_node(role, module) for role in protocol.roles}
+    nodes = {role.type.name: _name_node(role, module, made) for role in protocol.roles}
     for owner, (functions, procedures) in routines.items():
         for name in (*(f.name for f in functions if f.role), *(p.name for p in procedures)):
             hides = names.identifier(name) in globals_  # in the class's annotations
@@ -234,7 +261,7 @@ def renamed(protocol: checked.Protocol) -> list[tuple[str, str, str]]:
         | {request.name: "request" for request in protocol.requests}
         | {output.name: "output" for output in protocol.outputs}
     )
-    found, owners = [], {}
+    found, owners, made = [], {}, hidden(protocol)
 
     def compare(kind: str, written: str, usual: str, name: str, owner: str = "") -> None:
         if name != usual:
@@ -242,6 +269,8 @@ def renamed(protocol: checked.Protocol) -> list[tuple[str, str, str]]:
 
     for key, name in given.module.given.items():
         match key:
+            case _ if key in made:
+                continue
             case ("signature", str(written)) if written not in signatures:
                 compare("question", written, names.camel_case(written), name)
             case ("signature", str(written)):
@@ -257,12 +286,14 @@ def renamed(protocol: checked.Protocol) -> list[tuple[str, str, str]]:
         for field, name in given.fields.get(class_, Scope()).given.items():
             compare("field", str(field), str(field), name, owner)
     for enum in protocol.enums:
-        for member in enum.members:
+        for member in () if ("type", enum.name) in made else enum.members:
             name = given.members[enum.name][member]
             compare("member", member, names.upper_case(member), name, enum.name)
     for owner, scope in (("", given.cluster), *given.nodes.items()):
         for key, name in scope.given.items():
             match key:
+                case ("variable", str(written)) if ("variable", owner, written) in made:
+                    continue
                 case (str(kind), str(written)) if kind in ("parameter", "shared", "variable"):
                     compare(kind.replace("shared", "constant"), written, written, name, owner)
     return found
@@ -310,14 +341,19 @@ def _identities(protocol: checked.Protocol, module: Scope) -> dict[str, str]:
     return {role: module.give(("identity", role), f"{role}Id") for role in roles}
 
 
-def _name_types(protocol: checked.Protocol, module: Scope, members: dict[str, Scope]) -> None:
+def _name_types(
+    protocol: checked.Protocol,
+    module: Scope,
+    members: dict[str, Scope],
+    made: dict[tuple[str, ...], str],
+) -> None:
     for opaque in protocol.opaques:
         module.give(("type", opaque.name), opaque.name)
     for ordered in protocol.ordereds:
         module.give(("type", ordered.name), ordered.name)
         module.give(("zero", ordered.name), f"{names.upper_case(ordered.name)}_ZERO")
     for enum in protocol.enums:
-        module.give(("type", enum.name), enum.name)
+        module.give(("type", enum.name), made.get(("type", enum.name), enum.name))
         members[enum.name] = _members(enum.members)
     for record in protocol.records:
         module.give(("type", record.name), record.name)
@@ -359,7 +395,7 @@ def _is_type(key: object) -> bool:
     return isinstance(key, tuple) and key[0] in ("type", "identity")
 
 
-def _name_node(role: checked.Role, module: Scope) -> Scope:
+def _name_node(role: checked.Role, module: Scope, made: dict[tuple[str, ...], str]) -> Scope:
     """Name the attributes and methods of a role; constants are parameters as well."""
     scope = Scope(names.NODE, {"state"} if role.states else ())
     parameters = Scope(names.NODE, names.FRAME, _globals(module))
@@ -368,7 +404,8 @@ def _name_node(role: checked.Role, module: Scope) -> Scope:
             name = parameters.give(variable.name, variable.name)
             scope.give(("variable", variable.name), name)
         elif variable.kind != "ghost":
-            scope.give(("variable", variable.name), variable.name)
+            name = made.get(("variable", role.type.name, variable.name), variable.name)
+            scope.give(("variable", variable.name), name)
     for handler in role.handlers:
         scope.give(("handler", handler.name), handler.name)
     return scope

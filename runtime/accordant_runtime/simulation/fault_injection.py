@@ -6,6 +6,7 @@ faults of one kind do not change when those of another happen.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from random import Random
 from typing import Final
 
@@ -35,6 +36,7 @@ class Mishaps:
     """The faults of a run that no step brings about; each schedules the next of its kind.
 
     `mortal` are the nodes that may crash, `stopping` the roles whose nodes stay down then.
+    `before_crash` is called with each node that is about to crash.
     """
 
     def __init__(
@@ -53,6 +55,7 @@ class Mishaps:
         self._mortal = mortal
         self._stopping = stopping
         self._latencies = latency_table(faults.latency)
+        self.before_crash: Callable[[Node], None] = lambda _: None
 
     def begin(self) -> None:
         """Schedule the first fault of each kind."""
@@ -87,6 +90,7 @@ class Mishaps:
     def crash(self, node: Node, point: CrashPoint) -> None:
         """Crash `node`; if it does not stay down, it comes up again some time later."""
         world = self._world
+        self.before_crash(node)
         world.counts["crashes"] += 1
         if point != "idle":
             world.counts["torn"] += 1

@@ -39,6 +39,7 @@ from accordant_runtime.simulation.observer import Witness
 from accordant_runtime.simulation.record import Lost
 from accordant_runtime.simulation.time_bounds import Limits, Sending
 from accordant_runtime.simulation.world import (
+    CALL,
     DELIVER,
     HEAL,
     PAUSE,
@@ -282,6 +283,6 @@ class DeclaredWorld(VirtualWorld):
 
     def _quiet(self, length: int, repairs: bool) -> None:
         """Postpone requests and new faults. Without `repairs`, partitions and outages last, too."""
-        running = (DELIVER, TIMEOUT, RESTART, HEAL) if repairs else (DELIVER, TIMEOUT)
+        running = (DELIVER, TIMEOUT, CALL, *((RESTART, HEAL) if repairs else ()))
         self.heap[:] = [e if e[2] in running else (e[0] + length, *e[1:]) for e in self.heap]
         heapify(self.heap)

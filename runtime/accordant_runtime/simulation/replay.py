@@ -7,7 +7,8 @@ execution of the model is one of the code, and what a replay shows is the code's
 
 What a module declares restricts this, as in its model: `at most once` and `fifo` links deliver each
 copy once, the latter in order; clocks keep to their drift, and timers to their deadlines;
-and no timer or message is later than the module's bounds allow.
+and no timer or message is later than the module's bounds allow. The steps of calls are those that a
+driver could take (open_calls.py).
 """
 
 from __future__ import annotations
@@ -46,6 +47,7 @@ from accordant_runtime.simulation.clocks import drift_obstacle
 from accordant_runtime.simulation.links import InFlight
 from accordant_runtime.simulation.network import Sent
 from accordant_runtime.simulation.observer import Observer
+from accordant_runtime.simulation.open_calls import OpenCalls
 from accordant_runtime.simulation.record import Record, Taken
 from accordant_runtime.simulation.time_bounds import Limits
 from accordant_runtime.step import (
@@ -176,7 +178,8 @@ def replay(
                 taken.append(step)
                 records.append(Taken(index, step, ()))
                 break
-        latest = len(player.told)
+        if player.calls.kind(step) != "delayed":  # it stands between a torn step and its crash
+            latest = len(player.told)
         if observer is not None:
             observer.before(step, player.nodes[step.node].code)
         try:
@@ -248,6 +251,7 @@ class Player:
         self._faults = FaultyNodes(module, schedule.cluster)
         self.sent = Sent()
         self.in_flight = InFlight(module)
+        self.calls = OpenCalls(module, schedule.cluster)
         self._drift = clock_drift(module)
         names = clock_names(module, self.nodes) if self._drift else ()
         self.clocks = {node: schedule.clocks.get(node, 0) for node in names}
@@ -305,6 +309,8 @@ class Player:
                     return f"{show(timer)} of {node.id} is not armed"
                 if self._now(node.id) < deadline:
                     return f"{show(timer)} of {node.id} cannot fire before {deadline}"
+            case Request() if node.up:
+                return self.calls.obstacle(step)
             case Request() | Timeout() | Start() | Recover() | Crash():
                 pass
             case _:
@@ -321,8 +327,10 @@ class Player:
             return f"{show(message)} from {sender} to {node} has to be delivered before that time"
         return None
 
-    def alike(self, step: Entry) -> Deliver | None:
-        """Return `step` with the latest message of its kind that was sent, if there is one."""
+    def alike(self, step: Entry) -> Deliver | Request | None:
+        """Return `step` with the latest message of its kind that was sent, or for another call."""
+        if isinstance(step, Request):
+            return self.calls.alike(step)
         if not isinstance(step, Deliver):
             return None
         return (self.in_flight if self.uses_up(step) else self.sent).alike(step)
@@ -333,6 +341,7 @@ class Player:
         match step:
             case Crash():
                 node.crash()
+                self.calls.take(step)
                 self.deadlines = {k: due for k, due in self.deadlines.items() if k[0] != node.id}
                 return ()
             case Restart():
@@ -357,6 +366,8 @@ class Player:
                 self._limits.deliver((step.sender, node.id, step.message), more)
         elif isinstance(step, Timeout):
             self.deadlines.pop((node.id, step.timer), None)
+        if effects is not None and self.calls.tables.sites:
+            self.calls.take(step)
         self._carry_out(node, effects or ())
         return effects
 
@@ -378,7 +389,8 @@ class Player:
 
     def tell(self, node: Node, effect: Tell) -> None:
         """Note an output."""
-        self.told.append((node.id, effect.output))
+        if not self.calls.told(node.id, effect.output):
+            self.told.append((node.id, effect.output))
 
     def arm(self, node: Node, effect: Arm) -> None:
         """Note that a timer was armed."""

@@ -19,6 +19,7 @@ from heapq import heappop
 from random import Random
 from typing import Any, Final
 
+from accordant_runtime.calls import Calls, draws
 from accordant_runtime.constants import draw_constants
 from accordant_runtime.contract import (
     Effects,
@@ -32,18 +33,20 @@ from accordant_runtime.contract import (
     stopping,
     volatile_outputs,
 )
-from accordant_runtime.effects import CarryOut, ContractError, Interrupted, Questions, carrier
+from accordant_runtime.effects import ContractError, FragileWorld, Interrupted, Questions, carrier
 from accordant_runtime.membership import ClusterError, nodes
 from accordant_runtime.node import Node
 from accordant_runtime.payload_boundary import boundary_of, pack_constants, pack_simulated
 from accordant_runtime.schedule import Schedule, schedule_for
 from accordant_runtime.shared import check_shared
 from accordant_runtime.simulation.byzantine import Adversary
+from accordant_runtime.simulation.calling import Calling
 from accordant_runtime.simulation.fault_injection import Mishaps
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, Faults, weather
 from accordant_runtime.simulation.linked_world import DeclaredWorld
 from accordant_runtime.simulation.mixed import mixture_of
 from accordant_runtime.simulation.observer import Observer, Witness
+from accordant_runtime.simulation.open_calls import Fresh, service_nodes
 from accordant_runtime.simulation.record import Record, steps_of
 from accordant_runtime.simulation.rollout import Rollout, with_first_versions
 from accordant_runtime.simulation.timer_fairness import Turns
@@ -54,6 +57,7 @@ from accordant_runtime.simulation.workload import (
     Workload,
 )
 from accordant_runtime.simulation.world import (
+    CALL,
     DELIVER,
     REQUEST,
     RESTART,
@@ -232,6 +236,14 @@ class Simulation:
             [n for n in self._nodes.values() if n.role not in module.NEVER_CRASHES],
             stopping(module),
         )
+        self._draws, self._fresh = draws(module), Fresh()
+        self._calling: Calling | None = None
+        if (calls := Calls(module)).sites:
+            services, random = service_nodes(module, cluster), Random(f"{seed}:calls")
+            self._calling = Calling(calls, services, world, faults, random, self._take)
+            self._mishaps.before_crash = self._calling.abandon
+        self._outside: FragileWorld[Node] = self._calling or world
+        self._carry_out = carrier(module, self._outside)
 
     # --- the loop ------------------------------------------------------------------------
 
@@ -239,11 +251,11 @@ class Simulation:
         """Run until `steps` handler steps or `duration` virtual milliseconds are over."""
         self._begin()
         world, witness, mishaps = self._world, self._witness, self._mishaps
-        carry_out = carrier(self._module, world)
+        carry_out = self._carry_out
         if (mixture := mixture_of(self._module)) is not None:
-            random, take = Random(f"{self._seed}:rollout"), partial(self._take, carry_out)
-            self._rollout = Rollout(self._module, mixture, world, random, steps, take)
-        interrupted = carrier(self._module, Interrupted(world))
+            random = Random(f"{self._seed}:rollout")
+            self._rollout = Rollout(self._module, mixture, world, random, steps, self._change)
+        interrupted = carrier(self._module, Interrupted(self._outside))
         ask_type = self._module.Ask
         heap, pop = world.heap, heappop
         declared, observer = self._declared, witness.observer
@@ -272,7 +284,7 @@ class Simulation:
                 if kind == ROLLOUT and self._rollout is not None:
                     self._rollout.poll(taken)
                     continue
-                step = self._own(kind, node)
+                step = self._call(node, content, about) if kind == CALL else self._own(kind, node)
                 if step is None or witness.stopped:
                     continue
                 effects = self._step(node, step)
@@ -379,8 +391,27 @@ class Simulation:
         self._mishaps.happen(kind)
         return None
 
-    def _take(self, carry_out: CarryOut[Node], node: Node, step: Handled) -> bool:
-        """Take a step of a change of version; return False if it is not possible now."""
+    def _call(self, node: Node, flight: Any, stage: Any) -> Handled | None:
+        """Let an event of a call happen; return its step, if it has one."""
+        assert self._calling is not None
+        if node.doomed and self._calling.awaits(flight):
+            self._mishaps.miss(node, None, None)
+        return self._calling.happen(node, flight, stage)
+
+    def _change(self, node: Node, step: Handled) -> bool:
+        """Take a step of a change of version, which ends tasks; return whether it was possible."""
+        mixture, calling = mixture_of(self._module), self._calling
+        if calling is None or mixture is None or not isinstance(step, Request):
+            return self._take(node, step)
+        stop = mixture.controls[type(step.request)][1] == "stop"
+        for other in self._nodes.values() if stop else (node,):
+            calling.interrupt(other)
+        if (changed := self._take(node, step)) and not stop:
+            calling.abandon(node)
+        return changed
+
+    def _take(self, node: Node, step: Handled) -> bool:
+        """Take a step outside the loop; return False if it is not possible now."""
         observer = self._witness.observer
         if self._failed or self._witness.stopped:
             return False
@@ -388,7 +419,7 @@ class Simulation:
         if isinstance(step, Request) and observer is not None and not observer.permits(stamped):
             return False
         effects = self._step(node, step)
-        carry_out(node, effects or ())
+        self._carry_out(node, effects or ())
         return effects is not None
 
     def _admits(self, world: DeclaredWorld, event: Event) -> bool:
@@ -396,7 +427,7 @@ class Simulation:
         _, _, kind, node, content, about = event
         if not world.admits(event):
             return False
-        if kind > REQUEST or (later := world.resumes(node)) is None:
+        if REQUEST < kind < CALL or (later := world.resumes(node)) is None:
             return True
         if kind == REQUEST and about is None:
             self._schedule_request()  # the other clients do not wait
@@ -426,6 +457,8 @@ class Simulation:
         answers: dict[str, object] = {}
 
         def answer(name: str, question: Message) -> object:
+            if name in self._draws:
+                return boundary.pack_answer(name, self._fresh(self._draws[name]))
             # Under the bare name, the answer counts for the questions that have none yet.
             for _ in range(_TRIES):
                 given = self._application.answer(

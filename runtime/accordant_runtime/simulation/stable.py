@@ -6,6 +6,10 @@ take no time; only then can all of them precede the timers without making a time
 The phase is measured in *rounds*. A round ends when all that was in flight or running at its start
 has been delivered, has fired, or was restarted or cancelled. So every timer has had its turn in
 each round, whatever the scale of the delays.
+
+Calls are like messages, and each is answered. Those that were delayed before the phase end as
+unknown at once, and never land. A long series of calls takes time, so that a task that polls
+without sleeping does not stop the clocks.
 """
 
 from __future__ import annotations
@@ -16,6 +20,7 @@ from dataclasses import dataclass, replace
 from random import Random
 from typing import Final
 
+from accordant_runtime.calls import Call, draws
 from accordant_runtime.contract import (
     NANOSECONDS,
     Arm,
@@ -34,6 +39,7 @@ from accordant_runtime.node import Node
 from accordant_runtime.random_values import Pool, drawer
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.simulation.byzantine import collect_values
+from accordant_runtime.simulation.open_calls import Awaited, Fresh
 from accordant_runtime.simulation.replay import Player, Unanswered
 from accordant_runtime.simulation.workload import RandomApplication
 from accordant_runtime.step import (
@@ -59,6 +65,9 @@ _TRIES: Final = 20
 
 _OFFERS: Final = 3
 """How often each fair request is made of each node in a round."""
+
+_STREAK: Final = 64
+"""A call takes one millisecond for every so many calls that its task has made in a row."""
 
 
 @dataclass(slots=True)
@@ -205,6 +214,8 @@ class StablePhase:
         self._seen: dict[Shape, list[object]] = defaultdict(list)
         self._requests: list[Request] = []
         self._offered_at = -1
+        self._draws, self.fresh = draws(module), Fresh(schedule.steps)
+        self._calls: dict[Call, tuple[int, int]] = {}  # the ticket of each, and when it is due
         down = (node for node in player.nodes.values() if not node.up)
         self.stopped = [node.id for node in down if node.role in stopping(module)]
         self._absent = {*self.stopped, *fairness.silent}
@@ -225,7 +236,8 @@ class StablePhase:
 
     def next(self) -> Entry | None:
         """Return the step to take next; None if nothing can happen unless time passes."""
-        step = self._startup() or self._delivery() or self._request() or self._timeout()
+        step = self._startup() or self._delivery() or self._call() or self._request()
+        step = step or self._timeout()
         if step is not None:
             self._note(step)
         return step
@@ -266,6 +278,7 @@ class StablePhase:
         for ticket in [t for t, one in player.undelivered.items() if one.node in self._absent]:
             del player.undelivered[ticket]
         tickets = (*player.undelivered, *(timer.ticket for timer in self.timers().values()))
+        tickets += tuple(self._calls[one.call][0] for one in self._awaited())
         open_ = any(t < self._round_end and t not in self.blocked for t in tickets)
         if not open_ and not self._requests:
             self.rounds, self._round_end = self.rounds + 1, player.issued
@@ -280,6 +293,32 @@ class StablePhase:
         self.blocked.update(player.undelivered)
         return None
 
+    def _awaited(self) -> list[Awaited]:
+        """Return the calls that have to end, and give the new ones a ticket and a time."""
+        player = self._player
+        if not player.calls.awaited:
+            return []
+        found = [
+            one
+            for one in player.calls.awaited.values()
+            if self._absent.isdisjoint((one.call.caller, player.calls.service(one.call)))
+        ]
+        for one in found:
+            if one.call not in self._calls:
+                self._calls[one.call] = player.issued, self.now + one.streak // _STREAK
+                player.issued += 1
+        return found
+
+    def _call(self) -> Handled | None:
+        """Take the next step of one of the calls that are due."""
+        due = [one for one in self._awaited() if self._calls[one.call][1] <= self.now]
+        while due:
+            one = due.pop(self._random.randrange(len(due)))
+            if step := self._allowed(next(self._player.calls.steps(one, None))):
+                return step
+            self.blocked.add(self._calls[one.call][0])
+        return None
+
     def _request(self) -> Handled | None:
         while self._requests:
             if step := self._allowed(self._requests.pop()):
@@ -290,14 +329,20 @@ class StablePhase:
         timers = self.timers()
         for (node, content), timer in timers.items():
             timer.due = timer.due or self._due(node, content, timer)
+        calls = (self._calls[one.call][1] for one in self._awaited())
+        call = min((time for time in calls if time > self.now), default=None)
         for (node, content), timer in sorted(timers.items(), key=lambda item: item[1].due or ()):
             assert timer.due is not None
+            if call is not None and call < timer.due[0]:
+                break
             if timer.due[0] > self.now and (tick := self.wait(timer.due[0] - self.now)).clocks:
                 return tick
             if step := self._allowed(Timeout(node, content)):
                 return step
             self.blocked.add(timer.ticket)
-        return None
+        if call is None:
+            return None
+        return tick if (tick := self.wait(call - self.now)).clocks else self._call()
 
     def _due(self, node: NodeId, content: Message, timer: Timer) -> tuple[int, float]:
         """Draw when a timer fires. An older one may have any part of its delay left."""
@@ -331,6 +376,9 @@ class StablePhase:
     ) -> Iterator[tuple[str, object]]:
         for key in questions:
             name = question_of(key)
+            if name in self._draws:
+                yield key, self.fresh(self._draws[name])
+                continue
             same = self._steady and name not in self._fairness.fair
             random = Random(f"{self._seed}:{node}:{key}:{attempt}") if same else self._random
             yield key, self._application.answer(node, name, None, random)

@@ -14,7 +14,15 @@ from typing import Final, TypeAlias
 
 from accordant_runtime.contract import Message, Module
 from accordant_runtime.node import Node
-from accordant_runtime.simulation.world import DELIVER, REQUEST, START, TIMEOUT, Event, VirtualWorld
+from accordant_runtime.simulation.world import (
+    CALL,
+    DELIVER,
+    REQUEST,
+    START,
+    TIMEOUT,
+    Event,
+    VirtualWorld,
+)
 
 _GAPS: Final = (2 / 3, 1 / 3, 1 / 6, 1 / 12, 1 / 30)
 """The mean distance between jumps, as a share of the steps; each run has one of these."""
@@ -96,7 +104,7 @@ class Turns:
     def wake(self) -> None:
         """Jump to a distant timer if nothing else can cause a step."""
         world = self._world
-        if not any(event[2] in (DELIVER, REQUEST, START) for event in world.heap):
+        if not any(event[2] in (DELIVER, REQUEST, START, CALL) for event in world.heap):
             timers = self._running()
             if all(event[0] - world.now > _LONG_WAIT for event in timers):
                 self._jump(timers)

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from random import Random
 from typing import Any, Protocol
 
+from accordant_runtime.calls import client_requests
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.membership import by_role, nodes, parameters
 from accordant_runtime.random_values import Draw, Pool, chooser, drawer
@@ -67,7 +68,7 @@ class RandomWorkload:
         values = Pool(pool, drift, parameters(module, cluster).values())
         targets: list[tuple[Draw, Draw]] = []
         mixture = mixture_of(module)
-        for request in module.REQUESTS.values() if members else ():
+        for request in client_requests(module).values() if members else ():
             if mixture is not None and request in mixture.controls:
                 continue
             roles = [name for name, role in module.ROLES.items() if types.handlers(role, request)]

@@ -36,11 +36,13 @@ FORGE: Final = 8
 PAUSE: Final = 9
 TICK: Final = 10
 ROLLOUT: Final = 11
+CALL: Final = 12  # the last: like the first three, it waits for a paused node
 
 Event: TypeAlias = tuple[int, int, int, Any, Any, Any]
 """Time, number, kind, node, content, and the sender of a message or the number of a timer.
 
-For a request the last part is True if it has waited for a paused node.
+For a request the last part is True if it has waited for a paused node. calling.py has the events
+of calls.
 """
 
 

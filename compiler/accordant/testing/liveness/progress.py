@@ -4,12 +4,14 @@ A step is *new* if it gives some variable, message or output a value that it has
 phase. Numbers that grow without end must not count, or no livelock with rising terms would be
 found. But a number that is on its way to a threshold or to another node's value must. So each kind
 of number has a ceiling above all that it could be compared with, and those beyond it are alike.
+So are the values that `fresh` makes in the phase.
 """
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Mapping
+from collections.abc import Container, Hashable, Iterator, Mapping
 from functools import lru_cache
+from itertools import repeat
 from typing import Any, Final
 
 from accordant_runtime.contract import Module, shared_fields
@@ -53,11 +55,13 @@ class Progress:
     """The values that a phase has written since it began in `state`.
 
     `largest` bounds the integers that the run was given. With clocks the stored ones are left out,
-    since readings are among them.
+    since readings are among them. `fresh` has the values that the phase has made.
     """
 
-    def __init__(self, machine: Machine, state: Structure, largest: int) -> None:
-        model = machine.model
+    def __init__(
+        self, machine: Machine, state: Structure, largest: int, fresh: Container[str] = ()
+    ) -> None:
+        model, self._fresh = machine.model, fresh
         if model.clocks is None:
             largest = max([largest, *map(abs, _stored_integers(model.symbols, state))])
         self._ceilings = {
@@ -74,10 +78,10 @@ class Progress:
         for symbol, change in changes.items():
             ceilings = [self._ceilings.get(s, self._highest) for s in symbol.arguments]
             top = self._ceilings.get(symbol.result, self._highest)
-            values = ((row, _clipped(value, top)) for row, value in change.put.items())
+            values = ((row, _clipped(value, top, self._fresh)) for row, value in change.put.items())
             facts = (*((r, True) for r in change.gained), *((r, False) for r in change.lost))
             for row, value in (*values, *facts):
-                written.add((symbol, value, *map(_clipped, row, ceilings)))
+                written.add((symbol, value, *map(_clipped, row, ceilings, repeat(self._fresh))))
         return len(written) > count
 
 
@@ -93,16 +97,16 @@ def _stored_integers(symbols: tuple[Symbol, ...], state: Structure) -> Iterator[
             yield from integers_in(list(rows))
 
 
-def _clipped(value: Any, ceiling: int) -> Hashable:
+def _clipped(value: Any, ceiling: int, fresh: Container[str]) -> Hashable:
     """Return a value in which all numbers and lengths beyond the ceiling are alike."""
     if isinstance(value, str):
-        return value
+        return "" if value in fresh else value
     if isinstance(value, int):
         return max(-ceiling, min(value, ceiling))
     if isinstance(value, tuple):
-        return tuple(_clipped(part, ceiling) for part in value[:ceiling])
+        return tuple(_clipped(part, ceiling, fresh) for part in value[:ceiling])
     if isinstance(value, frozenset):
-        return frozenset(_clipped(part, ceiling) for part in value)
+        return frozenset(_clipped(part, ceiling, fresh) for part in value)
     if hasattr(value, "number"):  # of an ordered type
         return min(value.number, ceiling), getattr(value, "owner", None)
     other: Hashable = value

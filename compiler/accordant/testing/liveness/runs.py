@@ -137,7 +137,8 @@ class StableRun:
         self.fairness = self._fairness(schedule)
         self.phase = StablePhase(self.module, schedule, self._player, self.fairness, self._permits)
         self._fixed, self._largest = magnitudes(self.monitor.machine, self.module, schedule)
-        self._progress = Progress(self.monitor.machine, self.monitor.state, self._largest)
+        machine, fresh = self.monitor.machine, self.phase.fresh.made
+        self._progress = Progress(machine, self.monitor.state, self._largest, fresh)
         self.ending = yield from self._phase(self._patience, measured=True)
         if self.stuck and self.claim.stable and not self.phase.all_up:
             self.ending = "undecided"  # an `assume` keeps a node down, so the run is not stable

@@ -1,0 +1,137 @@
+"""Calls to services and `fresh` values, as every driver sees them, whatever its transport.
+
+An `await` of a call is an output of the caller. The driver turns it into the request `runs` to the
+service, and the service's output `returns` into the request `answered` to the caller. If it gives
+up, it makes the request `unknown` instead. These requests and outputs are *hidden*: they are the
+driver's, and no client or application may make or see them. A driver promises that
+
+- a call runs at most once,
+- a call has at most one outcome, and none once its node has crashed or changed its version.
+
+Only a driver whose steps are checked against the model needs `delayed` and `lands`. If a call is to
+run after its task has stopped waiting, it requests `delayed` before that, and `lands` for `runs`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any, TypeAlias
+
+from accordant_runtime.contract import Message, Module, NodeId, optional_table
+
+Values: TypeAlias = tuple[object, ...]
+
+Task: TypeAlias = tuple[NodeId, str, Values]
+"""A node, the name of an async handler, and the values after `by`. It has one call at a time."""
+
+
+@dataclass(frozen=True, slots=True)
+class Site:
+    """An `await` of an operation: an entry of the table `CALLS`, with the classes of its events.
+
+    `delayed` and `lands` are None if the operation has no effect.
+    """
+
+    task: str
+    keys: int
+    service: str
+    operation: str
+    call: Any
+    runs: Any
+    returns: Any
+    answered: Any
+    unknown: Any
+    delayed: Any = None
+    lands: Any = None
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Call:
+    """One call. It equals no other, so the object serves as the call's number."""
+
+    site: Site
+    caller: NodeId
+    keys: Values
+    arguments: Values
+
+    @property
+    def task(self) -> Task:
+        """The task that has made the call."""
+        return self.caller, self.site.task, self.keys
+
+    def runs(self) -> Message:
+        """Return the request that makes the service run the operation."""
+        return self._make(self.site.runs, self.caller, *self.keys)
+
+    def answered(self, returned: Message) -> Message:
+        """Return the request that gives the caller what the service has `returned`."""
+        request: Message = self.site.answered(*self.keys, *self.arguments, *fields(returned))
+        return request
+
+    def unknown(self) -> Message:
+        """Return the request that tells the caller that no answer will come."""
+        return self._make(self.site.unknown, *self.keys)
+
+    def delayed(self, identity: object) -> Message:
+        """Return the request that tells the service's model that the call may land later."""
+        return self._make(self.site.delayed, identity, self.caller, *self.keys)
+
+    def lands(self, identity: object) -> Message:
+        """Return the request that runs the operation of a call that was delayed."""
+        return self._make(self.site.lands, identity)
+
+    def _make(self, class_: Any, *first: object) -> Message:
+        request: Message = class_(*first, *self.arguments)
+        return request
+
+
+class Calls:
+    """The tables of a module on its calls; all are empty if it makes none.
+
+    `requests` has the site and the kind, such as `runs`, of each hidden request, by its class.
+    `returns` are the classes of the services' hidden outputs.
+    """
+
+    def __init__(self, module: Module) -> None:
+        sites = [Site(**one) for one in (optional_table(module, "CALLS") or {}).values()]
+        self.sites: Mapping[type, Site] = {site.call: site for site in sites}
+        self.returns: frozenset[type] = frozenset(site.returns for site in sites)
+        self.requests: Mapping[type, tuple[Site, str]] = {
+            class_: (site, kind)
+            for site in sites
+            for kind in ("runs", "answered", "unknown", "delayed", "lands")
+            if (class_ := getattr(site, kind)) is not None
+        }
+
+    def made(self, node: NodeId, output: Message) -> Call | None:
+        """Return the call that an output of a node makes; None if it is another output."""
+        if (site := self.sites.get(type(output))) is None:
+            return None
+        values = fields(output)
+        return Call(site, node, values[: site.keys], values[site.keys :])
+
+    def hides(self, class_: type) -> bool:
+        """Whether the requests or outputs of a class are the driver's."""
+        return class_ in self.requests or class_ in self.sites or class_ in self.returns
+
+
+def fields(event: Any) -> Values:
+    """Return the fields of a request or output, in their order."""
+    return tuple(getattr(event, name) for name in event.__match_args__)
+
+
+def client_requests(module: Module) -> dict[str, Any]:
+    """Return the classes of the requests that clients may make, by their names."""
+    hidden = Calls(module).requests
+    return {name: class_ for name, class_ in module.REQUESTS.items() if class_ not in hidden}
+
+
+def services(module: Module) -> Mapping[str, list[str]]:
+    """Return the roles that are services, each with the operations that are called."""
+    return optional_table(module, "SERVICES") or {}
+
+
+def draws(module: Module) -> Mapping[str, str]:
+    """Return the questions that stand for `fresh T`, each with `T`. The driver answers them."""
+    return optional_table(module, "FRESH") or {}
