@@ -11,18 +11,25 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TypeAlias, assert_never, cast
 
+from msgspec import to_builtins
+
+from accordant.describe import calls
 from accordant.describe.clocks import milliseconds
 from accordant.describe.histories import history_lines
 from accordant.describe.links import duplicated
-from accordant.describe.states import Painter, added, call, changes
+from accordant.describe.states import Change, Painter, added, call, changes
+from accordant.document.common import Call
 from accordant.finite.evaluate import evaluate
+from accordant.finite.histories import value_text
 from accordant.finite.integers import has_integers
+from accordant.finite.naming import Naming
 from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.successors import apply
+from accordant.finite.successors import apply, machine
 from accordant.model.clocks import NANOSECONDS, REAL_TIME
-from accordant.model.layout import Flat
+from accordant.model.layout import Flat, symbols_in
 from accordant.model.sorts import EnumSort, IntegerSort, ListSort, MapSort, OrderedSort, SetSort
 from accordant.model.system import (
+    CallSite,
     Crashed,
     FieldParameters,
     Forged,
@@ -34,9 +41,10 @@ from accordant.model.system import (
     Ticked,
     TimedOut,
 )
-from accordant.model.term import Var
+from accordant.model.term import Var, symbols_of
+from accordant.report.text.calls import call_arrow, call_node, call_text
 from accordant.report.text.sequence_diagram import Event, diagram
-from accordant.verdict import Counterexample, Step, Trace
+from accordant.verdict import Counterexample, Reachable, Step, Trace
 
 Data: TypeAlias = "bool | int | str | list[Data] | dict[str, Data] | None"
 
@@ -48,7 +56,8 @@ class StepText:
     `node` takes it; `what` happens to it (`on Prepare(b1)`, `crash`); `sender` is the node a
     message came from; `choices` were made by the node or its application (`fresh = b1`).
     `duplicate_of` is the number, from 1, of the step that first delivered the same message.
-    `now` is the node's clock, if it has one.
+    `now` is the node's clock, if it has one. `event` is what the step does to a call.
+    `timeout` is the end of an `await sleep` as a scenario has it.
     """
 
     node: str
@@ -57,6 +66,8 @@ class StepText:
     choices: tuple[str, ...]
     duplicate_of: int | None = None
     now: int | None = None
+    event: calls.CallEvent | None = None
+    timeout: str | None = None
 
     def __str__(self) -> str:
         text = f"{self.node}: {self.what}"
@@ -71,6 +82,86 @@ class StepText:
         return text
 
 
+@dataclass(frozen=True, slots=True)
+class Shown:
+    """A step of a report, which stands for the `steps` of an execution with these indices.
+
+    Its text lists the `changes` that are `told`: of a task, only what the claim mentions, since
+    calls show where it waits and with which values.
+    """
+
+    steps: tuple[int, ...]
+    text: StepText
+    call: Call | None
+    changes: Sequence[Change]
+    told: Sequence[Change]
+    records: Sequence[str]
+
+
+def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> list[Shown]:
+    """Return the steps of a report on an execution, which may be that of a verdict.
+
+    Those of a lasso include messages that were sent before.
+    """
+    painter = Painter(model, trace.states[0], trace.named, plain=True)
+    endless = None if found is None else found.endless
+    again, read = endless is not None, {None, *(_read(model, found.name) if found else ())}
+    texts, single, moments = describe_steps(model, trace, again), list[Shown](), []
+    before = painter.picture(trace.states[0])
+    for index, (step, text) in enumerate(zip(trace.steps, texts, strict=True)):
+        if again or _counts_events(model):
+            before = painter.picture(_unsent(model, trace.states[index], step))
+        after = painter.picture(trace.states[index + 1])
+        changed, records = changes(before, after), added(before, after)
+        told = [change for change in changed if painter.of_task(change.place) in read]
+        single.append(Shown((index,), text, None, changed, told, records))
+        quiet = not records and all(painter.of_task(change.place) for change in changed)
+        trigger, node = step.action.trigger, painter.node(step)
+        timed, crashes = isinstance(trigger, Ticked), isinstance(trigger, Crashed)
+        moments.append(calls.Moment(None if timed else node, text.event, quiet, crashes))
+        before = after
+    entries = calls.folded(moments, () if endless is None else (endless.since, endless.again))
+    number, steps = calls.numbers(entries), []
+    for entry in entries:
+        parts = [single[index] for index in entry.steps]
+        text = parts[-1].text
+        text = replace(text, duplicate_of=number.get(text.duplicate_of or 0))
+        if entry.call is not None:
+            choices = tuple(choice for part in parts for choice in part.text.choices)
+            node, what = call_node(entry.call), call_text(entry.call)
+            text = replace(text, node=node, what=what, choices=choices)
+        changed = [change for part in parts for change in part.changes]
+        told = [change for part in parts for change in part.told]
+        records = [record for part in parts for record in part.records]
+        steps.append(Shown(entry.steps, text, entry.call, changed, told, records))
+    return steps
+
+
+def _read(model: Model, name: str) -> set[str]:
+    """Return the variables that a claim mentions."""
+    terms = [c.formula for c in (*model.properties, *model.possibilities) if c.name == name]
+    terms += (t for c in model.eventualities if c.name == name for t in (c.before, c.after))
+    symbols = {symbol for term in terms for symbol in symbols_of(term)}
+    variables = (variable for role in model.roles for variable in role.variables)
+    return {one.name for one in variables if not symbols.isdisjoint(symbols_in(one.stored))}
+
+
+def step_numbers(model: Model, found: Reachable) -> Mapping[int, int]:
+    """Return the number that each step of an execution has in a report, both counted from 1."""
+    if not model.calls:
+        return {number: number for number in range(len(found.trace.states))}
+    return _numbers(shown_steps(model, found.trace, found))
+
+
+def _numbers(steps: Sequence[Shown]) -> dict[int, int]:
+    return calls.numbers([calls.Entry(one.steps) for one in steps])
+
+
+def shown_before(numbers: Mapping[int, int], cut: int) -> int:
+    """Return how many steps of a report come before one of its cuts."""
+    return max((shown for number, shown in numbers.items() if number <= cut), default=0)
+
+
 def describe_steps(model: Model, trace: Trace, again: bool = False) -> list[StepText]:
     """Return the steps of an execution in words, with repeated deliveries marked.
 
@@ -82,7 +173,7 @@ def describe_steps(model: Model, trace: Trace, again: bool = False) -> list[Step
     texts = []
     once = {link.message for link in model.links if link.pending}
     for number, (step, state) in enumerate(zip(trace.steps, trace.states, strict=False), 1):
-        text, trigger = describe_step(painter, step), step.action.trigger
+        text, trigger = describe_step(painter, step, state), step.action.trigger
         if model.clocks is not None and model.clocks.clock_of(step.action.node.sort) is not None:
             now = evaluate(model.clocks.reading(step.action.node), state, step.arguments)
             text = replace(text, now=cast(int, now))
@@ -95,8 +186,8 @@ def describe_steps(model: Model, trace: Trace, again: bool = False) -> list[Step
     return texts
 
 
-def describe_step(painter: Painter, step: Step) -> StepText:
-    """Return a step in words."""
+def describe_step(painter: Painter, step: Step, before: Structure | None = None) -> StepText:
+    """Return a step in words. With the state `before` it, an operation has its result."""
     action, arguments, naming = step.action, step.arguments, painter.naming
 
     def named(variable: Var) -> str:
@@ -108,7 +199,7 @@ def describe_step(painter: Painter, step: Step) -> StepText:
             for parameter, shape in zip(parameters, shapes, strict=True)
         ]
 
-    sender = None
+    sender, event, timeout, node = None, None, None, named(action.node)
     trigger = action.trigger
     match trigger:
         case Received(message=name, sender=variable, fields=parameters):
@@ -118,15 +209,20 @@ def describe_step(painter: Painter, step: Step) -> StepText:
         case Requested(request=name, fields=parameters):
             layout = next(r for r in painter.model.requests if r.name == name)
             shapes: list[Flat | None] = [f.shape for f in layout.fields]
-            what = "on request " + call(name, fields(parameters, shapes))
+            values = fields(parameters, shapes)
+            what = "on request " + call(name, values)
+            if found := calls.site_of(painter.model, name):
+                event = _call_event(painter, step, before, *found, values)
+                node, what = call_node(calls.call_of(event)), call_text(calls.call_of(event))
         case TimedOut(timer=name, fields=parameters):
             timers = (
                 t for t in painter.model.timers if (t.name, t.role.name) == (name, action.role)
             )
             shapes = [shape for timer in timers for shape in timer.fields]
-            what = "on timeout " + call(
-                name, fields(parameters, shapes or [None] * len(parameters))
-            )
+            values = fields(parameters, shapes or [None] * len(parameters))
+            what = "on timeout " + call(name, values)
+            if task := calls.sleep_of(painter.model, action):
+                timeout, what = what, calls.sleep_text(action, task, values)
         case Started():
             what = "on start"
         case Recovered():
@@ -147,11 +243,42 @@ def describe_step(painter: Painter, step: Step) -> StepText:
     ):
         choices.append("ignored")
     for choice in action.choices:
-        values = ", ".join(named(v) for v in choice.variables)
+        chosen = ", ".join(named(v) for v in choice.variables)
         if len(choice.variables) > 1:
-            values = f"({values})"
-        choices.append(f"{choice.kind} {choice.key or choice.name} = {values}")
-    return StepText(named(action.node), what, sender, tuple(choices))
+            chosen = f"({chosen})"
+        if choice.name not in painter.model.draws:
+            choices.append(f"{choice.kind} {choice.key or choice.name} = {chosen}")
+        elif before is None or _is_drawn(painter.model, step, before, choice.variables[0]):
+            choices.append(f"fresh {choice.variables[0].sort.name} = {chosen}")
+    return StepText(node, what, sender, tuple(choices), event=event, timeout=timeout)
+
+
+def _is_drawn(model: Model, step: Step, before: Structure, variable: Var) -> bool:
+    """Whether a step takes the branch with a `fresh`, and so uses the value up."""
+    after, row = apply(model, step.action, before, step.arguments), (step.arguments[variable],)
+    (used,) = (v for v in model.ghosts.variables if v.name == f"{variable.sort.name}.used")
+    return all(row in after.relations[s] - before.relations[s] for s in symbols_in(used.stored))
+
+
+def _call_event(
+    painter: Painter,
+    step: Step,
+    before: Structure | None,
+    site: CallSite,
+    kind: calls.Kind,
+    fields: Sequence[str],
+) -> calls.CallEvent:
+    model, result = painter.model, None
+    layouts = {layout.name: layout for layout in model.requests}
+    answer = layouts[site.answered].fields[len(layouts[site.unknown].fields) :]
+    if answer and kind == "answered":
+        result = fields[-1]
+    elif answer and before is not None:
+        given = tuple(step.arguments[parameter] for parameter in step.action.parameters)
+        for compiled in machine(model).effects(step.action):
+            for row, _ in compiled(before, given) if compiled.effect.name == site.returns else ():
+                result = value_text(model, answer[0], row[0], painter.flat)
+    return calls.call_event(site, kind, painter.node(step), fields, result)
 
 
 def _field(
@@ -186,7 +313,7 @@ def counterexample_text(model: Model, found: Counterexample) -> str:
         state = [f"{place} = {value}" for place, value in before.places.items()]
     lines += [title, *_indented(state or ["(as in the initial state)"])]
     if found.step is not None:
-        lines += ["step", *_indented([str(describe_step(painter, found.step))])]
+        lines += ["step", *_indented([str(describe_step(painter, found.step, found.before))])]
     if found.after is not None:
         after = painter.picture(found.after)
         lines.append("after")
@@ -207,7 +334,7 @@ def counterexample_data(model: Model, found: Counterexample) -> Data:
         "constants": dict(painter.constants(found.before)),
         "initial": _initial(painter, (found.before, found.after or found.before)),
         "before": _state(painter, found.before),
-        "step": None if found.step is None else _step(painter, found.step),
+        "step": None if found.step is None else _lone_step(painter, found.step, found.before),
         "after": None if found.after is None else _state(painter, found.after),
         "real": found.real,
         "text": counterexample_text(model, found),
@@ -228,49 +355,45 @@ def integer_parameters(model: Model, state: Structure) -> tuple[tuple[str, int],
 # --- executions -----------------------------------------------------------------------------------
 
 
-def trace_text(model: Model, trace: Trace, again: bool = False, stable: int | None = None) -> str:
-    """Return an execution as numbered steps, each with what it wrote and sent.
+def trace_text(model: Model, trace: Trace) -> str:
+    """Return an execution as numbered steps, each with what it wrote and sent."""
+    return _listing(model, trace, shown_steps(model, trace), None)
 
-    `again`: whether that includes messages that were sent before. `stable`: after how many steps
-    the network is.
-    """
-    painter = Painter(model, trace.states[0], trace.named)
+
+def _listing(model: Model, trace: Trace, steps: Sequence[Shown], stable: int | None) -> str:
+    painter = Painter(model, trace.states[0], trace.named, plain=True)
     where = _instance(painter, trace.states[0], trace.parameters)
     where += [f"{place} = {value} at first" for place, value in painter.clocks.items()]
     lines = ["where", *_indented(where), "steps"]
-    width = len(str(len(trace.steps)))
-    texts, marker = describe_steps(model, trace, again), ["  -- the network is stable from here on"]
+    width, marker = len(str(len(steps))), ["  -- the network is stable from here on"]
+    numbers = _numbers(steps)
+    stable = None if stable is None else shown_before(numbers, stable)
     lines += marker * (stable == 0)
-    before = painter.picture(trace.states[0])
-    for number, (step, state) in enumerate(zip(trace.steps, trace.states[1:], strict=True), 1):
-        if again or _counts_events(model):
-            before = painter.picture(_unsent(model, trace.states[number - 1], step))
-        after = painter.picture(state)
-        lines.append(f"  {number:>{width}}. {texts[number - 1]}")
-        effects = [str(change) for change in changes(before, after)] + added(before, after)
-        lines += [" " * (width + 6) + effect for effect in effects]
+    for number, step in enumerate(steps, 1):
+        lines.append(f"  {number:>{width}}. {step.text}")
+        lines += [f"{'':{width + 6}}{effect}" for effect in (*step.told, *step.records)]
         lines += marker * (stable == number)
-        before = after
-    return "\n".join((*lines, *history_lines(model, trace)))
+    return "\n".join((*lines, *history_lines(model, trace, numbers)))
 
 
-def trace_diagram(model: Model, trace: Trace, width: int = 100, again: bool = False) -> str:
+def trace_diagram(model: Model, trace: Trace, width: int = 100) -> str:
     """Return an execution as a message-sequence diagram of at most `width` columns."""
-    painter = Painter(model, trace.states[0], trace.named)
-    texts = describe_steps(model, trace, again)
-    events = []
-    for text, step in zip(texts, trace.steps, strict=True):
+    return _diagram(model, trace, shown_steps(model, trace), width)
+
+
+def _diagram(model: Model, trace: Trace, steps: Sequence[Shown], width: int = 100) -> str:
+    naming, events = Naming.of(model, trace.states[0], trace.named), []
+    for step in steps:
+        text, crash = step.text, isinstance(trace.steps[step.steps[0]].action.trigger, Crashed)
         what = text.what.removeprefix("on ")
-        if text.choices:
-            what += f", {', '.join(text.choices)}"
-        if text.duplicate_of is not None:
-            what += " (duplicate)"
-        crash = isinstance(step.action.trigger, Crashed)
-        events.append(Event("crash" if crash else "event", text.node, what, text.sender))
+        event = Event("crash" if crash else "event", text.node, what, text.sender)
+        event = event if step.call is None else call_arrow(step.call)
+        what = ", ".join((event.text, *text.choices))
+        events.append(replace(event, text=what + " (duplicate)" * (text.duplicate_of is not None)))
     taking_part = {e.node for e in events} | {e.sender for e in events if e.sender is not None}
     nodes = [
-        painter.naming(role.sort, node)
-        for role in model.roles
+        naming(role.sort, node)
+        for role in sorted(model.roles, key=lambda role: role.name in model.services)
         if role.sort is not None
         for node in trace.states[0].carriers[role.sort]
     ]
@@ -293,23 +416,18 @@ def _unsent(model: Model, state: Structure, step: Step) -> Structure:
     return replace(state, relations={**state.relations, **others})
 
 
-def trace_data(model: Model, trace: Trace, again: bool = False, stable: int | None = None) -> Data:
-    """Return an execution as JSON-ready data: elements, and steps with their changes.
-
-    `again` and `stable`: see `trace_text`.
-    """
-    painter = Painter(model, trace.states[0], trace.named)
-    steps: list[Data] = []
-    texts = describe_steps(model, trace, again)
-    for index, step in enumerate(trace.steps):
-        data = _step(painter, step, texts[index].duplicate_of)
+def trace_data(model: Model, trace: Trace, found: Reachable | None = None) -> Data:
+    """Return an execution as JSON-ready data: elements, and steps with their changes."""
+    painter = Painter(model, trace.states[0], trace.named, plain=True)
+    shown, steps = shown_steps(model, trace, found), list[Data]()
+    endless = None if found is None else found.endless
+    stable = endless.again if endless is not None and endless.stable else None
+    for one in shown:
+        data = _step(painter, trace.steps[one.steps[-1]], one.text, one.call)
         if model.clocks is not None:
-            data["now"] = texts[index].now
-        before = trace.states[index]
-        if again or _counts_events(model):
-            before = _unsent(model, before, step)
-        data["changed"] = _changed(painter, before, trace.states[index + 1])
-        steps.append(data)
+            data["now"] = one.text.now
+        variables: dict[str, Data] = {change.place: change.after for change in one.changes}
+        steps.append(data | {"changed": {"variables": variables, "records": [*one.records]}})
     return {
         "elements": _elements(painter, trace.states[0]),
         "parameters": dict(trace.parameters),
@@ -317,9 +435,7 @@ def trace_data(model: Model, trace: Trace, again: bool = False, stable: int | No
         "initial": _initial(painter, trace.states),
         "steps": steps,
         "final": _state(painter, trace.states[-1]),
-        "text": "\n\n".join(
-            (trace_text(model, trace, again, stable), trace_diagram(model, trace, again=again))
-        ),
+        "text": f"{_listing(model, trace, shown, stable)}\n\n{_diagram(model, trace, shown)}",
     }
 
 
@@ -341,7 +457,9 @@ def _elements(painter: Painter, structure: Structure) -> Data:
     for declaration in painter.model.sorts:
         sort = declaration.sort
         described = isinstance(declaration, EnumSort | SetSort | IntegerSort | ListSort | MapSort)
-        if sort == REAL_TIME or not (described or sort == painter.model.positions):
+        if sort == REAL_TIME or not (
+            described or sort in (painter.model.positions, painter.model.call_sort)
+        ):
             elements[sort.name] = [painter.naming(sort, e) for e in structure.carriers[sort]]
         faulty: list[Data] = [*painter.faulty(structure, sort)]
         if faulty:
@@ -377,8 +495,12 @@ def _changed(painter: Painter, before: Structure, after: Structure) -> Data:
     return {"variables": variables, "records": list(added(first, second))}
 
 
-def _step(painter: Painter, step: Step, duplicate_of: int | None = None) -> dict[str, Data]:
-    text = describe_step(painter, step)
+def _lone_step(painter: Painter, step: Step, before: Structure) -> Data:
+    text = describe_step(painter, step, before)
+    return _step(painter, step, text, text.event and calls.call_of(text.event))
+
+
+def _step(painter: Painter, step: Step, text: StepText, call: Call | None) -> dict[str, Data]:
     arguments: dict[str, Data] = {
         variable.name: _plain(painter, variable, value)
         for variable, value in step.arguments.items()
@@ -389,9 +511,10 @@ def _step(painter: Painter, step: Step, duplicate_of: int | None = None) -> dict
         "node": text.node,
         "event": text.what,
         "sender": text.sender,
-        "duplicate_of": duplicate_of,
+        "duplicate_of": text.duplicate_of,
         "choices": list(text.choices),
         "arguments": arguments,
+        **({} if call is None else {"call": to_builtins(call)}),
     }
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from accordant.document.proofs import Operation
 from accordant.finite.histories import History, Signal, signal_text
@@ -14,11 +14,16 @@ from accordant.report.text.instances import operation_text
 from accordant.verdict import Trace
 
 
-def history(model: Model, claim: Linearizability, trace: Trace) -> list[Operation]:
-    """Return the operations of an execution, then the outputs that answer none of them."""
+def history(
+    model: Model, claim: Linearizability, trace: Trace, numbers: Mapping[int, int]
+) -> list[Operation]:
+    """Return the operations of an execution, then the outputs that answer none of them.
+
+    `numbers` are those that its steps have in the report.
+    """
     naming, record = Naming.of(model, trace.states[0], trace.named), History(machine(model), claim)
     for number, (state, step) in enumerate(zip(trace.states, trace.steps, strict=False), 1):
-        record.record(step.action, step.arguments, state, number)
+        record.record(step.action, step.arguments, state, numbers[number])
 
     def output(signal: Signal | None) -> str | None:
         return None if signal is None else signal_text(model, signal, False, naming.flat)
@@ -40,9 +45,9 @@ def history(model: Model, claim: Linearizability, trace: Trace) -> list[Operatio
     return calls
 
 
-def history_lines(model: Model, trace: Trace) -> Iterator[str]:
+def history_lines(model: Model, trace: Trace, numbers: Mapping[int, int]) -> Iterator[str]:
     """Yield the operations of an execution on each object."""
     for claim in model.linearizabilities:
-        if operations := history(model, claim, trace):
+        if operations := history(model, claim, trace, numbers):
             yield f"operations on {claim.object}"
             yield from (f"  {operation_text(one)}" for one in operations)

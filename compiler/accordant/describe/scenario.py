@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
+from accordant.describe.calls import CallEvent
 from accordant.describe.clocks import readings
 from accordant.describe.executions import StepText, describe_step
 from accordant.describe.states import Painter, added, changes
@@ -24,7 +25,7 @@ def scenario_text(model: Model, trace: Trace, name: str, broken: str | None, mar
     `broken`: the property that it violates, if that is what it is to show. `mark` is added to the
     names of nodes and values, for specs that have something of such a name.
     """
-    painter = Painter(model, trace.states[0], trace.named)
+    painter = Painter(model, trace.states[0], trace.named, plain=True)
     painter.naming = _names(model, trace.states[0], painter.naming, mark)
     lines = [f"scenario {name}:"]
     nodes = list(_nodes(model, trace.states[0], painter.naming))
@@ -33,9 +34,17 @@ def scenario_text(model: Model, trace: Trace, name: str, broken: str | None, mar
     if given:
         lines.append(f"    with {', '.join(given)}")
     steps: list[str] = []
+    delayed: dict[object, CallEvent] = {}
     for step in trace.steps:
-        if not isinstance(step.action.trigger, Ticked):
-            steps.append(_line(describe_step(painter, step)))
+        text = describe_step(painter, step)
+        if (event := text.event) is not None:
+            if event.kind == "delayed":
+                delayed[event.copy] = event
+            made = delayed[event.copy] if event.kind == "lands" else event
+            written = _OPEN.sub("_", f"{made.site.label}({', '.join(made.arguments)})")
+            steps.append(f"{made.caller}: {written} {event.kind}")
+        elif not isinstance(step.action.trigger, Ticked):
+            steps.append(_line(text))
         elif steps[-1:] != ["..."]:
             steps.append("...")
     lines += [f"    {line}" for line in steps]
@@ -68,7 +77,7 @@ def _nodes(model: Model, start: Structure, naming: Naming) -> Iterator[tuple[str
 
 def _line(step: StepText) -> str:
     """Return a step as a line: what was picked and answered is left open, and so are sets."""
-    what = step.what.removeprefix("on ")
+    what = (step.timeout or step.what).removeprefix("on ")
     if what.startswith("crash"):
         what = "crash"
     if what.startswith("forge "):

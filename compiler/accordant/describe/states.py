@@ -53,6 +53,7 @@ from accordant.model.sorts import (
 )
 from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Sort, Symbol
+from accordant.verdict import Step
 
 _Entry: TypeAlias = tuple[str, str, str | None]
 """A place, its value, and its default if it lies in a map with integer keys."""
@@ -95,11 +96,25 @@ class Painter:
         structure: Structure,
         named: bool = False,
         only: Collection[Cell] | None = None,
+        plain: bool = False,
     ) -> None:
-        """`named`: see `Naming.of`. With `only`, variables without one of these are left out."""
+        """`named`: see `Naming.of`. With `only`, variables without one of these are left out.
+
+        A `plain` picture lacks the ghosts of calls and of `fresh`, which a trace's steps imply.
+        """
         self.model = model
         self._only = only
+        self._mailboxes = {name: task for task in model.tasks for name in task.mailbox}
+        self._delayed = {f"{site.service}.{site.operation}" for site in model.calls if site.lands}
+        drawn = (c for a in model.actions for c in a.choices if c.name in model.draws)
+        used = {f"{choice.variables[0].sort.name}.used" for choice in drawn}
+        self.hidden = {*self._mailboxes, *self._delayed, *used} if plain else set[str]()
         self.naming = Naming.of(model, structure, named)
+        self._nodes = {
+            role.name: {self.naming(role.sort, node) for node in structure.carriers[role.sort]}
+            for role in model.roles
+            if role.sort is not None
+        }
         first = initial_structure(model, structure)
         self.initial = self.picture(first)
         self.clocks = dict(readings(model, first, self.naming))  # where they start
@@ -132,7 +147,7 @@ class Painter:
                 sort in only_of_sets(self.model) or _has_all_pairs(declaration, structure)
             ):
                 continue  # they do not matter, or follow from the threshold
-            if sort == self.model.positions or (sorts is not None and sort not in sorts):
+            if is_internal(self.model, sort) or (sorts is not None and sort not in sorts):
                 continue
             computed = isinstance(declaration, ListSort | MapSort)  # their ranges can be large
             names = [] if computed else [naming(sort, e) for e in structure.carriers[sort]]
@@ -178,6 +193,18 @@ class Painter:
         """Return the value of each constant of each node, by place: the same in all states."""
         return {place: value for place, value, _ in self._places(structure, constant=True)}
 
+    def node(self, step: Step) -> str:
+        """Return the node that takes a step."""
+        return self.naming(step.action.node.sort, step.arguments[step.action.node])
+
+    def of_task(self, place: str) -> str | None:
+        """Return the variable of a task that has a place, such as `Publish.awaits`."""
+        node, *path = place.partition("[")[0].split(".")
+        for task in self.model.tasks:
+            if (name := ".".join(path[:2])) in task.variables and node in self._nodes[task.role]:
+                return name
+        return None
+
     # --- variables ------------------------------------------------------------------------
 
     def _places(self, structure: Structure, constant: bool | None = None) -> Iterator[_Entry]:
@@ -192,7 +219,34 @@ class Painter:
                     if constant is not None and (variable.kind == "const") != constant:
                         continue
                     place, brackets = owner + variable.name, "()" if variable.arity else "[]"
-                    yield from self._stored(variable.stored, place, node, structure, brackets)
+                    if place in self.hidden:
+                        continue
+                    if place in self._mailboxes:
+                        yield from self._mailbox(variable.stored, place, structure)
+                    elif place in self._delayed:
+                        yield from self._calls(variable.stored, place, structure)
+                    else:
+                        yield from self._stored(variable.stored, place, node, structure, brackets)
+
+    def _mailbox(self, stored: Stored, name: str, structure: Structure) -> Iterator[_Entry]:
+        """Yield a part of each node's mailbox, under the name that formulas have for it."""
+        assert isinstance(stored, StoredMap)
+        for node in map_keys(stored, (), structure):
+            place = self.flat(stored.key, node) + name.removeprefix(self._mailboxes[name].role)
+            yield from self._stored(stored.value, place, node, structure)
+
+    def _calls(self, stored: Stored, name: str, structure: Structure) -> Iterator[_Entry]:
+        """Yield `delayed(S.f(…))` for the delayed calls, and for those whose absence is read."""
+        assert isinstance(stored, StoredSet)
+        rows, shape = self.below(stored.symbol, (), structure), stored.element
+        read = self._read(stored, ())
+        whole = [row for row in read if len(row) == len(leaves(shape)) and OTHER not in row]
+        for row in sorted(whole, key=repr) if self._only is not None and whole == read else rows:
+            identity = self.naming(leaves(shape)[0], row[0])
+            arguments = self.flat(shape, row)[1 + len(identity) : -1].removeprefix(", ")
+            which = f", {identity}" * (len(structure.carriers[leaves(shape)[0]]) > 1)
+            value = "true" if row in rows else "false"
+            yield f"delayed({name}({arguments}){which})", value, "false"
 
     def _stored(
         self, stored: Stored, place: str, prefix: Row, structure: Structure, brackets: str = "[]"
@@ -317,6 +371,11 @@ class Painter:
             for one, some, payload in layout.split(history, row)
         ]
         return call(layout.name, fields) + where
+
+
+def is_internal(model: Model, sort: Sort) -> bool:
+    """Whether the elements of a sort are not worth listing, since the spec has no such values."""
+    return sort in (model.positions, model.call_sort) or sort.name in model.services
 
 
 def value_at(symbol: Symbol, row: Row, structure: Structure) -> Value:

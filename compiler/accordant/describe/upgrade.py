@@ -9,11 +9,12 @@ from typing import TYPE_CHECKING, Any, cast
 from msgspec import convert, structs
 
 from accordant.describe.common import place as _place
-from accordant.describe.executions import trace_data
+from accordant.describe.executions import shown_steps, step_numbers, trace_data
 from accordant.describe.histories import history_lines
 from accordant.diagnostics import Span
 from accordant.document.proofs import UpgradeExecution
 from accordant.model.system import Action, Model, Requested
+from accordant.report.text.calls import call_arrow
 from accordant.report.text.sequence_diagram import Event, diagram
 from accordant.report.text.upgrade import STOP, step_text
 from accordant.verdict import Reachable
@@ -30,7 +31,8 @@ def labels(count: int) -> list[str]:
 def upgrade_execution(model: Model, execution: Reachable, of: Composed | str) -> UpgradeExecution:
     """Return a counterexample of a composition, or of the one version with a label."""
     data = cast(dict[str, Any], trace_data(model, execution.trace))
-    actions = [step.action for step in execution.trace.steps]
+    trace = execution.trace
+    actions = [trace.steps[one.steps[-1]].action for one in shown_steps(model, trace)]
     roles = {node: role.name for role in model.roles for node in data["elements"][role.name]}
     where = data["text"].partition("\nsteps")[0].splitlines()
     if isinstance(of, str):
@@ -45,7 +47,8 @@ def upgrade_execution(model: Model, execution: Reachable, of: Composed | str) ->
     span = spans[execution.name]
     about = {"violates": execution.name, "place": _place(span), "searched": execution.bound}
     found = convert(data | about, UpgradeExecution)
-    return structs.replace(found, text=_text(found, where, history_lines(model, execution.trace)))
+    history = history_lines(model, trace, step_numbers(model, execution))
+    return structs.replace(found, text=_text(found, where, history))
 
 
 class _Translation:
@@ -161,7 +164,8 @@ def _text(data: UpgradeExecution, where: list[str], history: Iterable[str]) -> s
         effects = [f"{name} = {value}" for name, value in changed.variables.items()]
         lines += [" " * (width + 6) + effect for effect in (*effects, *changed.records)]
         crash, text = step.event.startswith("crash"), step.event.removeprefix("on ")
-        events.append(Event("crash" if crash else "event", step.node, text, step.sender))
+        plain = Event("crash" if crash else "event", step.node, text, step.sender)
+        events.append(call_arrow(step.call) if step.call else plain)
     involved = {node for event in events for node in (event.node, event.sender)}
     nodes = [n for n in dict.fromkeys((*data.versions, *(e.node for e in events))) if n in involved]
     return "\n".join((*lines, *history, "", diagram(nodes, events)))

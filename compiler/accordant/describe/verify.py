@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
@@ -124,18 +125,22 @@ def execution(model: Model, found: object) -> Execution | None:
 def _execution(model: Model, found: Reachable) -> Execution:
     from accordant.describe.executions import trace_data  # a proof needs none of this
 
-    endless = found.endless
-    stable = endless.again if endless is not None and endless.stable else None
-    return convert(trace_data(model, found.trace, endless is not None, stable), Execution)
+    return convert(trace_data(model, found.trace, found), Execution)
 
 
 def excluded_by(model: Model, found: object) -> list[Exclusion]:
     """Return the declarations that would exclude the execution of a verdict."""
     if not isinstance(found, Reachable):
         return []
+    from accordant.describe.executions import step_numbers
     from accordant.describe.links import exclusions
 
-    return [Exclusion(one.declaration, one.step, str(one)) for one in exclusions(model, found)]
+    faults = exclusions(model, found)
+    numbers = step_numbers(model, found) if faults else {}
+    texts = (re.sub(r"(?<=step )\d+", lambda n: str(numbers[int(n[0])]), str(f)) for f in faults)
+    return [
+        Exclusion(f.declaration, numbers[f.step], t) for f, t in zip(faults, texts, strict=True)
+    ]
 
 
 def cycles(model: Model) -> Iterator[str]:
@@ -303,6 +308,7 @@ def _alternative(model: Model, first: Reachable, other: Reachable) -> doc.Altern
 
 
 def _linearizable(model: Model, path: str, result: LinearizabilityResult) -> doc.Linearizability:
+    from accordant.describe.executions import step_numbers
     from accordant.describe.histories import history
 
     claim, verdict, marks = result.claim, result.verdict, result.marks
@@ -325,7 +331,9 @@ def _linearizable(model: Model, path: str, result: LinearizabilityResult) -> doc
         depends_on_assumptions=used,
         rests_on=used,
         marks=None if marks is None else _property(model, marks),
-        history=history(model, claim, verdict.trace) if isinstance(verdict, Reachable) else None,
+        history=history(model, claim, verdict.trace, step_numbers(model, verdict))
+        if isinstance(verdict, Reachable)
+        else None,
         remarks=remarks,
     )
 
@@ -392,9 +400,13 @@ def _assumes(model: Model, result: Result) -> Iterator[str]:
 
 
 def _lasso(model: Model, found: Reachable, endless: Endless) -> doc.Lasso:
+    from accordant.describe.executions import shown_before, step_numbers
     from accordant.describe.stalls import why_stalled
 
-    steps = len(found.trace.steps)
+    numbers = step_numbers(model, found)
+    cuts = endless.since, endless.again, len(found.trace.steps)
+    since, start, steps = (shown_before(numbers, cut) for cut in cuts)
+    endless = structs.replace(endless, since=since, again=start)
     due = f"after step {endless.since}" if endless.since else "from the initial state"
     values: dict[str, Any] = dict(endless.values)
     what, first = "the premise holds", endless.again + 1

@@ -2,7 +2,7 @@
 
 from typing import Final, Literal
 
-from msgspec import Struct, field
+from msgspec import UNSET, Struct, UnsetType, field
 
 SCHEMA_VERSION: Final = 1
 """It changes only if a key is removed or changes its meaning."""
@@ -94,8 +94,31 @@ class State(Record, frozen=True):
     records: list[str]
 
 
+class Call(Record, frozen=True, kw_only=True):
+    """What a step does to the call at `place`, which a `task` of the `caller` has made.
+
+    Its operation runs `now`, ran `earlier`, is still `pending`, or `never` runs; a step that is
+    shown alone may leave that `effect` open, and also who made a late call. `since` is the step in
+    which it ran, or in which a late call was held up. `result` is there even if nobody learns it.
+    """
+
+    caller: str | None
+    task: str
+    service: str
+    operation: str
+    arguments: list[str]
+    place: Place
+    outcome: Literal["answered", "unknown", "runs", "delayed", "late"]
+    effect: Literal["now", "earlier", "pending", "never"] | None
+    result: str | None
+    since: int | None
+
+
 class Event(Record, frozen=True, kw_only=True, omit_defaults=False):
-    """A step of a node. `duplicate_of` is the step that first delivered the same message."""
+    """A step of a node. `duplicate_of` is the step that first delivered the same message.
+
+    A `call` that runs and is answered is one step, whose `action` is the caller's.
+    """
 
     action: str
     node: str
@@ -105,6 +128,7 @@ class Event(Record, frozen=True, kw_only=True, omit_defaults=False):
     choices: list[str]
     arguments: dict[str, bool | str]
     now: int | None = None
+    call: Call | UnsetType = UNSET
 
 
 class Step(Event, frozen=True, kw_only=True):

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from accordant.finite.ranges import first_value
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import Machine, extend, initial_structure
-from accordant.model.layout import Flat
+from accordant.model.layout import FieldLayout, Flat
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Linearizability, Model, Requested
 from accordant.model.term import BOOL, Var
@@ -114,19 +114,22 @@ def signal_text(
     layout = next(
         s for s in (model.requests if is_request else model.outputs) if s.name == signal[0]
     )
-    parts = []
-    for field, value in zip(layout.fields, signal[1], strict=True):
-        if isinstance(value, tuple):
-            parts.append(text(field.shape, value))
-            continue
-        assert isinstance(value, frozenset)
-        if field.member is None:
-            parts.append(next((f"some {text(field.shape, row)}" for row in value), "none"))
-            continue
-        declaration = model.sort(field.member.arguments[-1].name)
-        assert isinstance(declaration, SetSort)
-        parts.append(f"{{{', '.join(sorted(text(declaration.element, row) for row in value))}}}")
+    parts = [value_text(model, f, v, text) for f, v in zip(layout.fields, signal[1], strict=True)]
     return f"{layout.name}({', '.join(parts)})" if parts else layout.name
+
+
+def value_text(
+    model: Model, field: FieldLayout, value: Value, text: Callable[[Flat, Row], str]
+) -> str:
+    """Return the value that an effect has for a field."""
+    if isinstance(value, tuple):
+        return text(field.shape, value)
+    assert isinstance(value, frozenset)
+    if field.member is None:
+        return next((f"some {text(field.shape, row)}" for row in value), "none")
+    declaration = model.sort(field.member.arguments[-1].name)
+    assert isinstance(declaration, SetSort)
+    return f"{{{', '.join(sorted(text(declaration.element, row) for row in value))}}}"
 
 
 class SequentialObject:

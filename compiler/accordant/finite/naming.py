@@ -3,7 +3,7 @@
 A name is a short prefix of the sort's name, as short as tells the sorts apart, and a number:
 nodes count from 1, ordered and opaque elements from 0. The elements of an enum are its
 members and keep their names; a quorum is named by its nodes, a set, list or map by what
-is in it.
+is in it, and a service by its own name.
 """
 
 from __future__ import annotations
@@ -36,7 +36,9 @@ from accordant.model.term import INT, Sort
 def prefixes(model: Model) -> Mapping[Sort, str]:
     """Return the prefix of each sort that is a role, opaque or ordered."""
     named = [d.sort for d in model.sorts if d.atomic or isinstance(d, QuorumSort)]
-    found: dict[Sort, str] = {}
+    unseen = [sort for sort in named if sort.name in model.services or sort == model.call_sort]
+    found = {sort: sort.name.lower() for sort in unseen}
+    named = [sort for sort in named if sort not in unseen]
     for sort in named:
         name = sort.name.lower()
         others = [other.name.lower() for other in named if other not in (sort, model.positions)]
@@ -95,6 +97,8 @@ class Naming:
             shown = element_names(model, declaration.sort, len(elements))
             for element, name in zip(elements, shown, strict=True):
                 names[declaration.sort, element] = str(element) if named else name
+                if declaration.sort.name in model.services:
+                    names[declaration.sort, element] = declaration.sort.name
         for quorum in model.quorums:
             nodes, elements = structure.carriers[quorum.of], structure.carriers[quorum.sort]
             tables = [structure.relations[s] for s in (quorum.member, quorum.base) if s is not None]

@@ -32,7 +32,7 @@ from accordant.model.calls import Task as Task
 from accordant.model.clocks import ClockLayout as ClockLayout
 from accordant.model.clocks import Ticked as Ticked
 from accordant.model.clocks import TimerLayout as TimerLayout
-from accordant.model.layout import Flat, RoleLayout, SignatureLayout
+from accordant.model.layout import Flat, RoleLayout, SignatureLayout, leaves
 from accordant.model.links import LinkLayout as LinkLayout
 from accordant.model.objects import Stage
 from accordant.model.scenarios import GivenField as GivenField
@@ -571,6 +571,12 @@ class Model(Struct, frozen=True):
             *(span for span in constants if span is not None),
             *(span for action in self.actions for span in action.assumed),
         )
+
+    @property
+    def call_sort(self) -> Sort | None:
+        """`Call`, whose values tell equal delayed calls apart; None if no call can be delayed."""
+        late = {site.lands for site in self.calls}
+        return next((leaves(r.fields[0].shape)[0] for r in self.requests if r.name in late), None)
 
     @property
     def with_marks(self) -> Model:

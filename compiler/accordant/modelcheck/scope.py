@@ -38,6 +38,9 @@ from accordant.model.thresholds import quantities
 TICKS = "number of ticks"
 """The name in a scope of the most steps in which time passes in one execution."""
 
+_CALLS = "equal delayed calls in flight"
+"""What the size of `Call` bounds."""
+
 _GREATEST = 16
 """The greatest value of a parameter that is tried where none up to the sizes is allowed."""
 
@@ -87,8 +90,10 @@ class Scope:
         lists = {d.sort.name for d in model.sorts_of(ListSort)}
         ticks = (a.trigger for a in model.actions if isinstance(a.trigger, Ticked))
         fast = {nodes.sort.name for tick in ticks for _, nodes in tick.fast}
-        special = {*size_names(model).values(), *lists, *fast}
+        calls = [model.call_sort.name] if model.call_sort else []
+        special = {*size_names(model).values(), *lists, *fast, *model.services, *calls}
         names = [f"{size} {name}" for name, size in self.sizes if name not in special]
+        names += [f"{n} {name} ({_CALLS})" for name, n in self.sizes if name in calls]
         names += [f"link capacity {n}" for name, n in self.sizes if Sort(name) == model.positions]
         lengths = {name: size for name, size in self.sizes if name in lists}
         if len(set(lengths.values())) == 1:

@@ -2,8 +2,9 @@
 
 A message is an arrow from the sender's column to the receiver's at the step in which it is
 received; it was sent at some earlier step, and other messages that nobody received are not
-drawn. `o` marks a node's own events, `X` a crash. Where the nodes do not fit side by side,
-their columns stand closer, and texts go over several lines.
+drawn. `o` marks a node's own events, `X` a crash. A call is an arrow to its service, and dotted
+if it is late. Where the nodes do not fit side by side, their columns stand closer, and texts go
+over several lines.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ _GREATEST_SPACING = 18
 class Event:
     """One step: `node` takes it because of `text`; `sender` is set for a message."""
 
-    kind: Literal["event", "crash"]
+    kind: Literal["event", "crash", "late"]
     node: str
     text: str
     sender: str | None = None
@@ -63,7 +64,7 @@ def _draw(event: Event, columns: dict[str, int], width: int) -> list[str]:
         return [_put(lines[0], [(column, mark)]), *lines[1:]]
     left, right = min(sender, column), max(sender, column)
     lines = [_put(bars, [at]) for at in _beside(event.text, left, width)]
-    arrow = "-" * (right - left - 1)
+    arrow = ("." if event.kind == "late" else "-") * (right - left - 1)
     arrow = arrow[:-1] + ">" if column == right else "<" + arrow[1:]
     return [*lines, _put(bars, [(left + 1, arrow)])]
 
