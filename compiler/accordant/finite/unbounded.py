@@ -28,7 +28,7 @@ from accordant.finite.successors import extend, machine
 from accordant.finite.sweeps import swept_above
 from accordant.model.forms import lift_conditionals, negation_normal, quantified, rebuild
 from accordant.model.layout import leaves
-from accordant.model.sorts import OrderedSort, SetSort
+from accordant.model.sorts import SetSort
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,
@@ -160,20 +160,23 @@ def fails(model: Model, name: str, state: Structure) -> bool:
     return Unbounded(model, formula)(state) is False
 
 
-def with_more_values(model: Model, state: Structure, rounds: int) -> Structure:
+def with_more_values(
+    model: Model, state: Structure, rounds: int, opaque: Sequence[Sort] = ()
+) -> Structure:
     """Return the state with more values of each ordered sort, above all others.
 
     In each round every node that can own some gets one; where nobody owns them there are two. What
-    a step gave to all values at once is not known of them, see `swept_above`.
+    a step gave to all values at once is not known of them, see `swept_above`. Each of the `opaque`
+    sorts gets one in a round.
     """
-    for declaration in model.sorts_of(OrderedSort):
-        owners: Sequence[Value | None] = (None, None)
-        if declaration.owner is not None:
-            owners = state.carriers[declaration.owner.result]
-        for number, owner in enumerate([*owners] * rounds, len(state.carriers[declaration.sort])):
-            element = f"further {declaration.sort}{number}"
-            fixed = _constants_with(model, state, declaration.sort, element)
-            state = extend(model, state, declaration.sort, element, owner=owner, constants=fixed)
+    for sort in (*model.orders, *opaque):
+        owners: Sequence[Value | None] = (None,) if sort in opaque else (None, None)
+        if sort in model.owners:
+            owners = state.carriers[model.owners[sort].result]
+        for number, owner in enumerate([*owners] * rounds, len(state.carriers[sort])):
+            element = f"further {sort}{number}"
+            fixed = _constants_with(model, state, sort, element)
+            state = extend(model, state, sort, element, owner=owner, constants=fixed)
     return state
 
 

@@ -40,10 +40,12 @@ from accordant.modelcheck.untimed import claims, untimed
 
 _Named: TypeAlias = tuple[tuple[str, int], ...]
 
-LEAST: Final = Sizes(1, 1, ordered=2, integer=1, length=1, link=1, ticks=1)
+LEAST: Final = Sizes(1, 1, ordered=2, integer=1, length=1, link=1, ticks=1, fresh=1, call=1)
 """The smallest instance."""
 
-GREATEST: Final = Sizes(role=6, opaque=3, ordered=8, integer=6, length=6, link=6, ticks=12)
+GREATEST: Final = Sizes(
+    role=6, opaque=3, ordered=8, integer=6, length=6, link=6, ticks=12, fresh=6, call=2
+)
 """How far instances grow that nobody asked for."""
 
 LIVENESS_CAPACITY: Final = 2
@@ -76,15 +78,17 @@ def search_scopes(model: Model, needs: Iterable[Needs] = ()) -> Iterator[tuple[i
     Roles with a quorum or Byzantine faults have 1 to 4 nodes (an even number shows thresholds that
     count half as a majority), others 2; opaque sorts have 2 elements, ordered ones and sorts of
     sets 3, then 4, then 5, and so has the capacity of links. The solver finds which sets these are.
+    Types of `fresh` have one element fewer. With 3 nodes, two equal calls can be delayed.
     If none of them meets one of the `needs`, they follow once more, enlarged to meet it.
     """
     voters = voters_of(model)
-    ordered = bool(model.orders)
+    ordered = bool(model.orders or model.draws)
 
     def sizes(voting: int, others: int, ranks: int) -> _Named:
         roles = (d.sort.name for d in model.sorts_of(RoleSort) if d.the is None)
         given = {name: voting for name in roles if name in voters}
-        return _named(model, Sizes(others, 2, ranks, ranks, link=max(ranks, burst(model))), given)
+        own = Sizes(others, 2, ranks, ranks, link=max(ranks, burst(model)))
+        return _named(model, own._replace(fresh=ranks - 1, call=others - 1), given)
 
     plans = [(voting, 2, 3) for voting in ((1, 2, 3, 4) if voters else (2,))]
     if ordered:
@@ -114,12 +118,13 @@ def deep_scopes(model: Model, needs: Sequence[Needs] = ()) -> Iterator[tuple[Sco
     links = max(3, burst(model))
     for voting, others in ((3, 2), (4, 2), (3, 3)):
         given = {name: voting for name in voters if not is_single(model, name)}
-        sizes = (Sizes(others, others, n, 3, link=links, ticks=n - 1) for n in (6, 5, 4, 3))
-        named = dict.fromkeys(_enlarged(_named(model, own, given), most) for own in sizes)
+        own = Sizes(others, others, 0, 3, link=links, call=others - 1)
+        sizes = (own._replace(ordered=n, ticks=n - 1, fresh=n - 1) for n in (6, 5, 4, 3))
+        named = dict.fromkeys(_enlarged(_named(model, one, given), most) for one in sizes)
         for scope in with_parameters(model, next(iter(named))):
             if scope not in seen:
                 seen.add(scope)
-                yield tuple(Scope(own, scope.parameters) for own in named)
+                yield tuple(Scope(one, scope.parameters) for one in named)
 
 
 def with_fewer_voters(model: Model, scope: Scope) -> Iterator[Scope]:
@@ -171,7 +176,8 @@ def growing_scopes(
         named = {n: _enlarged(_named(model, one, given), needs) for n, one in grown.items()}
         ranges.append(range(max(n for n in named if named[n] == named[low]), high + 1))
     tried = set[_Named]()
-    for numbers in sorted(product(*ranges), key=sum):  # there can be 100,000, so name them lazily
+    # There can be 100,000, so name them lazily. Few bugs need equal delayed calls, the last number.
+    for numbers in sorted(product(*ranges), key=lambda row: sum(row) + 3 * row[-1]):
         chosen = _enlarged(_named(model, Sizes(*numbers), given), needs)
         if chosen not in tried:  # scopes of different sizes are different
             tried.add(chosen)
@@ -267,7 +273,7 @@ def _ranged(model: Model, sizes: Sizes, given: Mapping[str, int]) -> Iterator[tu
 
 
 def _small(nodes: int, values: int = 1, ordered: int = 2) -> Sizes:
-    return Sizes(role=nodes, opaque=values, ordered=ordered, link=LIVENESS_CAPACITY)
+    return Sizes(nodes, values, ordered, link=LIVENESS_CAPACITY, fresh=ordered, call=1)
 
 
 # --- linearizability ---------------------------------------------------------------------------
@@ -278,7 +284,8 @@ def operation_scopes(
 ) -> Iterator[tuple[Scope, int]]:
     """Yield the instances to check, with the `fixed` sizes, each with its number of operations.
 
-    Each operation can have an identifier of its own and take a new value of each ordered type.
+    Each operation can have an identifier of its own and take a new value of each ordered type,
+    and of each type of `fresh`.
     """
     clients = {a.role for a in model.actions if begins_operation(claim, a)} - voters_of(model)
     roles = [d.sort.name for d in model.sorts_of(RoleSort) if d.the is None]
@@ -286,7 +293,9 @@ def operation_scopes(
 
     def scopes(nodes: int, count: int, given: dict[str, int]) -> Iterator[Scope]:
         given |= {sort.name: count for sort in identifier_sorts(model, claim) if sort in opaque}
-        sizes = Sizes(nodes, 2, count + 1, integer=count, length=count, link=count)
+        sizes = Sizes(
+            nodes, 2, count + 1, integer=count, length=count, link=count, fresh=count, call=1
+        )
         named = _named(model, sizes, {**given, **fixed})
         return (s for s, basic in varied(model, named, fixed).items() if basic or count == 2)
 

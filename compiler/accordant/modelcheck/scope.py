@@ -8,6 +8,7 @@ abstract quorums, of which only the facts are known.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import combinations, islice, product
@@ -31,7 +32,7 @@ from accordant.model.sorts import (
     RoleSort,
     SetSort,
 )
-from accordant.model.system import FaultyLayout, Model, QuorumLayout, Ticked
+from accordant.model.system import FaultyLayout, Model, QuorumLayout, Requested, Ticked
 from accordant.model.term import BOOL, INT, Number, Sort, subterms
 from accordant.model.thresholds import quantities
 
@@ -40,6 +41,9 @@ TICKS = "number of ticks"
 
 _GREATEST = 16
 """The greatest value of a parameter that is tried where none up to the sizes is allowed."""
+
+_DRAWS = 2
+"""See `Sizes`."""
 
 _LITERALS = 8
 """How many values at and above the spec's literals are tried for one parameter."""
@@ -87,8 +91,14 @@ class Scope:
         lists = {d.sort.name for d in model.sorts_of(ListSort)}
         ticks = (a.trigger for a in model.actions if isinstance(a.trigger, Ticked))
         fast = {nodes.sort.name for tick in ticks for _, nodes in tick.fast}
-        special = {*size_names(model).values(), *lists, *fast}
+        late = {sort.name for sort in call_sorts(model)}
+        special = {*size_names(model).values(), *lists, *fast, *late, *model.services}
         names = [f"{size} {name}" for name, size in self.sizes if name not in special]
+        names += [
+            f"up to {n} equal delayed call{'s' * (n != 1)}"
+            for name, n in self.sizes
+            if name in late
+        ]
         names += [f"link capacity {n}" for name, n in self.sizes if Sort(name) == model.positions]
         lengths = {name: size for name, size in self.sizes if name in lists}
         if len(set(lengths.values())) == 1:
@@ -100,6 +110,25 @@ class Scope:
         names += [f"up to {n} tick{'s' * (n != 1)}" for name, n in self.sizes if name == TICKS]
         names += [f"{name} = {value}" for name, value in self.parameters]
         return ", ".join(names)
+
+
+def call_sorts(model: Model) -> set[Sort]:
+    """Return `Call`, whose size bounds the equal calls that are delayed at once, if it is there."""
+    lands = {site.lands for site in model.calls}
+    triggers = (action.trigger for action in model.actions if lands)
+    late = (one for one in triggers if isinstance(one, Requested) and one.request in lands)
+    return {trigger.fields[0].variables[0].sort for trigger in late}
+
+
+def drawn_sorts(model: Model) -> Counter[Sort]:
+    """Return the types of `fresh`, each with the number of places in actions that draw a value."""
+    found = Counter[Sort]()
+    for action in (one for one in model.actions if model.draws and not (one.skips or one.raises)):
+        found.update(v.sort for c in action.choices if c.name in model.draws for v in c.variables)
+        found.update(
+            v.sort for v in action.fresh if isinstance(model.sort(v.sort.name), OpaqueSort)
+        )
+    return found
 
 
 def integer_name(model: Model) -> str:
@@ -152,7 +181,9 @@ def is_sized(declaration: DeclaredSort, free_quorums: bool = False) -> bool:
 class Sizes(NamedTuple):
     """A number of elements for each kind of sort whose size is not fixed by the spec.
 
-    `link`: the capacity of links, if not `ordered`. `ticks`: see `TICKS`; 0 for no limit.
+    `link`: the capacity of links, if not `ordered`. `ticks`: see `TICKS`; 0 for no limit. `fresh`
+    and `call`: for `drawn_sorts` and `call_sorts`, if not `opaque`. The former get up to `_DRAWS`
+    more, one for each further place that draws them.
     """
 
     role: int
@@ -164,6 +195,8 @@ class Sizes(NamedTuple):
     length: int = 0
     link: int = 0
     ticks: int = 0
+    fresh: int = 0
+    call: int = 0
 
     def of(self, declaration: DeclaredSort) -> int:
         """Return the number for a sort; 0 for an enum or a map."""
@@ -196,6 +229,10 @@ class Sizes(NamedTuple):
         if self.link and model.positions is not None:
             name = model.positions.name
             sizes[name] = given.get(name, self.link)
+        for sort, places in drawn_sorts(model).items() if self.fresh else ():
+            sizes[sort.name] = given.get(sort.name, self.fresh + min(places - 1, _DRAWS))
+        for sort in call_sorts(model) if self.call else ():
+            sizes[sort.name] = given.get(sort.name, self.call)
         if self.ticks and has_ticks(model):
             sizes[TICKS] = given.get(TICKS, self.ticks)
         return sizes

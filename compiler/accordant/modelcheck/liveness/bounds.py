@@ -5,7 +5,7 @@ the premise can arise just as the ordered values run out. So the *early* pending
 use no value above the first that a step can take, or else as few as any pending state does. The
 instance is cut short if from one of them, before the goal,
 
-- an event needs an ordered value that the instance lacks, or
+- an event needs an ordered or fresh value that the instance lacks, or
 - a link fills up, and the goal cannot be reached from there within the instance.
 
 Clients can use up any number of values with steps that fairness does not require. An instance
@@ -23,7 +23,7 @@ from accordant.model.term import Sort
 from accordant.modelcheck.liveness.fairness import CHOICES, FULL
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.links import stalls
-from accordant.modelcheck.liveness.livelock import raised_sorts, shiftable
+from accordant.modelcheck.liveness.livelock import can_shift_all, raised_sorts
 
 
 def is_cut_short(instance: Instance, deadline: Deadline) -> bool:
@@ -68,14 +68,17 @@ def lacking_at_first(instance: Instance, events: int, deadline: Deadline) -> int
 
 
 def _levels(instance: Instance, first: int) -> Iterator[dict[Sort, int]]:
-    """Yield the greatest value of each growing sort, with ever more values for each owner."""
+    """Yield the greatest value of each growing sort, with ever more values for each owner.
+
+    Fresh values have no zero. They are all alike, so the first few stand for any few.
+    """
     model, layout = instance.asked.model, instance.layout
     owners = {
         sort: layout.size(model.owners[sort].result) if sort in model.owners else 1
         for sort in raised_sorts(instance.asked)
     }
     for level in range(first, max(map(layout.size, owners), default=1) + 1):
-        yield {sort: level * count for sort, count in owners.items()}
+        yield {sort: level * count - (sort not in model.orders) for sort, count in owners.items()}
 
 
 def _at_most(instance: Instance, greatest: dict[Sort, int]) -> Callable[[int], bool]:
@@ -102,7 +105,7 @@ def _meets_bound(
     instance: Instance, early: Iterable[int], pending: Collection[int], deadline: Deadline
 ) -> bool:
     asked, space, graph = instance.asked, instance.space, instance.space.graph
-    every_step = len(shiftable(asked)) < len(raised_sorts(asked))
+    every_step = not can_shift_all(asked)
     further = zip(asked.model.actions[asked.actions :], asked.lacks, strict=True)
     lacking = {update.symbol for action, sorts in further if sorts for update in action.updates}
     events = (

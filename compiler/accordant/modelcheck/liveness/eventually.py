@@ -22,6 +22,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from itertools import islice
 
 from accordant.cache import Cache
@@ -33,9 +34,10 @@ from accordant.model.term import Sort
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.initial_states import starts
 from accordant.modelcheck.liveness.bounds import is_cut_short
+from accordant.modelcheck.liveness.draws import with_draws
 from accordant.modelcheck.liveness.expiry import Expiries
 from accordant.modelcheck.liveness.fair_cycles import Step, fair_part, loop
-from accordant.modelcheck.liveness.fairness import FULL, labelled
+from accordant.modelcheck.liveness.fairness import FULL, REPEATED, labelled
 from accordant.modelcheck.liveness.instances import TIMED, Survey, with_sets, with_ticks
 from accordant.modelcheck.liveness.labelled import STAGE, Instance
 from accordant.modelcheck.liveness.lasso import refutation
@@ -85,7 +87,7 @@ def decide(
     if plain is None:
         return EventualityResult(eventuality, TIMED)
     kind = StableNetwork if claim.stable else _LeadsTo
-    survey = kind(compacted(plain), claim, Deadline(seconds), states, sizes)
+    survey = kind(with_draws(compacted(plain)), claim, Deadline(seconds), states, sizes)
     verdict = survey.cached(cache, claim)
     if expiries is not None and isinstance(verdict, Reachable):
         return EventualityResult(
@@ -217,8 +219,13 @@ class _LeadsTo(Survey):
     def _lasso(self, instance: Instance, scope: Scope, row: Row) -> Reachable | Unknown:
         number = instance.row_number(row)
         graph, pending = instance.space.failing(number), instance.space.pending(number)
-        part = fair_part(graph, pending, graph.can)
-        if part is None:
+        events = (e for e in instance.asked.events if e.name.startswith(REPEATED))
+        unknown, part = sum(instance.rows_of(event.symbol("can")) for event in events), None
+        if unknown:  # a loop without unknown outcomes is easier to read
+            kinds = [replace(k, lasts=k.lasts and not k.took & unknown) for k in graph.kinds]
+            if part := fair_part(calm := replace(graph, kinds=kinds), pending, graph.can):
+                graph = calm
+        if (part := part or fair_part(graph, pending, graph.can)) is None:
             raise ReplayError(f"the loop that refutes {self._claim.name} is not found again")
         first = next(state for state in pending if state in part.states)
         again = loop(graph, part, first, graph.can)

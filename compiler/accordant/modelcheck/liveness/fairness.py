@@ -17,7 +17,7 @@ If other answers or picks take the same event without that value, the step that 
 event of its own, which is never taken (see `_lacking`).
 
 The delivery of a reliable message is awaited, like a timer; see `links`. So is a request that the
-property calls fair. For a fair question, see `answers`.
+property calls fair. For a fair question, see `answers`, and for calls, `calls`.
 
 What is nothing to rely on has no event: other requests, crashes, what a faulty node does, and
 what a property does without: nodes of roles, and timers. If such a step needs a greater value, it
@@ -31,6 +31,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from dataclasses import replace as changed
 from itertools import islice
 from typing import Final
 
@@ -78,12 +79,15 @@ from accordant.model.term import (
     Term,
     Var,
     conjunction,
+    disjunction,
     equal,
     negation,
     symbols_of,
 )
 from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.liveness.answers import answered, with_refusals
+from accordant.modelcheck.liveness.calls import OUTCOMES, CallStep, call_step
+from accordant.modelcheck.liveness.draws import holders, occurs, recyclable, recycled
 from accordant.modelcheck.liveness.links import (
     deliveries,
     link_of,
@@ -103,6 +107,9 @@ GROUPS: Final = ("can", "took", "sent")
 
 CHOICES: Final = "choices of"
 """Begins the names of the events in which one way to take a required event lacks a value."""
+
+REPEATED: Final = "repeated call"
+"""Begins the names of the events that an unknown outcome takes and an answer sends."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -198,14 +205,57 @@ def labelled(model: Model, eventuality: Eventuality) -> Labelled:
     """Return the model whose steps say what fairness to them asks."""
     model = with_links(replace(model, actions=tuple(with_timers(model))), eventuality)
     model = with_refusals(model, eventuality.fair)
-    taken, enabled = {}, {}
+    taken, enabled, given = {}, {}, {}
     for action in model.actions:
+        if (step := call_step(model, action)) is not None:
+            shown, taken[action.name], given[action.name] = _of_call(
+                model, eventuality, action, step
+            )
+            enabled[action.name] = _enabled(model, eventuality, action, shown)
+            continue
         own = tuple(events_of(model, eventuality, action))
         enabled[action.name] = _enabled(model, eventuality, action, own)
         taken[action.name] = (
             own if any(one.event.finite for one in own) else (*own, *_copies(model, action))
         )
-    return with_labels(model, eventuality, taken, enabled)
+    return with_recycling(
+        model, eventuality, with_labels(model, eventuality, taken, enabled, {}, given)
+    )
+
+
+def with_recycling(model: Model, claim: Eventuality, asked: Labelled) -> Labelled:
+    """Return the labelled form of a model with its fresh values recycled; see `draws`.
+
+    A call with a recycled value repeats no earlier one. So a draw sends the finite events of all
+    values that are not in use.
+    """
+    named = [variable.sort for variable in claim.variables]
+    for action in model.actions:
+        if isinstance(action.trigger, Requested) and action.trigger.request in claim.fair:
+            named += (variable.sort for variable in event_inputs(action))
+    questions = {f"{a.role}.ask {name}" for a in model.actions for name in claim.fair}
+    named += (sort for event in asked.events if event.name in questions for sort in event.columns)
+    if not (used := recyclable(model, (claim.before, claim.after), named)):
+        return asked
+    whole, sorts = asked.model, {symbol.arguments[0] for symbol in used}
+    kept = holders(whole, asked.labels, (*used, *asked.labels))
+
+    def excusing(action: Action) -> Action:
+        updates = {update.symbol: update for update in action.updates}
+        for event in (e for e in asked.events if e.name.startswith(REPEATED)):
+            symbol, row = event.symbol("sent"), _formals(event.columns)
+            old = updates.get(symbol, Update(symbol, row, FALSE))
+            free = (negation(occurs(whole, kept, v)) for v in row if v.sort in sorts)
+            updates[symbol] = replace(old, value=disjunction((old.value, *free)))
+        return replace(action, updates=tuple(updates.values()))
+
+    actions = (excusing(a) if any(v.sort in sorts for v in a.fresh) else a for a in whole.actions)
+    return changed(
+        asked,
+        model=recycled(replace(whole, actions=tuple(actions)), used, kept),
+        kept=asked.kept.difference(used),
+        monotone=frozenset(s for s in asked.monotone if sorts.isdisjoint(s.arguments)),
+    )
 
 
 def with_labels(
@@ -214,12 +264,14 @@ def with_labels(
     taken: Mapping[str, Sequence[Taking]],
     enabled: Mapping[str, Sequence[Taking]],
     flags: Mapping[Event, Term] = {},
+    given: Mapping[str, Sequence[Taking]] = {},
 ) -> Labelled:
     """Return the model with the events that each action, by name, has `taken` and shows `enabled`.
 
     Other actions get no labels, and are in no cycle. `flags` are enabled where their formulas hold.
+    `given` are events without a history that actions send.
     """
-    marked = (*taken.values(), *enabled.values())
+    marked = (*taken.values(), *enabled.values(), *given.values())
     counted = [action for action in model.actions if action.name in taken]
     answers = {a.name: list(answered(counted, a, eventuality.fair)) for a in counted}
     questions = {
@@ -247,7 +299,10 @@ def with_labels(
         step = after_questions(counted, action)
         can = tuple(one.says("can") for one in enabled[action.name])
         labels = [*can, *(one.says("took") for one in taken[action.name])]
-        labels += _sent(action, events)
+        labels += (
+            *_sent(action, events),
+            *(one.says("sent") for one in given.get(action.name, ())),
+        )
         for one in answers[action.name]:
             labels.append(Update(questions[one.name].symbol("took"), one.row, one.asked))
             labels.append(Update(questions[one.name].symbol("sent"), one.row, one.given))
@@ -487,6 +542,34 @@ def events_of(model: Model, eventuality: Eventuality, action: Action) -> Iterato
     terms = (action.node, *variables)
     columns = tuple(variable.sort for variable in terms)
     yield Taking(Event(f"{action.role}.{name}", columns, history), terms, correct)
+
+
+def call_event(step: CallStep, outcome: str, condition: Term = TRUE) -> Taking:
+    """Return the event in which a task's call has one of the `OUTCOMES`."""
+    name, row = f"{step.site.role}.{step.site.task} {outcome}", step.awaits.arguments
+    return Taking(Event(name, step.awaits.symbol.arguments), row, condition)
+
+
+def _of_call(
+    model: Model, claim: Eventuality, action: Action, step: CallStep
+) -> tuple[tuple[Taking, ...], tuple[Taking, ...], tuple[Taking, ...]]:
+    """Return the events that a step of a call shows as enabled, takes and sends."""
+    site, outcome, owed = step.site, step.outcome, stays_up(model, step.caller, claim.without)
+    served = site.service not in claim.without
+    if owed == FALSE or outcome == "delayed" or (outcome == "runs" and not served):
+        return (), (), ()
+    own = (call_event(step, outcome, owed),)
+    if outcome == "runs":
+        return own, own, ()
+    ends = tuple(call_event(step, one, owed) for one in OUTCOMES)
+    (request,) = (one for one in model.requests if one.name == site.unknown)
+    trigger = action.trigger
+    assert isinstance(trigger, Requested)
+    call = replace(action, trigger=replace(trigger, fields=trigger.fields[: len(request.fields)]))
+    row = (action.node, *event_inputs(call))
+    event = Event(f"{REPEATED} {site.call}", tuple(v.sort for v in row), None, False, finite=True)
+    again = (Taking(event, row, owed),) * served
+    return (own, ends, again) if outcome == "answered" else (own, (*ends, *again), ())
 
 
 def _deliveries(

@@ -34,7 +34,9 @@ from accordant.modelcheck.liveness.fairness import Labelled
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.scope import (
     Scope,
+    call_sorts,
     carriers,
+    drawn_sorts,
     size_option,
 )
 from accordant.modelcheck.untimed import retimed
@@ -121,7 +123,8 @@ class Survey:
     def nodes(self, scope: Scope) -> object:
         """Return what instances share that differ only in their bounds on executions."""
         sorts = (d.sort for d in self.model.sorts if isinstance(d, RoleSort | OpaqueSort))
-        return tuple(scope.size(sort.name) for sort in sorts), scope.parameters
+        drawn = drawn_sorts(self.model)
+        return tuple(scope.size(s.name) for s in sorts if s not in drawn), scope.parameters
 
     def untested(self, reason: str) -> Unknown:
         """Return the verdict where the property could not fail in any complete instance."""
@@ -129,11 +132,14 @@ class Survey:
         reason += f" with {self.explored[largest].sizes}, or in smaller instances"
         if any(one.states for one in self.skipped.values()):
             return Unknown(f"{reason}; larger ones were skipped", self._more_states())
-        larger = largest
+        larger, fixed = (
+            largest,
+            {*self.model.singles, self.model.positions, *call_sorts(self.model)},
+        )
         for declaration in self.model.sorts:
             sort = declaration.sort
             grows = isinstance(declaration, RoleSort | OpaqueSort | OrderedSort)
-            if grows and sort not in self.model.singles and sort != self.model.positions:
+            if grows and sort not in fixed:
                 larger = larger.resized(sort.name, larger.size(sort.name) + 1)
         option = size_option(self.model, Scope(larger.sizes), self.sizes)
         return Unknown(reason, option * (larger != largest))

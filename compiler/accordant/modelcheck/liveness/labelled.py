@@ -16,6 +16,7 @@ from accordant.finite.structure import Row, Structure
 from accordant.finite.successors import machine
 from accordant.model.system import Model
 from accordant.model.term import TRUE, Sort, Symbol
+from accordant.modelcheck.liveness.draws import renewed
 from accordant.modelcheck.liveness.fair_cycles import Kind, Step
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled, has_ranges, in_range
 from accordant.modelcheck.liveness.state_graph import CompiledGraph, StateGraph
@@ -149,7 +150,7 @@ class Instance:
             taken.append(structs.replace(step, action=own.get(step.action.name, bare)))
         # The labelled model may have dropped a backlog of messages.
         for first in with_positions(model, _restricted(model, start or self.start), taken):
-            if (trace := replay(model, first, taken)) is not None:
+            if (trace := replay(model, *renewed(model, first, taken))) is not None:
                 return trace
         raise ReplayError("an execution of an instance does not replay")
 

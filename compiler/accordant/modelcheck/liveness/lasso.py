@@ -11,6 +11,7 @@ from accordant.finite.naming import Naming
 from accordant.finite.structure import Row, Structure
 from accordant.finite.unbounded import Unbounded
 from accordant.model.system import Eventuality, Model
+from accordant.modelcheck.liveness.draws import used_symbols
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.links import DEAFENING
 from accordant.modelcheck.scope import Scope
@@ -50,7 +51,11 @@ def refutation(
     naming = Naming.of(model, states[first], named=True)
     columns = map(naming, (variable.sort for variable in claim.variables), row)
     values = tuple((name, _written([*islice(columns, count)])) for name, count in claim.names)
-    endless = replace(endless, since=first, again=again, values=values)
+    begins, ends = states[again].relations, states[-1].relations
+    new = (sort.name for sort, used in used_symbols(model).items() if begins[used] != ends[used])
+    endless = replace(
+        endless, since=first, again=again, values=values, raised=(*endless.raised, *new)
+    )
     trace = replace(trace, parameters=scope.parameters)
     return Reachable(claim.name, trace, instance.describe(sizes), endless)
 

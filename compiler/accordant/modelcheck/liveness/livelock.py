@@ -150,16 +150,20 @@ def find_livelock(instance: Instance, row: Row, deadline: Deadline) -> Livelock 
 
 
 def raised_sorts(asked: Labelled) -> list[Sort]:
-    """Return the sorts of which steps take greater values. Positions on links are reused."""
+    """Return the sorts of which steps take greater or fresh values, but not positions on links."""
     fresh = dict.fromkeys(v.sort for action in asked.model.actions for v in action.fresh)
     return [sort for sort in fresh if sort != asked.model.positions]
 
 
 def shiftable(asked: Labelled) -> dict[Sort, frozenset[Symbol]]:
     """Return the sorts that steps raise and that may be shifted, each with `_searched`."""
-    return {
-        sort: found for sort in raised_sorts(asked) if (found := _searched(asked, sort)) is not None
-    }
+    ordered = (sort for sort in raised_sorts(asked) if sort in asked.model.orders)
+    return {sort: found for sort in ordered if (found := _searched(asked, sort)) is not None}
+
+
+def can_shift_all(asked: Labelled) -> bool:
+    """Whether the search covers every ordered sort that steps raise."""
+    return shiftable(asked).keys() >= asked.model.orders.keys() & raised_sorts(asked)
 
 
 def _searched(asked: Labelled, sort: Sort) -> frozenset[Symbol] | None:

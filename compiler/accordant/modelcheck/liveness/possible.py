@@ -16,8 +16,9 @@ Of several handlers that accept an event only the first takes it, as in the gene
 visited, those that were not may each still lead to F. "Holds" is said of instances whose states
 were all visited, and of nothing else. An ordered sort has no greatest value, but in an instance it
 has: so a state counts as stuck only if it stays so with further values above all others, however
-many (see `Room`). If that is not known, neither is the verdict. Nor is a state stuck from which a
-step leaves the instance's ranges, or which other integers, lists or maps as inputs might help.
+many (see `Room`). The same goes for fresh values. If that is not known, neither is the verdict. Nor
+is a state stuck from which a step leaves the instance's ranges, or which other integers, lists or
+maps as inputs might help.
 
 A property that holds is checked again with lost messages (see `loss`). That can only add a warning.
 """
@@ -34,7 +35,7 @@ from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import inputs
 from accordant.finite.links import compacted, observed
-from accordant.finite.priority import Rivals, after_questions
+from accordant.finite.priority import Rivals, after_questions, event_inputs
 from accordant.finite.ranges import collection_sorts, computed_sorts, sorts_inside
 from accordant.finite.structure import Structure
 from accordant.finite.successors import (
@@ -46,10 +47,18 @@ from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
 from accordant.model.substitute import bound_variables
 from accordant.model.system import Action, Crashed, Forged, Model, Possibility
-from accordant.model.term import INT, Sort, Term, symbols_of
+from accordant.model.term import INT, Sort, Term, Var, symbols_of
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.headroom import NOTHING, Room
 from accordant.modelcheck.initial_states import Keys
+from accordant.modelcheck.liveness.draws import (
+    holders,
+    occurs,
+    recyclable,
+    recycled,
+    used_symbols,
+    with_draws,
+)
 from accordant.modelcheck.liveness.fairness import looked_at
 from accordant.modelcheck.liveness.instances import TIMED, Survey, with_ticks
 from accordant.modelcheck.liveness.labelled import Instance
@@ -101,7 +110,7 @@ def decide(
     plain = untimed(model, (possibility.formula,))
     if plain is None:
         return PossibilityResult(possibility, TIMED)
-    plain, deadline = compacted(plain), Deadline(seconds)
+    plain, deadline = with_draws(compacted(plain)), Deadline(seconds)
     verdict = _Reachability(plain, possibility, deadline, states, sizes).cached(cache, possibility)
     if not isinstance(verdict, Possible) or not (lossy := with_loss(plain, possibility.formula)):
         return PossibilityResult(possibility, with_ticks(model, verdict))
@@ -127,9 +136,14 @@ class _Reachability(Survey):
         sizes: Mapping[str, int],
     ) -> None:
         lasts = [counts(action, claim) for action in model.actions]
+        self._plain = self.shown = model  # of which counterexamples are executions
+        used = recyclable(model, (claim.formula,), ())
+        kept = holders(model, symbols_of(claim.formula), used)
+        values = (Var("drawn", sort) for sort in used_symbols(model))
+        self._in_use = {value: occurs(model, kept, value) for value in values}
+        model = recycled(model, used, kept)
         super().__init__(model, looked_at(model, claim.formula, lasts), deadline, states, sizes)
         self.possibility = claim
-        self.shown = model  # of which counterexamples are executions
         self._doubted: int | None = None  # a state that may be stuck
         self._undecided = 0  # stuck states of the instance that more values may help
         self._effort = 0.0  # states that the evaluator may still look at
@@ -157,6 +171,7 @@ class _Reachability(Survey):
         computed = computed_sorts(self.model)
         further = [d.sort for d in self.model.sorts if d.truncated and d.sort not in computed]
         further += [v.sort for action in self.helping for v in inputs(action, computed - {INT})]
+        further += [value.sort for value in self._in_use]
         integers = INT in sorts_inside(self.model, *self.lacking)
         lacks = {sort.name for sort in further} | ({"integer"} if integers else set())
         if not needed:
@@ -207,7 +222,7 @@ class _Reachability(Survey):
 
     def _is_stuck(self, instance: Instance, state: int, good: bytearray) -> bool:
         """Whether more values of the ordered sorts do not help; else mark the state as good."""
-        if not self.model.orders and not self.lacking:
+        if not (self.model.orders or self.lacking or self._in_use):
             return True
         escapes = None
         if not self.lacking and self._undecided < _DOUBTS and self._effort > 0:
@@ -228,8 +243,9 @@ class _Reachability(Survey):
         if self.told_by_all:
             return None
         first = {d.sort: len(state.carriers[d.sort]) for d in self.model.sorts}
+        drawn = [value.sort for value in self._in_use]
         for rounds in _ROUNDS:
-            more = with_more_sets(self.model, with_more_values(self.model, state, rounds))
+            more = with_more_sets(self.model, with_more_values(self.model, state, rounds, drawn))
             if more is None:
                 return None
             more = with_orders(self.model, more)
@@ -263,7 +279,7 @@ class _Reachability(Survey):
             self._effort -= 1
             if self.certainly(state) is True:
                 return True
-            cramped = cramped or not self.room.left(used, state, first)
+            cramped = cramped or not (self.room.left(used, state, first) and self._can_draw(state))
             for action in self.helping:
                 for arguments in machine_.enabled(action, state, {}):
                     other = evaluate(excluded[action.name], state, arguments)
@@ -280,12 +296,22 @@ class _Reachability(Survey):
                     reached.append((after, now))
         return None if cramped else False
 
+    def _can_draw(self, state: Structure) -> bool:
+        """Whether a state has unused values for any step. More of them would change nothing."""
+        for value, in_use in self._in_use.items():
+            free = sum(not evaluate(in_use, state, {value: x}) for x in state.carriers[value.sort])
+            for action in self.helping:
+                count = sum(v.sort == value.sort for v in action.fresh)
+                if count and free < count + sum(v.sort == value.sort for v in event_inputs(action)):
+                    return False
+        return True
+
     @cached_property
     def relaxed(self) -> _Reachability | None:
         """The same question for links that are never full, since retransmission fills any other."""
         if self.model.positions is None or observed(self.model, (self.possibility.formula,)):
             return None
-        model = with_endless_copies(self.model)
+        model = with_endless_copies(self._plain)
         return _Reachability(model, self.possibility, self.deadline, self.states, self.sizes)
 
     @cached_property

@@ -26,7 +26,13 @@ from accordant.modelcheck.liveness.fairness import FULL, labelled
 from accordant.modelcheck.liveness.instances import Survey, Verdict
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.lasso import refutation
-from accordant.modelcheck.liveness.livelock import grown, period, raised_sorts, shiftable
+from accordant.modelcheck.liveness.livelock import (
+    can_shift_all,
+    grown,
+    period,
+    raised_sorts,
+    shiftable,
+)
 from accordant.modelcheck.liveness.stable.gaps import Gaps, reach
 from accordant.modelcheck.liveness.stable.phases import (
     CROWDED,
@@ -79,6 +85,7 @@ class StableNetwork(Survey):
     ) -> None:
         plain = labelled(model, claim)
         self._claim, self._raised = claim, raised_sorts(plain)
+        self._shifts = can_shift_all(plain)
         self._reaches = {sort: reach(model, claim, sort) for sort in shiftable(plain)}
         arguments = {sort for symbol in constants(model) for sort in symbol.arguments}
         self._arguments = arguments.intersection(self._raised)
@@ -129,7 +136,7 @@ class StableNetwork(Survey):
                 own[early(sort)] = frozenset((value,) for value in first)
                 continue
             more = (self._further + self._reaches.get(sort, 0)) * owners
-            start = grown(self.model, start, sort, more)
+            start = grown(self.model, start, sort, more if sort in self.model.orders else more // 2)
         return changed(start, relations={**start.relations, **own})
 
     def scope(
@@ -179,8 +186,8 @@ class StableNetwork(Survey):
             self.tested |= {scope} if entries and 0 in goals else set()
             self._comes |= search.comes if search.roots else 1 in goals
             if instance.space.complete and (missing := search.lacking(optional=True)) is not None:
-                every = len(self._reaches) < len(self._raised)
-                if (required := missing if every else search.lacking(optional=False)) is not None:
+                required = search.lacking(optional=False) if self._shifts else missing
+                if required is not None:
                     self.open.add(scope)
                 lacks |= self._lacks(instance, missing if required is None else required)
         events = (e for e in instance.asked.events if e.name.startswith(RISING))

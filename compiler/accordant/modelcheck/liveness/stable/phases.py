@@ -8,6 +8,11 @@ fire there in any order; `search` applies their delays.
 The instant may have to lie inside an endless exchange of messages. So where a message can cause
 another of its own type, one old message of that type may still be in flight.
 
+A call is in flight like a message. The instant can be put after the last call that lands, and after
+the last unknown outcome of a call that was not delayed. So the second phase neither delays calls
+nor lets them land, and only a call that is delayed already is unknown. A call to a service that has
+halted is not in flight: it is unknown after any time, like a fair request.
+
 The first phase uses only the `early` values of ordered types. Its histories merely enable
 deliveries, unless a formula reads them, and are cleared at its end. They are therefore monotone.
 """
@@ -31,6 +36,7 @@ from accordant.model.pending import same_row
 from accordant.model.substitute import exists_conjunction
 from accordant.model.system import (
     Action,
+    CallSite,
     Effect,
     Elements,
     Eventuality,
@@ -48,6 +54,7 @@ from accordant.model.term import (
     FALSE,
     TRUE,
     Apply,
+    Element,
     Sort,
     Symbol,
     Term,
@@ -67,13 +74,16 @@ from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.dead_variables import without_dead_values
 from accordant.modelcheck.liveness import links
 from accordant.modelcheck.liveness.answers import refused_requests
+from accordant.modelcheck.liveness.calls import CallStep, call_step, delays, is_late
 from accordant.modelcheck.liveness.fairness import (
     Event,
     Labelled,
     Taking,
+    call_event,
     in_range,
     waits,
     with_labels,
+    with_recycling,
     with_timers,
 )
 from accordant.modelcheck.liveness.picks import greater_pick
@@ -117,14 +127,25 @@ def rising(model: Model) -> list[Action]:
 
 
 def echoing(model: Model) -> set[str]:
-    """Return the messages whose delivery can lead, by deliveries alone, to one of the same type."""
+    """Return the messages whose delivery can lead, by deliveries alone, to one of the same type.
+
+    Calls count as messages, and have the names of their outputs.
+    """
     causes = {
         (action.trigger.message, effect.name)
         for action in model.actions
         for effect in action.effects
         if isinstance(action.trigger, Received) and effect.kind == "send"
     }
-    for middle in (message.name for message in model.messages):
+    calls = {site.call for site in model.calls}
+    for action in model.actions if calls else ():
+        step, trigger = call_step(model, action), action.trigger
+        cause = step.site.call if step else trigger.message if isinstance(trigger, Received) else ""
+        if cause and (step is None or step.outcome == "answered"):
+            causes |= {
+                (cause, e.name) for e in action.effects if e.kind == "send" or e.name in calls
+            }
+    for middle in (*(message.name for message in model.messages), *calls):
         causes |= {(a, d) for a, b in causes if b == middle for c, d in causes if c == middle}
     return {first for first, last in causes if first == last}
 
@@ -156,6 +177,9 @@ class Phases:
             for role, _ in model.role_sorts()
             if role.name in claim.without
         }
+        steps = (call_step(model, action) for action in model.actions)
+        self._calls = {step.site: step for step in steps if step and step.outcome == "unknown"}
+        self._delays = {site: symbols for site, *symbols in delays(model)}
         variables, computed = claim.variables, computed_sorts(model)
         inside = [Apply(in_range(v.sort), (v,)) for v in variables if v.sort in computed]
         self._rows = conjunction((*inside, *self._are_early(variables)))
@@ -178,7 +202,8 @@ class Phases:
         first = links.with_undelivered(model, ())
         later = replace(model, actions=tuple(self._later_actions()))
         needed = relevant(later, symbols_of(conjunction((claim.before, claim.after))))
-        cleared = [symbol for symbol in self._layouts if symbol not in needed]
+        late = dict.fromkeys(symbol for _, symbol in self._delays.values())
+        cleared = [symbol for symbol in (*self._layouts, *late) if symbol not in needed]
         later_actions = [
             replace(action, updates=tuple(u for u in action.updates if u.symbol not in cleared))
             for action in later.actions
@@ -205,7 +230,8 @@ class Phases:
             taken[action.name] = (Taking(event, (action.node,), TRUE),)
         flags = {ENTRY: _ENTRY, QUIET: self._quiet(), CROWDED: _CROWDED}
         asked = with_labels(whole, replace(claim, before=self._due), taken, taken, flags)
-        return changed(asked, monotone=frozenset((*cleared, self._waiting)))
+        asked = changed(asked, monotone=frozenset((*cleared, self._waiting)))
+        return with_recycling(model, claim, asked)
 
     def _are_early(self, variables: Sequence[Var]) -> Iterator[Term]:
         return (Apply(early(v.sort), (v,)) for v in variables if v.sort in self._raised)
@@ -234,7 +260,26 @@ class Phases:
             row = formals(symbol.arguments)
             owed = self._is_owed(*row[:2]) if symbol in self._seen else TRUE  # others are dropped
             cases.append(exists(row, conjunction((Apply(symbol, row), owed))))
+        for site, step in self._calls.items():
+            row = formals(step.awaits.symbol.arguments)
+            waits = equal(Apply(step.awaits.symbol, row), Element(site.label, step.awaits.sort))
+            cases.append(exists(row, conjunction((waits, self._runs(row[0]), self._serves(site)))))
         return negation(disjunction(cases))
+
+    def _serves(self, site: CallSite) -> Term:
+        """Return that the service of a call has not halted."""
+        role = Sort(site.service)
+        node = Apply(self._model.singles[role], ())
+        return negation(Apply(self._halted[role], (node,))) if role in self._halted else TRUE
+
+    def _advances(self, step: CallStep) -> Term:
+        """Return when a call can take a step in the second phase."""
+        runs, serves = self._runs(step.caller), self._serves(step.site)
+        if step.outcome != "unknown":
+            return conjunction((runs, serves))
+        flags = self._delays.get(step.site, ())[:1]
+        delayed = disjunction(Apply(flag, step.awaits.arguments) for flag in flags)
+        return conjunction((runs, ite(serves, delayed, self._quiet())))
 
     # --- the first phase, and its end ------------------------------------------------------------
 
@@ -269,6 +314,8 @@ class Phases:
     def _inputs(self, action: Action) -> Iterator[Term]:
         """Yield that the values which come from outside the protocol are early."""
         given = event_inputs(action) if isinstance(action.trigger, Requested | Forged) else []
+        if call_step(self._model, action) or is_late(self._model, action):
+            given = []
         given += (v for choice in action.choices if choice.kind == "ask" for v in choice.variables)
         return self._are_early(given)
 
@@ -333,7 +380,8 @@ class Phases:
     def _later_actions(self) -> Iterator[Action]:
         model, claim, quiet = self._model, self._claim, self._quiet()
         kinds = Received | TimedOut | Requested | Forged
-        own = [self._receiving(a) for a in model.actions if isinstance(a.trigger, kinds)]
+        steps = (a for a in model.actions if isinstance(a.trigger, kinds) and not is_late(model, a))
+        own = list(map(self._receiving, steps))
         for handlers in links.channels(replace(model, actions=tuple(own))).values():
             own.append(links.ignoring(model, handlers, self._flying))
         own += refused_requests(model, claim.fair)
@@ -343,6 +391,8 @@ class Phases:
         for action in own:
             if isinstance(action.trigger, Received):
                 may = self._is_owed(action.trigger.sender, action.node)
+            elif (step := call_step(model, action)) is not None:
+                may = self._advances(step)
             else:
                 forges = isinstance(action.trigger, Forged)
                 may = conjunction((quiet, TRUE if forges else self._runs(action.node)))
@@ -433,6 +483,8 @@ class Phases:
         match action.trigger:
             case TimedOut(timer=name):
                 yield Taking(timer_event(self._model, self._claim, node.sort, name), terms, TRUE)
+            case Requested() if step := call_step(self._model, action):
+                yield call_event(step, step.outcome)
             case Requested(request=name) if name in claim.fair and not waits(claim, action):
                 columns = tuple(term.sort for term in terms)
                 yield Taking(Event(f"{action.role}.request {name}", columns), terms, TRUE)

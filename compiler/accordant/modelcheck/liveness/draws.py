@@ -1,0 +1,172 @@
+"""`fresh T` in an instance, which has only so many values of `T`.
+
+Code never lacks a fresh value. `with_draws` therefore makes the assumption that a value is unused a
+part of `Action.above`: where none is left, the event stays enabled, and the instance is open.
+
+A node that draws for ever would still never return to a state. So a value is *recycled* once no
+relevant symbol has it. Steps can only compare it with the values in the state, so it then behaves
+like a new one, and the two models have the same executions up to names. `renewed` gives each
+draw of a counterexample a value of its own again. This needs that nothing outside the state can
+remember a value: no constant, no variable of the claim, no fair request or question.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from itertools import combinations
+
+from msgspec.structs import replace
+
+from accordant.finite.naming import element_names
+from accordant.finite.ranges import collection_sorts, sorts_inside
+from accordant.finite.rigid import constants
+from accordant.finite.structure import Structure, Value
+from accordant.finite.successors import extend
+from accordant.model.forms import numbered, rename, transform
+from accordant.model.layout import leaves
+from accordant.model.sorts import SetSort
+from accordant.model.system import Action, Model
+from accordant.model.term import (
+    BOOL,
+    Apply,
+    Sort,
+    Symbol,
+    Term,
+    Var,
+    conjunction,
+    conjuncts,
+    disjunction,
+    equal,
+    equivalence,
+    exists,
+    free_among,
+    negation,
+    symbols_of,
+)
+from accordant.modelcheck.cone_of_influence import relevant
+from accordant.modelcheck.replay import take
+from accordant.modelcheck.scope import drawn_sorts
+from accordant.verdict import Step
+
+
+def with_draws(model: Model) -> Model:
+    """Return the model in which fresh values are no answers, but what an instance may lack."""
+
+    def drawing(action: Action) -> Action:
+        drawn = [
+            v for choice in action.choices if choice.name in model.draws for v in choice.variables
+        ]
+        written, assumed = dict(action.conditions), conjuncts(action.assumption)
+        unused = [part for part in assumed if part not in written and free_among(drawn, part)]
+        if not unused:
+            return action
+        return replace(
+            action,
+            choices=tuple(choice for choice in action.choices if choice.name not in model.draws),
+            assumption=conjunction(part for part in assumed if part not in unused),
+            fresh=(*action.fresh, *drawn),
+            above=conjunction((action.above, *unused)),
+        )
+
+    return replace(model, actions=tuple(map(drawing, model.actions))) if model.draws else model
+
+
+def used_symbols(model: Model) -> dict[Sort, Symbol]:
+    """Return `T.used` for each `T` that a model `with_draws` draws."""
+    read = (s for action in model.actions for s in symbols_of(action.above) if s.mutable)
+    rows = {(sort,) for sort in drawn_sorts(model)}
+    return {s.arguments[0]: s for s in read if s.arguments in rows and s.result == BOOL}
+
+
+def recyclable(model: Model, formulas: Iterable[Term], named: Iterable[Sort]) -> list[Symbol]:
+    """Return the `used_symbols` of the sorts that can be recycled; those `named` cannot."""
+    if not (used := used_symbols(model)):
+        return []
+    fixed = {*named, *(sort for s in constants(model) for sort in (*s.arguments, s.result))}
+    fixed.update(*(leaves(d.element) for d in model.sorts_of(SetSort)))
+    fixed.update(sorts_inside(model, *collection_sorts(model)), (q.of for q in model.quorums))
+    fixed.update(d.sort for d in model.sorts if d.blank is not None)
+    terms = list(formulas)
+    for action in model.actions:
+        terms += (part for part in conjuncts(action.guard) if part not in conjuncts(action.above))
+        terms += (content.formula for content in action.contents)
+        terms += (update.value for update in action.updates if update.symbol not in used.values())
+    read = set[Symbol]().union(*map(symbols_of, terms))
+    return [symbol for sort, symbol in used.items() if sort not in fixed and symbol not in read]
+
+
+def occurs(model: Model, symbols: Collection[Symbol], value: Term) -> Term:
+    """Return that some symbols have a value in a row or result that is not the initial one."""
+    cases = []
+    for first in model.initial:
+        symbol = first.symbol
+        if symbol in symbols and value.sort in (*symbol.arguments, symbol.result):
+            row = tuple(Var(f"held {n}", sort) for n, sort in enumerate(symbol.arguments))
+            for place in (n for n, sort in enumerate(symbol.arguments) if sort == value.sort):
+                own = (*row[:place], value, *row[place + 1 :])
+                given = dict(zip(first.formals, own, strict=True))
+                was = rename(first.value, numbered("at first "), given)
+                same = (equivalence if symbol.result == BOOL else equal)(Apply(symbol, own), was)
+                cases.append(exists((*row[:place], *row[place + 1 :]), negation(same)))
+            if symbol.result == value.sort:
+                cases.append(exists(row, equal(Apply(symbol, row), value)))
+    return disjunction(cases)
+
+
+def holders(model: Model, asked: Iterable[Symbol], used: Collection[Symbol]) -> frozenset[Symbol]:
+    """Return the symbols that keep a value from being recycled."""
+    return relevant(model, asked).difference(used)
+
+
+def recycled(model: Model, used: Collection[Symbol], kept: Collection[Symbol]) -> Model:
+    """Return the model in which only the values that `kept` symbols have count as `used`."""
+
+    def in_use(atom: Apply) -> Term:
+        return occurs(model, kept, atom.arguments[0]) if atom.symbol in used else atom
+
+    def changed(term: Term) -> Term:
+        return term if symbols_of(term).isdisjoint(used) else transform(term, in_use)
+
+    actions = (
+        replace(
+            action,
+            guard=changed(action.guard),
+            above=changed(action.above),
+            updates=tuple(
+                replace(u, value=changed(u.value)) for u in action.updates if u.symbol not in used
+            ),
+        )
+        for action in model.actions
+    )
+    return replace(model, actions=tuple(actions)) if used else model
+
+
+def renewed(model: Model, start: Structure, steps: Sequence[Step]) -> tuple[Structure, list[Step]]:
+    """Return an execution with a further value wherever a step draws a recycled one."""
+    sorts, state, found = drawn_sorts(model), start, list(steps)
+    for number in range(len(found) if sorts else 0):
+        step = found[number]
+        drawn = [variable for variable in step.action.fresh if variable.sort in sorts]
+        # A draw in a branch that is not taken has any value, which must stay what it is.
+        for chosen in (c for count in range(len(drawn) + 1) for c in combinations(drawn, count)):
+            first, now, names = start, state, dict[tuple[Sort, Value], Value]()
+            for variable in chosen:
+                sort = variable.sort
+                name = element_names(model, sort, len(now.carriers[sort]) + 1)[-1]
+                first, now = (extend(model, one, sort, name) for one in (first, now))
+                names[sort, step.arguments[variable]] = name
+            if (taken := take(model, now, _renamed(step, names))) is not None:
+                start, state = first, taken[1]
+                found[number:] = (_renamed(later, names) for later in found[number:])
+                break
+        else:
+            break
+    return start, found
+
+
+def _renamed(step: Step, names: Mapping[tuple[Sort, Value], Value]) -> Step:
+    sorts = {sort for sort, _ in names}
+    own = {
+        v: names.get((v.sort, x), x) if v.sort in sorts else x for v, x in step.arguments.items()
+    }
+    return replace(step, arguments=own)
