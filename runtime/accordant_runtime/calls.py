@@ -16,9 +16,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from accordant_runtime.contract import Message, Module, NodeId, optional_table
+
+KINDS: Final = ("runs", "answered", "unknown", "delayed", "lands")
+"""The hidden requests of a call site."""
 
 Values: TypeAlias = tuple[object, ...]
 
@@ -30,10 +33,13 @@ Task: TypeAlias = tuple[NodeId, str, Values]
 class Site:
     """An `await` of an operation: an entry of the table `CALLS`, with the classes of its events.
 
-    `delayed` and `lands` are None if the operation has no effect.
+    Its `label` is `S.f`, or `S.f_2` for the role's second one. The task has so many `keys` after
+    `by`. `delayed` and `lands` are None if the operation has no effect.
     """
 
+    role: str
     task: str
+    label: str
     keys: int
     service: str
     operation: str
@@ -44,6 +50,16 @@ class Site:
     unknown: Any
     delayed: Any = None
     lands: Any = None
+
+    def name(self, kind: str) -> str:
+        """Return what a step of some kind calls it. A late call no longer has a site."""
+        return f"{self.service}.{self.operation}" if kind == "lands" else self.label
+
+    def layout(self, kind: str) -> tuple[tuple[str, ...], int, tuple[str, ...]]:
+        """Return what a request has before its keys, how many keys, and what follows arguments."""
+        before = {"runs": ("node",), "delayed": ("id", "node"), "lands": ("id",)}.get(kind, ())
+        after = self.returns.__match_args__ if kind == "answered" else ()
+        return before, 0 if kind == "lands" else self.keys, ("result",) * len(after)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -100,7 +116,7 @@ class Calls:
         self.requests: Mapping[type, tuple[Site, str]] = {
             class_: (site, kind)
             for site in sites
-            for kind in ("runs", "answered", "unknown", "delayed", "lands")
+            for kind in KINDS
             if (class_ := getattr(site, kind)) is not None
         }
 
@@ -135,3 +151,8 @@ def services(module: Module) -> Mapping[str, list[str]]:
 def draws(module: Module) -> Mapping[str, str]:
     """Return the questions that stand for `fresh T`, each with `T`. The driver answers them."""
     return optional_table(module, "FRESH") or {}
+
+
+def application_questions(module: Module) -> list[str]:
+    """Return the names of the questions that the application has to answer."""
+    return [name for name in module.QUESTIONS if name not in draws(module)]

@@ -96,6 +96,10 @@ class Codec:
         except KeyError:
             raise CodecError(f"{message!r} is of no declared kind") from None
 
+    def name_of(self, class_: type) -> str:
+        """Return the name in the spec of a class of messages, requests and so on."""
+        return self._names[class_]
+
     # --- encoding ------------------------------------------------------------------------
 
     def encode(self, value: object) -> Json:

@@ -23,6 +23,9 @@ order decides what the nodes do.
 Where nodes may be Byzantine, `{"step": "forge", "node": "n1", "to": "n2", "message": …}` is one of
 them sending what it likes.
 
+The steps of a call to a service are named as in a scenario, and `node` is the caller:
+`{"step": "answered", "node": "w1", "call": {"Table.swap": [0, "f0"]}, "result": true}`.
+
 With a bound on message delay, `"real time"` is one more clock.
 With shared constants, the header has `"shared"`. With clocks, it has their first readings in
 nanoseconds, `"clocks": {"p1": 0, …}`; `{"step": "tick", "clocks": …}` lets time pass until they
@@ -40,6 +43,7 @@ from typing import Any, assert_never
 
 from accordant_common.errors import AccordantError
 
+from accordant_runtime.calls import KINDS, Calls, Site
 from accordant_runtime.codec import Codec, CodecError, Json
 from accordant_runtime.contract import Module, NodeId, clock_drift, clock_names
 from accordant_runtime.membership import nodes, parameters
@@ -157,7 +161,8 @@ def encode_step(codec: Codec, step: Entry) -> Json:
                 "message": codec.encode_message(message),
             }
         case Request(node=node, request=request):
-            data = {"step": "request", "node": node, "request": codec.encode_message(request)}
+            plain = {"step": "request", "node": node, "request": codec.encode_message(request)}
+            data = _encode_call(codec, step) or plain
         case Timeout(node=node, timer=timer):
             data = {"step": "timeout", "node": node, "timer": codec.encode_message(timer)}
         case Start(node=node):
@@ -181,6 +186,27 @@ def encode_step(codec: Codec, step: Entry) -> Json:
     if step.answers:
         data["answers"] = {name: codec.encode(value) for name, value in step.answers}
     return data
+
+
+def _encode_call(codec: Codec, step: Request) -> dict[str, Json] | None:
+    """Return the step of a call; None if it is a client's, or its site has no name of its own."""
+    calls = codec.types.calls
+    if (found := calls.requests.get(type(step.request))) is None:
+        return None
+    site, kind = found
+    if len(_sites(calls, kind, site.name(kind), site.role)) > 1:  # in two versions of a spec
+        return None
+    (before, keys, after), values = site.layout(kind), list(codec.encode(step.request))
+    data = {"step": kind, "node": step.node} | {name: values.pop(0) for name in before}
+    last = {name: values.pop() for name in after}
+    by = {"by": values[:keys]} if keys else {}
+    return data | by | {"call": {site.name(kind): values[keys:]}} | last
+
+
+def _sites(calls: Calls, kind: str, name: str, role: str) -> list[Site]:
+    """Return the sites that a step of a node of some role can mean, one for each request."""
+    sites = (site for site, own in calls.requests.values() if own == kind)
+    return [s for s in sites if s.name(kind) == name and (kind == "lands" or s.role == role)]
 
 
 # --- reading -----------------------------------------------------------------------------
@@ -289,9 +315,36 @@ def _step(
                 raise ScheduleError(f"no node is called {data.get('to')!r}")
             message = codec.decode_message(module.MESSAGES, data.get("message"))
             return Forge(node, data["to"], message)
+        if kind in KINDS:
+            node, data = _as_request(codec, roles, node, data)
         return decode_handled(module, codec, roles, node, data)
     except (CodecError, ScheduleError) as error:
         raise ScheduleError(f"{where}: {error}") from None
+
+
+def _as_request(
+    codec: Codec, roles: Mapping[NodeId, str], node: NodeId, data: Json
+) -> tuple[NodeId, Json]:
+    """Return the node that takes the step of a call, and the step as its hidden request."""
+    kind, call, by = data["step"], data.get("call"), data.get("by", [])
+    name, arguments = next(iter(call.items())) if isinstance(call, dict) and call else ("", None)
+    if not isinstance(arguments, list) or len(call) > 1 or not isinstance(by, list):
+        raise ScheduleError("`call` is of the form {name: arguments}, and `by` is a list")
+    if not (sites := _sites(codec.types.calls, kind, name, roles[node])):
+        raise ScheduleError(f"{node} has no call `{name}` with a step `{kind}`")
+    before, keys, after = sites[0].layout(kind)
+    class_ = getattr(sites[0], kind)
+    for key in (key for key in (*before, *after) if key not in data):
+        raise ScheduleError(f"the step needs `{key}`")
+    wanted = len(class_.__match_args__) - len(before) - keys - len(after)
+    if (len(by), len(arguments)) != (keys, wanted):
+        raise ScheduleError(
+            f"the numbers of arguments and keys of `{name}` are {wanted} and {keys}"
+        )
+    values = [*(data[key] for key in before), *by, *arguments, *(data[key] for key in after)]
+    if before:
+        node = next(id for id, role in roles.items() if role == sites[0].service)
+    return node, data | {"step": "request", "request": {codec.name_of(class_): values}}
 
 
 def decode_handled(

@@ -5,10 +5,12 @@ from __future__ import annotations
 import enum
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Any, Final, TypeAlias, TypeVar, Union, assert_never
 
 from accordant_common.errors import AccordantError
 
+from accordant_runtime.calls import Calls
 from accordant_runtime.contract import Module, shared_fields
 from accordant_runtime.frozen import FrozenMap
 from accordant_runtime.legacy_types import derive_table, from_annotation
@@ -315,6 +317,11 @@ class Types:
             name += "_"
         self.table: Mapping[str, Any] = names[name] if name in names else derive_table(module)
         self._classes: dict[object, ClassShape] = {}
+
+    @cached_property
+    def calls(self) -> Calls:
+        """The module's calls to services."""
+        return Calls(self._module)
 
     def check(self) -> None:
         """Resolve every type of the module. Raises `TypeTableError`."""

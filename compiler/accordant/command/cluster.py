@@ -12,6 +12,7 @@ from contextlib import asynccontextmanager, nullcontext, suppress
 from pathlib import Path
 from typing import Any
 
+from accordant_runtime.calls import application_questions
 from accordant_runtime.cluster.backup import back_up_remotely, back_up_what_is_down, restore
 from accordant_runtime.cluster.cluster import Cluster, ClusterEvent
 from accordant_runtime.cluster.control import Command, ControlServer, order
@@ -23,7 +24,7 @@ from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.contract import Module
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.host.process import application_factory
-from accordant_runtime.load import LoadError, load
+from accordant_runtime.load import LoadError, load, runnable
 from accordant_runtime.membership import ClusterError
 from accordant_runtime.raft.administration import MembershipError
 from accordant_runtime.shared import SHARED
@@ -229,7 +230,7 @@ def _given(given: Sequence[str], option: str = "--answer") -> dict[str, Any]:
 
 def _check_answered(module: Module, answers: Mapping[str, object]) -> None:
     """Raise `UsageError` if the protocol asks what nobody answers: a node would die of it."""
-    questions = [name for name in module.QUESTIONS if name not in answers]
+    questions = [name for name in application_questions(module) if name not in answers]
     if questions:
         asked = ", ".join(f"`{name}`" for name in questions)
         options = " ".join(f"--answer {name}=VALUE" for name in questions)
@@ -249,7 +250,7 @@ async def _up(options: argparse.Namespace) -> int:
     try:
         if options.app is not None:
             application_factory(options.app)  # a mistake is told here, once, and not by each node
-        module, asked = load(options.module), number_or_sizes(options.nodes)
+        module, asked = runnable(load(options.module)), number_or_sizes(options.nodes)
         constants = constants_of(module, sizes(module, asked), options.constants)
         shared = constants.pop(SHARED, {})
         answers = _answers(module, options.answer or ())

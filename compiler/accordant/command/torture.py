@@ -20,7 +20,7 @@ from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.plan import Layout, sizes
 from accordant_runtime.contract import Module
 from accordant_runtime.host.config import ConfigError
-from accordant_runtime.load import LoadError, load
+from accordant_runtime.load import LoadError, load, runnable
 from accordant_runtime.membership import ClusterError
 from accordant_runtime.shared import SHARED
 
@@ -130,7 +130,7 @@ def _run(options: argparse.Namespace, page: PageFile) -> int:
 def _module_and_spec(options: argparse.Namespace) -> tuple[Module, Compiled | None]:
     """Load the module, and compile the spec that its nodes' steps are checked against."""
     try:
-        module = load(options.module)
+        module = runnable(load(options.module))
     except LoadError as error:
         raise UsageError(str(error)) from None
     for name in () if _is_random(module, options) else ("Submit", "Read"):

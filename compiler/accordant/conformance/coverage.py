@@ -51,11 +51,12 @@ class Coverage:
         return dict(sorted(found.items()))
 
     def untaken(self, model: Model) -> dict[str, str]:
-        """Return by the action's name, for each handler that never took a step, why in words."""
-        came = self._events(model)
+        """Return by its listed name, for each handler that never took a step, why in words."""
+        came, calls = self._events(model), _call_steps(model)
         return {
-            action.name: self._why(action, came[event_of(action)])
-            for action in handlers(model)
+            name: calls.get(_request(action), ("", ""))[1]
+            or self._why(action, came[event_of(action)])
+            for name, action in listed(model).items()
             if not self.taken[action.name]
         }
 
@@ -81,10 +82,11 @@ class Coverage:
         risks[model.name] = later  # conformance
         found = {}
         for name, direct in risks.items():
-            causes = _with_causes(later, direct)
+            causes = _with_causes(model, later, direct)
             if causes and not any(came[event_of(action)] for action in causes):
                 more = f" and {len(direct) - 1} more" if len(direct) > 1 else ""
-                found[name] = f"it depends on {direct[0].name}{more}, which never ran"
+                first = _call_steps(model).get(_request(direct[0]), (direct[0].name,))[0]
+                found[name] = f"it depends on {first}{more}, which never ran"
         return found
 
     def _events(self, model: Model) -> Counter[Event]:
@@ -128,12 +130,15 @@ def _with_effect(actions: Iterable[Action], effects: set[tuple[str, str]]) -> li
     return [a for a in actions if any((e.kind, e.name) in effects for e in a.effects)]
 
 
-def _with_causes(actions: list[Action], direct: list[Action]) -> list[Action]:
-    """Add the handlers that send the messages or arm the timers of these, transitively."""
+def _with_causes(model: Model, actions: list[Action], direct: list[Action]) -> list[Action]:
+    """Add the handlers that cause the messages, timeouts and calls of these, transitively."""
     kinds = {system.Received: "send", system.TimedOut: "arm"}
     found = {action.name: action for action in direct}
     while True:
         wanted = {(kinds.get(type(a.trigger), ""), trigger_name(a)) for a in found.values()}
+        requests = {*map(_request, found.values())}
+        called = (c for c in model.calls if requests & {c.runs, c.answered, c.unknown, c.lands})
+        wanted |= {("output", site.call) for site in called}
         more = {a.name: a for a in _with_effect(actions, wanted) if a.name not in found}
         if not more:
             return list(found.values())
@@ -147,6 +152,36 @@ def handlers(model: Model) -> Iterator[Action]:
             continue
         if not action.skips and not action.raises:
             yield action
+
+
+def listed(model: Model) -> dict[str, Action]:
+    """Return the handlers by the names that reports give them, and the outcomes of calls."""
+    calls = _call_steps(model)
+    silent = {name for site in model.calls for name in (site.runs, site.delayed)}
+    return {
+        calls.get(_request(action), (action.name,))[0]: action
+        for action in handlers(model)
+        if _request(action) not in silent
+    }
+
+
+def _call_steps(model: Model) -> dict[str, tuple[str, str]]:
+    """Return for each hidden request its name in the spec's terms, and what its absence means."""
+    found = {}
+    for site in model.calls:
+        call, line = f"{site.role}'s {site.label}", f"the call in line {site.span.line}"
+        found[site.runs] = call, f"{line} never ran"
+        found[site.answered] = f"{call} answered", f"{line} was never answered"
+        found[site.unknown] = f"{call} unknown", f"{line} never had an unknown outcome"
+        if site.delayed is not None and site.lands is not None:
+            found[site.delayed] = f"{call} delayed", f"{line} was never delayed"
+            found[site.lands] = f"{site.service}.{site.operation} lands", "no call took effect late"
+    return found
+
+
+def _request(action: Action) -> str:
+    """Return the name of an action's request; empty for another event."""
+    return action.trigger.request if isinstance(action.trigger, system.Requested) else ""
 
 
 def event_of(action: Action) -> Event:

@@ -18,7 +18,7 @@ from accordant_runtime.simulation.replay import Replay, replay
 from accordant_runtime.step import Deliver, Entry, Tick
 
 from accordant.conformance import Monitor, Violation
-from accordant.conformance.coverage import handlers
+from accordant.conformance.coverage import listed
 from accordant.describe import common
 from accordant.describe.step_log import StepLog, Watched
 from accordant.document import runs as doc
@@ -48,7 +48,7 @@ def simulation(
     model, coverage = plan.model, result.coverage
     again = None if broken is None else broken.reproduced
     shrunk = None if again is None else again.shrunk.schedule
-    actions = [] if model is None else list(handlers(model))
+    actions = {} if model is None else listed(model)
     never = {} if model is None else dict(coverage.untaken(model))
     texts = {} if model is None else {s.line: " ".join(s.text.split()) for s in model.assumed}
     delayed = [doc.Delay(line, n, texts[line]) for line, n in coverage.assumptions().items()]
@@ -72,8 +72,8 @@ def simulation(
         outputs=dict(result.outputs),
         faults=dict(result.faults),
         timeouts=dict(result.timeouts),
-        actions=[Action(action.name, common.place(action.span)) for action in actions],
-        handlers={action.name: coverage.taken[action.name] for action in actions},
+        actions=[Action(name, common.place(action.span)) for name, action in actions.items()],
+        handlers={name: coverage.taken[action.name] for name, action in actions.items()},
         never_ran=never,
         untaken=never,
         delayed=delayed,

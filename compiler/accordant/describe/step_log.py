@@ -123,6 +123,8 @@ class StepLog(Observer):
                 duplicate = (sender, node, message) in self._delivered
                 if not self._links.get(type(message), Link()).once:
                     self._delivered.add((sender, node, message))
+            case Request(request=message) if type(message) in self._codec.types.calls.requests:
+                kind, (name, event) = "other", self._call_text(message)
             case Request(request=message):
                 kind, event, name = "request", self._text(message), self._codec.name(message)
             case Timeout(timer=message):
@@ -156,7 +158,7 @@ class StepLog(Observer):
             choices=tuple(choices),
             changes=tuple(self._changes(step.node, code)),
             records=tuple(self._records(step.node, effects or (), number)),
-            lines=self._lines(),
+            lines=self._lines(of_call=kind == "other" and isinstance(step, Request)),
             up=up,
             duplicate=duplicate,
         )
@@ -176,14 +178,18 @@ class StepLog(Observer):
                 receivers.setdefault(effect.message, []).append(effect.receiver)
                 self._sent[node, effect.receiver, effect.message] = number
             elif isinstance(effect, self._module.Tell):
-                yield f"output {self._text(effect.output)}"
+                yield from self._told(node, effect.output)
         for message, those in receivers.items():
             yield f"sent {self._text(message)} to {', '.join(those)}"
 
-    def _lines(self) -> Lines | None:
+    def _lines(self, of_call: bool) -> Lines | None:
         """Return the lines of the handler that has taken the last step."""
         action = None if self._monitor is None else self._monitor.action
-        if action is None or action.span is None or not action.handler.startswith("on_"):
+        if (
+            action is None
+            or action.span is None
+            or not (of_call or action.handler.startswith("on_"))
+        ):
             return None
         return action.span.line, action.span.end_line
 
@@ -200,6 +206,24 @@ class StepLog(Observer):
         values = ", ".join(map(shown, _parts(message)))
         name = self._codec.name(message)
         return f"{name}({values})" if values else name
+
+    def _call_text(self, request: Message) -> tuple[str, str]:
+        """Return the name of a call, and one of its steps as a scenario would write it."""
+        site, kind = self._codec.types.calls.requests[type(request)]
+        (before, keys, after), values = site.layout(kind), [*map(shown, _parts(request))]
+        caller = f"{values[len(before) - 1]}: " if "node" in before else ""
+        result = f" with {values.pop()}" if after else ""
+        name, arguments = site.name(kind), ", ".join(values[len(before) + keys :])
+        return name, f"{caller}{name}({arguments}) {kind}{result}"
+
+    def _told(self, node: NodeId, output: Message) -> Iterator[str]:
+        calls = self._codec.types.calls
+        if (call := calls.made(node, output)) is not None:
+            yield f"calls {call.site.label}({', '.join(map(shown, call.arguments))})"
+        elif type(output) in calls.returns:
+            yield from (f"returns {shown(result)}" for result in _parts(output))
+        else:
+            yield f"output {self._text(output)}"
 
 
 class Watched(Observer):

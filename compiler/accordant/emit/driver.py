@@ -108,7 +108,8 @@ def tables(protocol: checked.Protocol, names: Names) -> list[str]:
 
 def _site(call: checked.CallSite, names: Names) -> str:
     """Return an entry of the table `CALLS`."""
-    entry = {key: literal(getattr(call, key)) for key in ("service", "operation", "task")}
+    texts = "role", "task", "label", "service", "operation"
+    entry = {key: literal(getattr(call, key)) for key in texts}
     entry["keys"] = str(call.keys)
     entry |= {kind: names.module["signature", name] for kind, name in events(call).items()}
     return f"{{{', '.join(f'{literal(key)}: {value}' for key, value in entry.items())}}}"

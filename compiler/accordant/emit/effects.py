@@ -95,7 +95,7 @@ def given_up(protocol: checked.Protocol) -> frozenset[Type]:
         for role in protocol.roles
         for handler in role.handlers
         for assumption in checked.walk(handler)
-        if isinstance(assumption, checked.Assume)
+        if isinstance(assumption, checked.Assume) and not assumption.implied
         for node in checked.walk(assumption)
         if isinstance(node, checked.InPhase) and node.phase == "Down"
     )

@@ -22,7 +22,7 @@ from accordant.emit.prelude import KEYED_PRELUDE, PRELUDE
 from accordant.emit.proof_header import assuming, claims, proof_text
 from accordant.emit.roles import RoleWriter
 from accordant.emit.routines import functions
-from accordant.emit.scopes import build_names
+from accordant.emit.scopes import build_names, events
 from accordant.emit.sets import HELPER as SETS_HELPER
 from accordant.emit.sets import NESTED_ORDER_HELPER, order_helper
 from accordant.emit.text import cleaned, comment, comments, declared_at, docstring, has_doc, literal
@@ -57,6 +57,9 @@ _PRIVATE_IMPORTS = {
     "warnings": ("warn",),
 }
 """Imported with a leading underscore, so that a spec may use these names."""
+
+_CALLS = "# --- calls to services: what a driver passes between the nodes; see `CALLS` ---"
+_LATE = "# --- late effects: only for a driver whose steps are checked against the model ---"
 
 _WORD = re.compile(r'''"""[\s\S]*?"""|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|#.*|(\w+)''')
 """A word of a module; strings and comments are found as well, without one."""
@@ -126,7 +129,7 @@ class ModuleWriter:
         for role in self.protocol.roles:
             writer = RoleWriter(self.protocol, role, self.names, self.place)
             body += ["", "", *writer.write()]
-        body += broken_assumptions(self.protocol, self.names, self.place)
+        body += broken_assumptions(self.protocol, self.names, self.place) + self.calls()
         tables = ["", "", *self.tables(), *self.versions()]
         body += self.helpers(set(_WORD.findall("\n".join(body + tables)))) + tables
         text = "\n".join(body) + "\n"
@@ -158,7 +161,7 @@ class ModuleWriter:
     def declarations(self, handlers: bool = False) -> list[str]:
         """Return what the module defines beyond the prelude; requests' `handlers` on demand."""
         lines = [*([] if handlers else self.constants()), *self.types(), *self.signatures()]
-        lines += self.cluster()
+        lines += self.calls() + self.cluster()
         for role in self.protocol.roles:
             writer = RoleWriter(self.protocol, role, self.names, self.place)
             lines += ["", *(writer.write(events=False) if handlers else writer.state())]
@@ -376,8 +379,7 @@ class ModuleWriter:
     def signatures(self) -> list[str]:
         """Return the classes of messages, requests, outputs, timers and questions."""
         messages = [self.names.signature(message) for message in self.protocol.messages]
-        requests = [self.names.signature(request) for request in self.protocol.requests]
-        outputs = [self.names.signature(output) for output in self.protocol.outputs]
+        hidden = {name for call in self.protocol.calls for name in events(call).values()}
         questions = [self.names.question(question) for question in self.protocol.questions]
         timers = [timer for role in self.protocol.roles for timer in role.timers]
         lines = ["", "", "# --- messages ---"]
@@ -385,12 +387,10 @@ class ModuleWriter:
             lines += self.signature(self.names.signature(message), message, "message")
         lines += _union("Message", messages)
         lines += ["", "", "# --- what clients ask, what the application is told and asked ---"]
-        for request in self.protocol.requests:
-            lines += self.signature(self.names.signature(request), request, "request")
-        lines += _union("Request", requests)
-        for output in self.protocol.outputs:
-            lines += self.signature(self.names.signature(output), output, "output")
-        lines += _union("Output", outputs)
+        for kind, declared in self.interface().items():
+            for one in (one for one in declared if one.name not in hidden):
+                lines += self.signature(self.names.signature(one), one, kind.lower())
+            lines += [] if hidden else _union(kind, [*map(self.names.signature, declared)])
         for question in self.protocol.questions:
             lines += self.signature(self.names.question(question), question, "question")
         lines += _union("Question", questions)
@@ -398,6 +398,27 @@ class ModuleWriter:
         for timer in timers:
             lines += self.signature(self.names.timer(timer), timer, f"{timer.role} timer")
         return lines + _union("Timer", [self.names.timer(timer) for timer in timers])
+
+    def interface(self) -> dict[str, Sequence[checked.Request | checked.Output]]:
+        """Return the requests and the outputs, by the names of their unions."""
+        return {"Request": self.protocol.requests, "Output": self.protocol.outputs}
+
+    def calls(self) -> list[str]:
+        """Return the classes that only a driver needs, and the unions that have them."""
+        declared = {one.name: one for some in self.interface().values() for one in some}
+        sections: dict[str, dict[str, None]] = {}
+        for call in self.protocol.calls:
+            for kind, name in events(call).items():
+                title = _LATE if kind in ("delayed", "lands") else _CALLS
+                sections.setdefault(title, {})[name] = None
+        lines: list[str] = []
+        for title, names in sections.items():
+            lines += ["", "", title]
+            for one in (declared[name] for name in names):
+                lines += self.signature(self.names.signature(one), one, "event")
+        for kind, some in self.interface().items() if sections else ():
+            lines += _union(kind, [*map(self.names.signature, some)])[kind == "Output" :]
+        return lines
 
     def signature(
         self,

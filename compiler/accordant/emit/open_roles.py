@@ -84,7 +84,8 @@ def _uses(protocol: checked.Protocol, names: Names) -> Iterator[_Use]:
 
 def _assumed(handler: checked.Handler) -> Iterator[checked.Expression]:
     """Yield a handler's assumptions, and the conditions and values that they may depend on."""
-    statements = list(all_statements(handler.body))
+    body = all_statements(handler.body)
+    statements = [one for one in body if not (isinstance(one, checked.Assume) and one.implied)]
     if any(isinstance(statement, checked.Assume) for statement in statements):
         for statement in statements:
             if isinstance(statement, checked.Assume | checked.Let | checked.If | checked.For):

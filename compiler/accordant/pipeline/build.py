@@ -99,7 +99,7 @@ def _report(
         upgrades=[summary(entry) for entry in (proof.upgrades if proof else ())],
         limits=list(proof.limits if proof else ()),
         notes=[
-            Growth("growth", g.role.type.name, g.variable.name, g.variable.span.line, g.message)
+            Growth("growth", g.role.type.name, g.variable.name, g.span.line, g.message)
             for g in growing(one.protocol)
         ],
         open=list(undecided),

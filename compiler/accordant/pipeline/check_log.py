@@ -37,7 +37,7 @@ from accordant.frontend import compile_file
 from accordant.options.kinds import path_of
 from accordant.options.settings import LogSettings
 from accordant.pipeline.calls import Call, Extras
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.modules import module_of, refuse_services
 
 
 def is_recording(path: Path) -> bool:
@@ -55,6 +55,7 @@ def check_log(logs: object, settings: LogSettings, call: Call) -> LogCheck:
     rest: Iterator[Any] = iter([logs] if isinstance(logs, str | os.PathLike) else logs)
     given = list(islice(rest, 1))
     one, timeout = compile_file(settings.spec), settings.timeout
+    refuse_services(one.model, "check-log")
     call.begin(one.model.name)
     began, module, reader = time.monotonic(), module_of(one.protocol), Reader(_mapper(settings.map))
 

@@ -20,12 +20,13 @@ from accordant.frontend import compile_file, is_built_from
 from accordant.options.settings import TraceSettings
 from accordant.pipeline.calls import Call, Extras
 from accordant.pipeline.mixed_versions import for_traces
-from accordant.pipeline.modules import load, module_of
+from accordant.pipeline.modules import load, module_of, refuse_services
 
 
 def check_trace(folder: Path, settings: TraceSettings, call: Call) -> TraceCheck:
     """Check that every step recorded in a directory is a step of the spec's model."""
     one, module, timeout = compile_file(settings.spec), settings.module, settings.timeout
+    refuse_services(one.model, "check-trace")
     call.begin(one.model.name)
     began, seen, when = time.monotonic(), Witness(), settings.properties
     every = when if isinstance(when, int) else 0 if when == "never" else None

@@ -27,7 +27,7 @@ from accordant.frontend import Compiled, compile_file, compile_spec_of
 from accordant.options.kinds import sizes_of
 from accordant.options.settings import SimulateSettings
 from accordant.pipeline.calls import Call, Extras, processes
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.modules import module_of, refuse_services
 from accordant.pipeline.overwriting import schedule_path
 from accordant.pipeline.sequential import interface_of
 from accordant.testing.maelstrom.run import DURATION, Plan, Run
@@ -55,6 +55,7 @@ def maelstrom(path: Path, settings: SimulateSettings, call: Call) -> runs.ModelB
         one = compile_spec_of(load(path), path, settings.spec, "give the spec in its place")
     else:
         one = compile_file(path)
+    refuse_services(one.model, "--maelstrom", fresh=True)
     call.begin(one.protocol.name)
     players, started = settings.play, time.perf_counter()
     if not isinstance(players, Mapping):

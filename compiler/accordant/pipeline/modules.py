@@ -11,6 +11,8 @@ from accordant_runtime.contract import Module
 from accordant_runtime.load import load as load_file
 
 from accordant import library
+from accordant.errors import UsageError
+from accordant.model.system import Model
 from accordant.options.kinds import PathLike, path_of
 
 if TYPE_CHECKING:
@@ -36,3 +38,10 @@ def module_of(protocol: checked.Protocol) -> Module:
         path = Path(directory) / "module.py"
         path.write_text(text)
         return load_file(path)
+
+
+def refuse_services(model: Model, command: str, fresh: bool = False) -> None:
+    """Raise `UsageError` if a spec has a service, or with `fresh`, if it draws fresh values."""
+    if model.services or (fresh and model.draws):
+        what = "a service" if model.services else "`fresh`"
+        raise UsageError(f"{model.name} uses {what}, which {command} does not support yet")

@@ -154,6 +154,7 @@ class _Converter:
         named = {
             sort
             for request in model.requests
+            if not self.codec.types.calls.hides(module.REQUESTS[request.name])
             for field in request.fields
             for sort in self._inside(leaves(field.shape))
         }

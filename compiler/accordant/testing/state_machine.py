@@ -1,8 +1,8 @@
 """A Hypothesis state machine over a generated module, for this project's tests and its users'.
 
-Hypothesis chooses every delivery, loss, crash, timeout, request and answer, and shrinks what
-fails. With a model, the monitor compares each step with it. What fails is reported with the
-schedule that led there, which `accordant simulate --replay` runs again.
+Hypothesis chooses every delivery, loss, crash, timeout, request, answer and step of a call, and
+shrinks what fails. With a model, the monitor compares each step with it. What fails is reported
+with the schedule that led there, which `accordant simulate --replay` runs again.
 
     TestPaxos = protocol_machine(module, make_cluster(module), model).TestCase
 
@@ -19,6 +19,7 @@ from functools import partial
 from random import Random
 from typing import Any, ClassVar, assert_never
 
+from accordant_runtime.calls import client_requests, draws
 from accordant_runtime.contract import (
     NANOSECONDS,
     REAL_TIME,
@@ -36,6 +37,7 @@ from accordant_runtime.membership import by_role, nodes, parameters
 from accordant_runtime.random_values import EXTREMES, boundaries
 from accordant_runtime.schedule import Schedule, dumps, schedule_for
 from accordant_runtime.simulation.clocks import Thresholds
+from accordant_runtime.simulation.open_calls import Fresh
 from accordant_runtime.simulation.replay import Player, Unanswered
 from accordant_runtime.step import (
     Crash,
@@ -153,7 +155,7 @@ def choices_for(module: Module, schedule: Schedule, model: Model | None, pool: i
             ),
             values(types.of_class(class_), each, pool, landmarks),
         )
-        for class_ in module.REQUESTS.values()
+        for class_ in client_requests(module).values()
     ]
     most, sending = most_faulty(module, cluster), forgeable(module)
     forgeries = [  # by the first nodes of a role: all are alike
@@ -212,6 +214,7 @@ class ProtocolMachine(RuleBasedStateMachine):
         choices = self.choices
         self.player = _Network(choices.module, choices.schedule)
         self.steps: list[Entry] = []
+        self.fresh = Fresh()
         self.schedule = choices.schedule
         self.monitor = None if choices.model is None else Monitor(choices.model)
         self.drift = clock_drift(choices.module)
@@ -280,12 +283,26 @@ class ProtocolMachine(RuleBasedStateMachine):
         node, timer = list(self.player.armed)[choice % len(self.player.armed)]
         self.take(Timeout(node, timer), data)
 
-    @precondition(lambda self: bool(self.choices.module.REQUESTS))
+    @precondition(lambda self: bool(client_requests(self.choices.module)))
     @rule(data=st.data())
     def request(self, data: st.DataObject) -> None:
         """Ask a node something."""
         node, content = data.draw(self.choices.requests)
         self.take(Request(node, content), data)
+
+    @precondition(lambda self: bool(self.player.calls.awaited or self.player.calls.late))
+    @rule(choices=st.lists(CHOICES, min_size=1, max_size=8), data=st.data())
+    def call(self, choices: list[int], data: st.DataObject) -> None:
+        """Take some steps of calls to services: one runs, is answered, unknown, delayed or lands.
+
+        Half of the choices are for the usual step, or a task would seldom get far.
+        """
+        calls = self.player.calls
+        for choice in choices:
+            steps = calls.possible(self.fresh("Call"))
+            usual = [step for step in steps if calls.kind(step) in ("runs", "answered")]
+            if steps := steps if choice % 2 else usual or steps:
+                self.take(steps[choice // 2 % len(steps)], data)
 
     @precondition(lambda self: bool(self.choices.mortal))
     @rule(choice=CHOICES)
@@ -349,9 +366,11 @@ class ProtocolMachine(RuleBasedStateMachine):
                 return step, self.player.take(step)
             except Unanswered as question:
                 assert data is not None
-                given = data.draw(
-                    self.choices.answers[question_of(question.name)], label=question.name
-                )
+                name = question_of(question.name)
+                if (type_ := draws(self.choices.module).get(name)) is None:
+                    given = data.draw(self.choices.answers[name], label=question.name)
+                else:
+                    given = self.fresh(type_)
                 step = replace(step, answers=(*step.answers, (question.name, given)))
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from accordant.diagnostics import Span
 from accordant.typecheck import checked
 from accordant.typecheck.types import (
     BoolType,
@@ -35,12 +36,24 @@ class Growth(NamedTuple):
     statement: checked.Assign
 
     @property
+    def span(self) -> Span:
+        """Where the variable is declared, or the service of the library that has it."""
+        own = not self.role.service or self.variable.span.source == self.role.span.source
+        return self.variable.span if own else self.role.span
+
+    @property
     def message(self) -> str:
         """The note, without the variable's location."""
         where = "in memory and on disk" if self.variable.kind == "durable" else "in memory"
+        span = self.statement.span
+        adds = (
+            f"line {span.line}"
+            if not self.role.service or span.source == self.span.source
+            else "an operation"
+        )
         return (
             f"`{self.role.type.name}.{self.variable.name}` only grows, {where}: "
-            f"line {self.statement.span.line} adds to it, and no handler removes anything"
+            f"{adds} adds to it, and no handler removes anything"
         )
 
 
@@ -49,7 +62,8 @@ def growing(protocol: checked.Protocol) -> list[Growth]:
     found = []
     for role in protocol.roles:
         adding: dict[str, checked.Assign] = {}
-        shrinking: set[str] = set()
+        tasks = (task for task in protocol.tasks if task.role == role.type.name)
+        shrinking = {name for task in tasks for name in task.variables}  # they end with the task
         for handler in role.handlers:
             guard = () if handler.guard is None else (handler.guard,)
             changes = list(_changes(handler.body, guard))

@@ -45,7 +45,7 @@ from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.config import Address, ClusterConfig
 from accordant_runtime.host.requests import Requests
 from accordant_runtime.integers import show
-from accordant_runtime.load import LoadError, ModuleLike, load, locate
+from accordant_runtime.load import LoadError, ModuleLike, load, locate, runnable
 from accordant_runtime.payload_boundary import boundary_of
 from accordant_runtime.storage.directory import DirectoryLock, unusable
 
@@ -171,7 +171,7 @@ class Cluster(Membership):
 
     async def _start(self) -> None:
         try:
-            self._module = module = load(self._given)
+            self._module = module = runnable(load(self._given))
             self._path = locate(self._given)
             self._codec = Codec(module)
             answers = encode_answers(self._codec, self._answers)

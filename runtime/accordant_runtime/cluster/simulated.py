@@ -20,6 +20,7 @@ from random import Random
 from types import TracebackType
 from typing import Any, Final, Protocol
 
+from accordant_runtime.calls import draws
 from accordant_runtime.cluster.driver import NodeDown, NodeOutput, encode_answers, overdue
 from accordant_runtime.cluster.errors import ClusterFailure, Violated, groups_of, unknown_node
 from accordant_runtime.cluster.plan import cluster_with
@@ -44,7 +45,7 @@ from accordant_runtime.effects import Questions, carrier
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.config import ConfigError, constants_by_node, decode_constants
 from accordant_runtime.host.requests import Requests
-from accordant_runtime.load import LoadError, ModuleLike, load
+from accordant_runtime.load import LoadError, ModuleLike, load, runnable
 from accordant_runtime.membership import ClusterError
 from accordant_runtime.membership import nodes as members_of
 from accordant_runtime.node import Node
@@ -55,6 +56,7 @@ from accordant_runtime.simulation.faults import Latency
 from accordant_runtime.simulation.links import InFlight
 from accordant_runtime.simulation.network import TABLE_SIZE, latency_table
 from accordant_runtime.simulation.observer import Observer
+from accordant_runtime.simulation.open_calls import Fresh
 from accordant_runtime.step import (
     Crash,
     Deliver,
@@ -101,7 +103,7 @@ class SimulatedCluster:
         shared: Mapping[str, object] | None = None,
     ) -> None:
         try:
-            self.module = self._code = load(module)
+            self.module = self._code = runnable(load(module))
             self._cluster = cluster_with(self.module, nodes, shared or {})
             self._roles = roles = members_of(self.module, self._cluster)
             given = constants_by_node(self.module, roles, constants or {})
@@ -120,7 +122,7 @@ class SimulatedCluster:
             )
         self._observer = observer
         self._requests = Requests(self.module, roles)
-        self._questions = Questions(self.module)
+        self._questions, self._fresh = Questions(self.module), Fresh()
         self._carry_out = carrier(self.module, self._world)
         self._answers = {id: dict(decoded) for id in roles}
         self._nodes = self._world.nodes
@@ -314,6 +316,8 @@ class SimulatedCluster:
             self._observer.before(step, node.code)
 
         def answer(name: str, question: Message) -> object:
+            if (type_ := draws(self._code).get(name)) is not None:
+                return self._fresh(type_)
             if name not in self._answers[node.id]:
                 raise ClusterFailure(f"{node.id} asks {name}, but no answer is configured")
             return self._answers[node.id][name]

@@ -18,6 +18,7 @@ from typing import Any, Final, TypeAlias
 
 from msgspec import structs
 
+from accordant_runtime.calls import application_questions
 from accordant_runtime.cluster.driver import NodeDown, encode_answers
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.upgrade_data import (
@@ -42,7 +43,7 @@ from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.config import read_config
 from accordant_runtime.host.upgrade import require_proof, require_rollback
 from accordant_runtime.host.upgrade_links import UndeliveredMessages
-from accordant_runtime.load import ModuleLike, load, locate
+from accordant_runtime.load import ModuleLike, load, locate, runnable
 from accordant_runtime.module_copies import adopted
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.versions import Upgrade, upgrade_from
@@ -95,7 +96,7 @@ class Versions:
         """See `Cluster.upgrade`."""
         cluster, layout, self._report = self._cluster, self._cluster.layout, []
         with refusing(layout):
-            module, path = load(new), locate(new)
+            module, path = runnable(load(new)), locate(new)
             running = {
                 id: self.behind[id].old if id in self.behind else cluster.module
                 for id in cluster.members
@@ -117,7 +118,7 @@ class Versions:
             answers = encode_answers(_codec(module), options.answers)
             for id in () if self._has_application else behind:
                 given = answers | cluster.process(id).launch.answers
-                for name in module.QUESTIONS.keys() - running[id].QUESTIONS.keys() - given.keys():
+                for name in {*application_questions(module)} - {*running[id].QUESTIONS, *given}:
                     raise ClusterFailure(f"the new version asks `{name}`, which needs an answer")
             proofs = {upgrade.proved for upgrade in behind.values()}
             override = None

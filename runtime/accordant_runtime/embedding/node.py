@@ -20,7 +20,7 @@ from accordant_runtime.host.bridge import Where
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.host import DEFAULT_OPTIONS, Host, Options
 from accordant_runtime.host.logger import node_logger
-from accordant_runtime.load import ModuleLike, load
+from accordant_runtime.load import ModuleLike, load, runnable
 from accordant_runtime.module_copies import counterpart
 
 KEEP: Final = 10_000
@@ -48,7 +48,7 @@ def start(
     `goes_on`, is as for an `Application`. Raises `LoadError` and `ConfigError`, and `StorageError`
     on entry.
     """
-    code = load(module, prefer_imported=True)
+    code = runnable(load(module, prefer_imported=True))
     if keep is not None and (not isinstance(keep, int) or keep < 0):
         raise ConfigError(f"keep: {keep!r} is neither None nor a whole number, 0 or more")
     if log_level not in _LEVELS:

@@ -10,7 +10,9 @@ import asyncio
 from collections.abc import Awaitable, Callable, Hashable, Iterator
 from contextlib import contextmanager
 from typing import Any, TypeAlias
+from uuid import uuid4
 
+from accordant_runtime.calls import draws
 from accordant_runtime.contract import Message, Module
 from accordant_runtime.host.application import Application, Node, RequestError
 from accordant_runtime.payload_boundary import boundary_of
@@ -32,6 +34,7 @@ class Bridge:
         self.answered = False
         self._types = Types(module)
         self._application = application
+        self._draws = {module.QUESTIONS[name] for name in draws(module)}
         # By class of output, names of the fields to match, and their values.
         self._calls: dict[type, dict[tuple[str, ...], dict[Hashable, _Waiting]]] = {}
 
@@ -48,7 +51,9 @@ class Bridge:
         self._application.received(peer, body)
 
     def answer(self, question: Message) -> object:
-        """Return the application's answer."""
+        """Return the application's answer, or a UUID for `fresh`."""
+        if type(question) in self._draws:
+            return str(uuid4())
         return self._application.answer(self.boundary.unpack(question))
 
     def output(self, output: Message) -> Awaitable[object] | None:

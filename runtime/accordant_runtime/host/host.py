@@ -68,6 +68,7 @@ from accordant_runtime.host.steps import Steps
 from accordant_runtime.host.trace import Trace
 from accordant_runtime.host.upgrade import TYPES_ONLY, migrate
 from accordant_runtime.large_values import LARGE, large_parts
+from accordant_runtime.load import runnable
 from accordant_runtime.membership import nodes
 from accordant_runtime.outbox import Outbox
 from accordant_runtime.raft_state import reconfigurable
@@ -121,7 +122,7 @@ class Host:
             known = ", ".join(config.nodes)
             raise ConfigError(f"no node is called `{id}`; there are: {known}")
         self.id = id
-        self.module = module
+        self.module = runnable(module)
         self.config = config.nodes[id]
         self.role = self.config.role
         self.options = options

@@ -20,7 +20,7 @@ from accordant_runtime.host.joining import as_founders, is_empty, join
 from accordant_runtime.host.logger import node_logger
 from accordant_runtime.host.process import run_node
 from accordant_runtime.host.upgrade import Preview, migrate, pending, preview, roll_back
-from accordant_runtime.load import LoadError, load
+from accordant_runtime.load import LoadError, load, runnable
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.store import MissingData
 
@@ -35,7 +35,7 @@ def run(options: argparse.Namespace, check: StateCheck | None = None) -> int:
 
     With `check`, the data is converted between versions even if that has no proof.
     """
-    module, config = load(options.module), read_config(options.cluster)
+    module, config = runnable(load(options.module)), read_config(options.cluster)
     if options.restore is not None or options.force_new_cluster is not None:
         return _recover(module, config, options)
     known = config

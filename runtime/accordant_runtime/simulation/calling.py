@@ -1,9 +1,10 @@
 """Calls to services in virtual time, and their faults.
 
 A call travels to its service and its answer back, each like a message: it can be lost, delayed, or
-cut off by a partition. A caller gives up only on a call that has met such a fault, so without
-faults no outcome is unknown. It often gives up early, and a call that is held up often lands soon
-afterwards: the bugs are where it lands among the caller's next few calls.
+cut off by a partition, behind which a call may already be queued. A caller gives up only on a call
+that has met such a fault, so without faults no outcome is unknown. It often gives up early, and a
+call that is held up often lands soon afterwards: the bugs are where it lands among the caller's
+next few calls.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from accordant_runtime.simulation.open_calls import Fresh
 from accordant_runtime.simulation.world import CALL, VirtualWorld
 from accordant_runtime.step import Request
 
-COUNTS: Final = ("unknown_outcomes", "lost_answers", "late_effects", "calls_never_run")
+COUNTS: Final = ("unknown outcomes", "lost answers", "late effects", "calls never run")
 """The kinds of faults in `Run.faults` that only calls have."""
 
 _PATIENT: Final = 0.3
@@ -84,7 +85,7 @@ class Calling:
     def withhold(self, node: Node, effect: Tell) -> None:
         """Learn of an output of a torn step. A call among them has never left."""
         if type(effect.output) in self._calls.sites:
-            self._count("unknown_outcomes", "calls_never_run")
+            self._count("unknown outcomes", "calls never run")
         else:
             self._world.withhold(node, effect)
 
@@ -92,10 +93,11 @@ class Calling:
         """Send a call or its answer, with the faults of a message; return whether it arrives."""
         world, faults, random = self._world, self._faults, self._random
         caller, luck = world.nodes[flight.call.caller], random.random()
-        lost = luck < faults.loss or caller.side != self._services[flight.call.site.service].side
+        cut = caller.side != self._services[flight.call.site.service].side
+        lost = luck < faults.loss or (cut and (stage == "answered" or random.random() < 0.5))
         time = world.now + world.latency()
-        if lost or luck < faults.loss + faults.delay:
-            if lost or random.random() > _PATIENT:
+        if cut or luck < faults.loss + faults.delay:
+            if lost or cut or random.random() > _PATIENT:
                 time += self._wait()
                 world.schedule(time, CALL, caller, flight, "unknown")
             time += self._wait()
@@ -124,7 +126,7 @@ class Calling:
                 return None
             coming, flight.coming = flight.coming, False
             if coming and flight.identity is not None:
-                self._count("late_effects")
+                self._count("late effects")
                 return Request(node.id, call.lands(flight.identity))
             self._running = flight if coming else None
             return Request(node.id, call.runs()) if coming else None
@@ -153,11 +155,11 @@ class Calling:
     def _give_up(self, flight: Flight) -> None:
         self._hold_up(flight)
         del self._awaited[flight.call.task]
-        self._count("unknown_outcomes")
+        self._count("unknown outcomes")
         if flight.returned is not None:
-            self._count("lost_answers")
+            self._count("lost answers")
         elif flight.identity is None:
-            self._count("calls_never_run")
+            self._count("calls never run")
 
     def _hold_up(self, flight: Flight) -> None:
         """Turn a call that is still on its way into a late one, or drop it if it has no effect."""

@@ -3,7 +3,8 @@
 Each node runs the generated code of one version, and changes its version through the conversions in
 `UPGRADES`. Events, effects and variables are translated to and from the composed types. So the
 simulator, replay and trace validation drive it like any module, and the monitor compares the code
-of all versions, the migrations and the converted messages with the model that was proved.
+of all versions, the migrations and the converted messages with the model that was proved. A
+service has no version: it runs the composition's own code, which has the operations of all.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from operator import attrgetter
 from types import ModuleType
 from typing import Any, ClassVar, Final, TypeAlias, cast
 
+from accordant_runtime.calls import services
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import (
     Answers,
@@ -383,7 +385,8 @@ def mix(
     vars(plain).update(namespace)
     own = [Version(_execute(text), plain, names) for text, names in versions]
     mixture = namespace["_mixture"] = Mixture(plain, own, [Change(**one) for one in changes])
-    namespace["ROLES"] = {name: _role(mixture, class_) for name, class_ in plain.ROLES.items()}
+    versioned = {name: c for name, c in plain.ROLES.items() if name not in services(plain)}
+    namespace["ROLES"] = plain.ROLES | {name: _role(mixture, c) for name, c in versioned.items()}
 
 
 def _execute(text: str) -> Module:

@@ -11,6 +11,7 @@ from heapq import heapify
 from random import Random
 from typing import Final
 
+from accordant_runtime.calls import services
 from accordant_runtime.contract import Module, NodeId, links, pausing
 from accordant_runtime.membership import nodes
 from accordant_runtime.node import Node
@@ -63,8 +64,9 @@ class Rollout:
         self._take = take
         self._types = Types(module)
         self._stopped = -1  # the last change whose full stop has happened
+        self._nodes = [node for node in world.nodes.values() if node.role not in services(module)]
         moves = sum(
-            1 if change.stop else len(world.nodes) * (3 if change.rollback else 1)
+            1 if change.stop else len(self._nodes) * (3 if change.rollback else 1)
             for change in mixture.changes
         )
         first, last = sorted(random.uniform(0.0, 0.85) * steps for _ in range(2))
@@ -87,7 +89,7 @@ class Rollout:
                 return
 
     def _move(self) -> bool:
-        mixture, random, nodes = self._mixture, self._random, list(self._world.nodes.values())
+        mixture, random, nodes = self._mixture, self._random, self._nodes
         up = [node for node in nodes if node.up]
         index = min((version_of(node.code) for node in nodes), default=0)
         index = min(max(index, self._stopped + 1), len(mixture.changes) - 1)
@@ -108,7 +110,7 @@ class Rollout:
     def _stop(self, index: int) -> bool:
         """Stop all nodes at once, and start them in the next version."""
         world, request = self._world, self._mixture.control(index, "stop")
-        nodes = list(world.nodes.values())
+        nodes = self._nodes
         able = [n for n in nodes if version_of(n.code) == index and self._can(n, index, "stop")]
         if any(node.up and not node.healthy for node in nodes) or not any(
             self._take(node, Request(node.id, request)) for node in able if node.up

@@ -100,7 +100,7 @@ class _Lowering:
         """Return a step with `rule` applied to its integers."""
         changes: dict[str, Any] = {}
         name = _CONTENT.get(type(step))
-        if name is not None and (not inputs_only or isinstance(step, Request | Forge)):
+        if name is not None and (not inputs_only or _is_input(self._types, step)):
             content = getattr(step, name)
             changes[name] = _mapped(self._types.of_class(type(content)), content, rule)
         if answers := getattr(step, "answers", ()):
@@ -117,6 +117,13 @@ _CONTENT: dict[type, str] = {
     Request: "request",
     Timeout: "timer",
 }
+
+
+def _is_input(types: Types, step: Entry) -> bool:
+    """Whether the values in a step come from outside; those in the steps of calls do not."""
+    if isinstance(step, Request):
+        return not types.calls.hides(type(step.request))
+    return isinstance(step, Forge)
 
 
 def _rank(number: int) -> tuple[int, bool]:
@@ -149,7 +156,7 @@ def shrink_collections(types: Types, shrunk: Shrunk, attempt: Attempt, max_repla
 def _candidates(types: Types, schedule: Schedule) -> Iterator[tuple[Entry, ...]]:
     steps = schedule.steps
     for index, step in enumerate(steps):
-        if isinstance(step, Request):
+        if isinstance(step, Request) and _is_input(types, step):
             for request in _smaller(types.of_class(type(step.request)), step.request):
                 yield _with(steps, index, replace(step, request=request))
 

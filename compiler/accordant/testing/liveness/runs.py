@@ -216,7 +216,7 @@ class StableRun:
                 step = phase.wait(max(1, waited))
             self._steps += measured
             yield step
-            messages += isinstance(step, Deliver)
+            messages += isinstance(step, Deliver) or self._player.calls.kind(step) is not None
             self._follow(step if rounds == phase.rounds else None)
             news = [self._progress.is_new(change) for _, _, change in self._moves]
             if any(news) or (not always and not before <= goals.open):

@@ -7,10 +7,11 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Final
 
+from accordant_runtime.calls import Calls
 from accordant_runtime.contract import Message, Module
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.simulation.shrink import Shrunk, shrink
-from accordant_runtime.step import Deliver, Entry, Timeout
+from accordant_runtime.step import Deliver, Entry, Request, Timeout
 
 from accordant.conformance import Monitor, Violation
 from accordant.testing.liveness.runs import StableRun, rivals
@@ -86,11 +87,15 @@ def _losses(run: StableRun) -> Iterator[str]:
 def _ignored(run: StableRun) -> Iterator[str]:
     """Name the events that a node ignores each time, in the part of the phase that repeats."""
     outcomes: dict[str, dict[str, bool]] = defaultdict(dict)
+    calls = Calls(run.module).requests
     for record in run.records[run.quiet if run.ending == "cycling" else 0 :]:
         if isinstance(step := record.step, Deliver):
             event = f"`{_name(run, step.message)}`"
         elif isinstance(step, Timeout):
             event = f"timeout `{_name(run, step.timer)}`"
+        elif isinstance(step, Request) and type(step.request) in calls:
+            site, _ = calls[type(step.request)]
+            event = f"the call `{site.service}.{site.operation}`"
         else:
             continue
         outcomes[step.node][event] = outcomes[step.node].get(event, True) and record.effects is None

@@ -16,6 +16,7 @@ from types import ModuleType
 from typing import Any, Final, TypeAlias, cast
 
 from accordant_common.processes import interrupts_later
+from accordant_runtime.calls import draws, services
 from accordant_runtime.contract import METHODS, Effects, Module, NodeId, Role
 from accordant_runtime.membership import nodes
 from accordant_runtime.types import Types
@@ -103,6 +104,9 @@ class Cast:
     ) -> None:
         if not isinstance(players, Mapping) or not players:
             raise PlayError("play: expected a mapping from roles or nodes to their code")
+        if services(generated) or draws(generated):
+            uses = f"{generated.PROTOCOL} uses {'a service' if services(generated) else '`fresh`'}"
+            raise PlayError(f"{uses}, which --play does not support yet")
         self.generated = generated
         self.players = {name: implementation_of(name, given) for name, given in players.items()}
         self.timeout = timeout
