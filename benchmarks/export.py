@@ -21,6 +21,7 @@ from accordant.pipeline.export import to_tla, write
 from benchmarks.rivals.tools import run_tlc
 
 INSTANCES = {
+    "bucket_log": "Writer=1,Collector=1,Value=1,Session=1,Call=1,Seq=1",
     "causal_broadcast": "Node=2,Value=1,Number=2",
     "chain_replication": "Replica=2,Value=1,Question=1,Index=2,View=2",
     "consistent_hashing": "Router=2,Point=2,View=3",
@@ -44,6 +45,7 @@ INSTANCES = {
     "reliable_broadcast": "Node=1,Value=2",
     "safra": "Worker=1,int=1,link=1",
     "shard_transfer": "Node=2,Key=1,Value=1,Epoch=3",
+    "table_commit": "Writer=2,File=2,Call=1,Version=2",
     "three_phase_commit": "Participant=2,Transaction=1,View=1",
     "timed_lease": "",
     "tutorial/textbook_raft": "Server=2,Command=1,Term=2,Index=2",

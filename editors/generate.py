@@ -33,9 +33,10 @@ VARIABLES = {"self", "size", "total", "now"}
 CONTEXTUAL = set(
     words("match case pass linearize network clocks drift percent ppm pending invoked linearized")
 ) | {"fifo", "once", "reliable", "unreliable", "stable", "fair", "always", "demand"}
+CONTEXTUAL |= set(words("async every fresh until answered"))
 
 DECLARATIONS = {"protocol", *DECLARATION_WORDS} - CONTEXTUAL - {"byzantine"}
-PARTS = set(ROLE_WORDS) - MODIFIERS - {"on"}
+PARTS = set(ROLE_WORDS) - MODIFIERS - CONTEXTUAL - {"on"}
 PLAIN = (KEYWORDS - DECLARATIONS - PARTS | {*STATEMENT_WORDS, "ask", "request"}).difference(
     OPERATORS, MODIFIERS, TYPES, CONSTANTS, VARIABLES, CONTEXTUAL
 )
@@ -72,7 +73,7 @@ def _filled(text: str, start: str, end: str, items: Iterable[str]) -> str:
 
 def _emacs(text: str) -> str:
     for name, group in (
-        ("declarations", DECLARATIONS | PARTS | {"history"}),
+        ("declarations", DECLARATIONS | PARTS | {"history", "async", "every"}),
         ("keywords", PLAIN | OPERATORS | MODIFIERS | CONTEXTUAL & set(STATEMENT_WORDS)),
         ("functions", FUNCTIONS),
     ):

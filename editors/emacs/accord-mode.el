@@ -24,14 +24,14 @@
   "operation" "ordered" "output" "parameter" "possible" "procedure" "protocol" "quorum" "record"
   "request" "role" "safety" "scenario" "service" "state" "timer" "union"))
 (defconst accord--keywords '(
-  "after" "and" "answered" "arm" "ask" "assert" "assume" "at" "await" "become" "before" "break"
-  "broadcast" "by" "byzantine" "case" "choose" "clear" "const" "continue" "crash" "crashes" "disarm"
-  "durable" "elif" "else" "except" "exists" "expect" "for" "forall" "forge" "fresh" "from" "ghost"
-  "idle" "if" "iff" "implies" "in" "includes" "inductive" "initial" "is" "leads" "let" "linearize"
-  "match" "meanwhile" "most" "never" "not" "of" "on" "or" "output" "owned" "pass" "pick" "proof"
-  "recover" "reply" "request" "requested" "require" "return" "send" "sent" "shrinks" "single" "some"
-  "start" "stops" "survives" "timeout" "to" "try" "unreachable" "until" "violation" "volatile"
-  "when" "where" "while" "with" "without"))
+  "after" "and" "arm" "ask" "assert" "assume" "at" "await" "become" "before" "break" "broadcast"
+  "by" "byzantine" "case" "choose" "clear" "const" "continue" "crash" "crashes" "disarm" "durable"
+  "elif" "else" "except" "exists" "expect" "for" "forall" "forge" "from" "ghost" "idle" "if" "iff"
+  "implies" "in" "includes" "inductive" "initial" "is" "leads" "let" "linearize" "match" "meanwhile"
+  "most" "never" "not" "of" "on" "or" "output" "owned" "pass" "pick" "proof" "recover" "reply"
+  "request" "requested" "require" "return" "send" "sent" "shrinks" "single" "some" "start" "stops"
+  "survives" "timeout" "to" "try" "unreachable" "violation" "volatile" "when" "where" "while" "with"
+  "without"))
 (defconst accord--functions '(
   "abs" "age" "all" "any" "deadline" "enumerate" "is_prefix" "len" "max" "min" "old" "range"
   "repeated" "size" "sum"))

@@ -15,7 +15,7 @@ from tests.command.test_documentation import rejected
 from tests.manual import blocks
 
 TEXT = library.GUIDE.read_text("utf-8")
-ELECTION, QUEUE = blocks(str(library.GUIDE.relative_to(ROOT)), "accord")
+ELECTION, QUEUE, COMMIT = blocks(str(library.GUIDE.relative_to(ROOT)), "accord")
 
 
 def spec(text: str) -> Path:
@@ -27,7 +27,7 @@ def spec(text: str) -> Path:
 def test_the_command_prints_it_and_it_fits_into_a_prompt() -> None:
     result = run("guide")
     assert (result.code, result.out) == (0, TEXT)
-    assert len(TEXT) < 10_000
+    assert len(TEXT) < 12_000
 
 
 def test_its_commands_and_exit_codes_exist() -> None:
@@ -38,7 +38,7 @@ def test_its_commands_and_exit_codes_exist() -> None:
     assert shown.items() <= EXIT_CODES.items()
 
 
-@pytest.mark.parametrize("text", [ELECTION, QUEUE], ids=["election", "queue"])
+@pytest.mark.parametrize("text", [ELECTION, QUEUE, COMMIT], ids=["election", "queue", "commit"])
 def test_the_examples_compile_without_warnings(text: str) -> None:
     assert accordant.compile_file(spec(text)).warnings == ()
 
@@ -52,6 +52,13 @@ def test_the_examples_compile_without_warnings(text: str) -> None:
 def test_the_examples_are_proved(text: str, size: str) -> None:
     result = accordant.verify(spec(text), size=size, jobs=1)
     assert result.status == "proved", result.text
+
+
+@pytest.mark.slow
+def test_the_commit_is_proved_unless_it_cleans_up_after_an_unknown_outcome() -> None:
+    assert accordant.verify(spec(COMMIT), jobs=1).status == "proved"
+    wrong = spec(COMMIT.replace("Unknown: pass", "Unknown: await Table.delete(file)"))
+    assert accordant.explore(wrong, size="Writer=1,File=1,Version=2,Call=1").status == "refuted"
 
 
 @pytest.mark.ci

@@ -177,10 +177,10 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "check-history",
         help="check a client history for linearizability",
         description=(
-            "Check that a client history is linearizable, against a built-in model or the `object` "
-            "of a spec, and draw a violation. It reads JSON Lines, Jepsen's EDN and Porcupine's "
-            "logs. Exit code 0: linearizable; 1: not linearizable; 2: invalid input; 3: unknown, "
-            "or the check could not have failed."
+            "Check that a client history is linearizable, against a built-in model or a spec's "
+            "`object` or `service`, and draw a violation. It reads JSON Lines, Jepsen's EDN and "
+            "Porcupine's logs. Exit code 0: linearizable; 1: not linearizable; 2: invalid input; "
+            "3: unknown, or the check could not have failed."
         ),
         kinds=[settings.HistorySettings],
         html=True,

@@ -93,8 +93,8 @@ def analyse(
     mentions: dict[Place, list[Place]] = {place: [place] for place in found}
     for place, use in declarations.uses.names.items():
         declared = (use.declared.line, use.declared.column)
-        if place != declared and use.declared.source.path == text.source.path:
-            mentions.setdefault(declared, [declared]).append(place)
+        if place != declared and use.declared.source.path == text.source.path and declared in found:
+            mentions[declared].append(place)
     for places in mentions.values():
         places.sort()
     layout = None if diagnostics.has_errors else partial(laid_out, text.source, tokens)
@@ -104,13 +104,14 @@ def analyse(
 
 
 def _in_this_file(diagnostic: Diagnostic, text: Text, declarations: Declarations) -> Diagnostic:
-    """Move a diagnostic about an imported file to the `import`, with a label at its own place."""
+    """Move a diagnostic about another file to its `import` or `Bucket`, with a label there."""
     span = diagnostic.span
     if span.source.path == text.source.path:
         return diagnostic
+    buckets = (role.library.span for role in declarations.roles() if role.library)
     return replace(
         diagnostic,
         message=f"{Path(span.source.path).name}:{span.line}: {diagnostic.message}",
-        span=declarations.files[span.source],
+        span=declarations.files.get(span.source) or next(buckets),
         labels=(Label(span, diagnostic.message), *diagnostic.labels),
     )

@@ -50,6 +50,8 @@ _KINDS: Final = {
     Kind.PROPERTY: types.CompletionItemKind.Property,
     Kind.ROLE: types.CompletionItemKind.Class,
     Kind.OBJECT: types.CompletionItemKind.Class,
+    Kind.SERVICE: types.CompletionItemKind.Class,
+    Kind.OPERATION: types.CompletionItemKind.Method,
     Kind.VARIABLE: types.CompletionItemKind.Variable,
     Kind.GHOST: types.CompletionItemKind.Variable,
     Kind.TIMER: types.CompletionItemKind.Event,
@@ -86,6 +88,9 @@ def complete(text: Text, known: Analysis, position: types.Position) -> list[type
         names, wanted = uses.choices.get(place, ()), uses.wanted.get(place)
         if names or not mistakes.has_errors:  # the line is whole, and the name may be a new one
             break
+    # The variables of a task are called `T.x`; other names with a dot are not for specs.
+    own = (name for name in names if before.endswith(".") or "." not in name)
+    names = tuple(dict.fromkeys(name.partition(".")[0] for name in own))
     named: dict[str, list[Entity]] = {name: [] for name in names}
     for entity in (*known.entities.values(), *known.imported.values()):
         if entity.name in named:

@@ -15,6 +15,7 @@ from typing import assert_never
 
 from accordant.diagnostics import Span
 from accordant.syntax import tree
+from accordant.syntax.parser import bucket_library
 from accordant.typecheck.declarations import Declarations, Declared, Routine, routines_of
 from accordant.typecheck.uses import Place, place_of
 
@@ -46,6 +47,8 @@ class Kind(StrEnum):
     PROPERTY = "property"
     ROLE = "role"
     OBJECT = "object"
+    SERVICE = "service"
+    OPERATION = "operation"
     VARIABLE = "variable"
     GHOST = "ghost variable"
     TIMER = "timer"
@@ -86,6 +89,8 @@ def entities(declarations: Declarations) -> dict[Place, Entity]:
         place_of(e.span): e for e in _declared(declarations.protocol) if e.span.source.path == path
     }
     for place, binding in declarations.uses.bindings.items():
+        if not binding.name.isidentifier():  # the checker has named the result of an `await`
+            continue
         # The one node of a `single` role is bound under the role's name in a scenario.
         found.setdefault(
             place,
@@ -101,10 +106,11 @@ def entities(declarations: Declarations) -> dict[Place, Entity]:
 
 
 def imported_entities(declarations: Declarations) -> dict[Span, Entity]:
-    """Return the entities of imported declarations, by the spans of their names."""
+    """Return the entities of imported declarations and of `Bucket`, by the spans of their names."""
     protocol = declarations.protocol
     others = (d for d in protocol.declarations if d.span.source.path != protocol.span.source.path)
-    return {entity.span: entity for declaration in others for entity in _of(declaration)}
+    library = bucket_library().declarations if any(r.library for r in declarations.roles()) else ()
+    return {entity.span: entity for one in (*others, *library) for entity in _of(one)}
 
 
 def _declared(protocol: tree.Protocol) -> Iterator[Entity]:
@@ -112,8 +118,15 @@ def _declared(protocol: tree.Protocol) -> Iterator[Entity]:
     yield Entity(
         Kind.PROTOCOL, name.text, name.span, protocol.span, f"protocol {name.text}", protocol.doc
     )
-    for declaration in protocol.declarations:
+    for declaration in written(protocol):
         yield from _of(declaration)
+
+
+def written(protocol: tree.Protocol) -> Iterator[tree.Declaration]:
+    """Yield the declarations of a spec, without the type `Call` that the checker adds."""
+    for one in protocol.declarations:
+        if not (isinstance(one, tree.OpaqueDeclaration) and one.name.text == protocol.call_type):
+            yield one
 
 
 def _of(declaration: tree.Declaration) -> Iterator[Entity]:
@@ -137,9 +150,9 @@ def _of(declaration: tree.Declaration) -> Iterator[Entity]:
             yield _entity(declaration, Kind.RECORD, f"record {name.text}{_fields(fields)}")
             yield from _parts(fields, name.text)
         case tree.UnionDeclaration(name=name, cases=cases):
-            written = [f"{case.name.text}{_fields(case.fields)}" for case in cases]
-            yield _entity(declaration, Kind.UNION, f"union {name.text}: {', '.join(written)}")
-            for case, text in zip(cases, written, strict=True):
+            texts = [f"{case.name.text}{_fields(case.fields)}" for case in cases]
+            yield _entity(declaration, Kind.UNION, f"union {name.text}: {', '.join(texts)}")
+            for case, text in zip(cases, texts, strict=True):
                 yield _entity(case, Kind.CASE, f"{text}: {name.text}", name.text)
                 yield from _parts(case.fields, case.name.text)
         case tree.SignatureDeclaration(kind=kind, name=name, fields=fields, result=result):
@@ -193,6 +206,9 @@ def _role(role: tree.RoleDeclaration) -> Iterator[Entity]:
     ]
     if role.sequential:
         yield _entity(role, Kind.OBJECT, f"object {name}")
+    elif role.service:
+        text = f"service {name}" if role.library is None else role.span.text.partition("\n")[0]
+        yield _entity(role, Kind.SERVICE, text)
     else:
         yield _entity(role, Kind.ROLE, f"role {name}{''.join(clauses)}")
     for variable in role.variables:
@@ -203,20 +219,28 @@ def _role(role: tree.RoleDeclaration) -> Iterator[Entity]:
         yield _entity(timer, Kind.TIMER, text, name)
         yield from _parts(timer.fields, timer.name.text)
     yield from (_routine(routine, name) for routine in routines_of(role))
+    for operation in role.operations:
+        yield _entity(operation, Kind.OPERATION, f"operation {_signature(operation)}", name)
     for state in role.states:
         initial = " (initial)" if state.initial else ""
         yield _entity(state, Kind.STATE, f"state {state.name.text}{initial}", name)
 
 
-def _routine(routine: Routine, role: str | None) -> Entity:
-    signature = f"{routine.name.text}{_fields(routine.parameters) or '()'}"
-    if isinstance(routine, tree.ProcedureDeclaration):
-        return _entity(routine, Kind.PROCEDURE, f"procedure {signature}", role)
+def _signature(routine: Routine) -> str:
     result = "" if routine.result is None else f": {routine.result.span.text}"
+    return f"{routine.name.text}{_fields(routine.parameters) or '()'}{result}"
+
+
+def _routine(routine: Routine, role: str | None) -> Entity:
+    signature = _signature(routine)
+    if isinstance(routine, tree.ProcedureDeclaration):
+        text = f"{'async ' * routine.asynchronous}procedure {signature}"
+        return _entity(routine, Kind.PROCEDURE, text, role)
     if routine.kind == "const":
+        result = "" if routine.result is None else f": {routine.result.span.text}"
         text = _with_body(f"const {routine.name.text}{result} =", routine.body)
         return _entity(routine, Kind.CONSTANT, text)
-    text = _with_body(f"function {signature}{result} =", routine.body)
+    text = _with_body(f"function {signature} =", routine.body)
     return _entity(routine, Kind.FUNCTION, text, role)
 
 

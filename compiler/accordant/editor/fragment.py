@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-_HEADER = re.compile(r"(\s*role|\s*state|object)\b")
+_HEADER = re.compile(r"(\s*role|\s*state|object|service)\b")
 
 
 def fragment(lines: Sequence[str], number: int, column: int) -> list[str]:

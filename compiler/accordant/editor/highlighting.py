@@ -37,6 +37,8 @@ _KINDS: Final = {
     Kind.PROPERTY: _Type.Function,
     Kind.ROLE: _Type.Class,
     Kind.OBJECT: _Type.Class,
+    Kind.SERVICE: _Type.Class,
+    Kind.OPERATION: _Type.Function,
     Kind.VARIABLE: _Type.Property,
     Kind.GHOST: _Type.Property,
     Kind.TIMER: _Type.Event,

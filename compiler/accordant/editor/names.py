@@ -14,6 +14,7 @@ from accordant.editor.analysis import Analysis, analyse
 from accordant.editor.documents import View
 from accordant.editor.entities import Entity, Kind
 from accordant.editor.text import Text
+from accordant.syntax import parser
 from accordant.syntax.words import RESERVED, WORD_TYPES
 from accordant.typecheck import declarations
 from accordant.typecheck.builtins import BUILTINS
@@ -48,9 +49,10 @@ def location(span: Span, uri: str, text: Text) -> types.Location:
     source = span.source
     if source.path == text.source.path:
         return types.Location(uri, text.span(span))
-    return types.Location(
-        Path(source.path).absolute().as_uri(), Text(source.path, source.text).span(span)
-    )
+    path = Path(source.path).absolute()
+    if source == parser.bucket_library().span.source:
+        path = Path(parser.__file__).with_name(source.path)
+    return types.Location(path.as_uri(), Text(source.path, source.text).span(span))
 
 
 def _is_imported(entity: Entity, analysis: Analysis) -> bool:
@@ -129,6 +131,8 @@ def renamed(analysis: Analysis, position: types.Position, name: str) -> list[typ
     changed = "".join((*parts, text.source.text[end:]))
     taken = name in declarations.RESERVED or name.upper() in WORD_TYPES
     # `linearizable … by` needs a field of one name in several declarations.
+    # Formulas number the calls, tasks and locals that have one name.
+    taken |= spec is not None and spec.call_type is not None
     if taken or entity.kind is Kind.FIELD or re.search(rf"\b{name}\b", text.source.text):
         _require_same(analysis, analyse(Text(text.source.path, changed)), name)
     return [types.TextEdit(text.span(_span(entity, place)), name) for place in places]

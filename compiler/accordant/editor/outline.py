@@ -8,6 +8,7 @@ from typing import assert_never
 from lsprotocol import types
 
 from accordant.diagnostics import Span
+from accordant.editor.entities import written
 from accordant.editor.text import Text
 from accordant.syntax import tree
 from accordant.typecheck.declarations import Declared, routines_of
@@ -18,12 +19,13 @@ _PROPERTY = types.SymbolKind.Property
 def outline(text: Text, protocol: tree.Protocol) -> list[types.DocumentSymbol]:
     """Return the declarations of a spec, in its order."""
     found: list[types.DocumentSymbol] = []
-    for declaration in protocol.declarations:
+    for declaration in written(protocol):
         imported = declaration.span.source.path != text.source.path
         if imported or isinstance(declaration, tree.ByzantineDeclaration):
             continue
         kind, detail = _kind(declaration)
-        parts = _parts(text, declaration) if isinstance(declaration, tree.RoleDeclaration) else ()
+        role = declaration if isinstance(declaration, tree.RoleDeclaration) else None
+        parts = _parts(text, role) if role and role.library is None else ()
         own = (*parts, *_migrations(text, protocol, declaration.name.text if parts else ""))
         found.append(_symbol(text, declaration.name, declaration.span, kind, detail, own))
     for claim in protocol.upgrade_invariants:
@@ -73,6 +75,8 @@ def _kind(
             return types.SymbolKind.Constant, "const"
         case tree.VariableDeclaration(kind=kind):
             return types.SymbolKind.Variable, kind
+        case tree.RoleDeclaration(service=True):
+            return types.SymbolKind.Class, "service"
         case tree.RoleDeclaration():
             return types.SymbolKind.Class, "object" if declaration.sequential else "role"
         case tree.ScenarioDeclaration():
@@ -91,6 +95,8 @@ def _parts(text: Text, role: tree.RoleDeclaration) -> Iterator[types.DocumentSym
     for routine in routines_of(role):
         detail = "function" if isinstance(routine, tree.FunctionDeclaration) else "procedure"
         yield _symbol(text, routine.name, routine.span, types.SymbolKind.Method, detail)
+    for operation in role.operations:
+        yield _symbol(text, operation.name, operation.span, types.SymbolKind.Method, "operation")
     for state in role.states:
         handlers = _handlers(text, state.handlers)
         kind = types.SymbolKind.Namespace
@@ -103,7 +109,8 @@ def _handlers(text: Text, handlers: tuple[tree.Handler, ...]) -> Iterator[types.
         event = handler.event
         kind = "" if event.kind == "message" or event.name is None else f"{event.kind} "
         name = event.kind if event.name is None else event.name.text
-        title = tree.Name(f"on {kind}{name}", event.span)
+        words = f"{'async ' * handler.asynchronous}on {kind}{name}"
+        title = tree.Name(event.span.text if event.kind == "every" else words, event.span)
         yield _symbol(text, title, handler.span, types.SymbolKind.Method, "")
 
 

@@ -392,8 +392,8 @@ class HistorySettings(Settings):
     """The options of `check-history`."""
 
     model: str | None = option(one_of("register", "kv", "mutex", "store"), "a built-in model")
-    spec: Path | None = option(SPEC, "a spec whose `object` is the model")
-    object: str | None = option(unchecked("NAME"), "the object, if the spec has several")
+    spec: Path | None = option(SPEC, "a spec whose `object` or `service` is the model")
+    object: str | None = option(unchecked("NAME"), "the object or service, if the spec has several")
     initial: str | None = option(
         unchecked("JSON"), "the initial value of the model `register`, `kv` or `mutex`"
     )

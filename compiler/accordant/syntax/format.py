@@ -166,7 +166,7 @@ def _text(token: Token, moved: int) -> str:
 def _between(code: Sequence[Token], token: Token) -> str:
     """Return the space between a token and those before it on its line."""
     one, two = code[-1].type, token.type
-    if two in {"COMMA", "COLON", "_SENDER_COLON", "DOT"} or one == "DOT":
+    if two in {"COMMA", "COLON", "_SENDER_COLON", "_RESULT_COLON", "DOT"} or one == "DOT":
         return ""
     if one in _OPENING or two in _CLOSING or (one == "COLON" and _is_slice(code)):
         return ""

@@ -126,11 +126,11 @@ def read(source: Source, diagnostics: Diagnostics) -> tuple[tree.Protocol | None
         )
         return None, []
     protocol = build(parsed, source)
-    return protocol and with_buckets(protocol, _bucket), tokens
+    return protocol and with_buckets(protocol, bucket_library), tokens
 
 
 @cache
-def _bucket() -> tree.Protocol:
+def bucket_library() -> tree.Protocol:
     """Return the library's declaration of `Bucket`."""
     text = files(__package__).joinpath("bucket.accord").read_text("utf-8")
     protocol = parse(Source("bucket.accord", text), Diagnostics())

@@ -8,6 +8,7 @@ one an enum or union, and variables, timers and states one a role.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, TypeGuard
@@ -111,6 +112,18 @@ class Declarations:
             self._parts[whole, kind] = {part.text: part.span for part in parts}
         if (span := self._parts[whole, kind].get(name.text)) is not None:
             self.uses.note(name, span)
+
+    def note_stem(self, name: tree.Name, declared: Span) -> None:
+        """Note a name that is made of a declared one, as `swap_2` and `swap_answer` of `swap`."""
+        if re.fullmatch(rf"{re.escape(declared.text)}(_\d+)?(_answer)?", name.text):
+            self.uses.note(name, declared)
+
+    def note_call(self, service: tree.Name, label: tree.Name) -> None:
+        """Note a use of a service, and of the operation in a name for one of its calls."""
+        self.note(service)
+        if is_service(declared := self.names.get(service.text)):
+            for operation in sorted(declared.operations, key=lambda one: len(one.name.text)):
+                self.note_stem(label, operation.name.span)
 
     def _parts_of(self, whole: str, kind: str) -> list[tree.Name]:
         parts: list[tree.Name] = []

@@ -11,6 +11,7 @@ from typing import Protocol, TypeVar
 from msgspec.structs import replace
 
 from accordant.syntax import tree
+from accordant.typecheck.channels import handlers
 
 
 class _Named(Protocol):
@@ -52,6 +53,8 @@ def _key(declaration: tree.Declaration) -> tuple[str, str]:
 def _role(whole: tree.RoleDeclaration, part: tree.RoleDeclaration | None) -> tree.RoleDeclaration:
     states = tuple(replace(state, handlers=()) for state in whole.states)
     if part is None:
+        if any(handler.asynchronous for handler, _ in handlers(whole)):
+            return whole  # formulas can read the variables of its tasks
         return replace(whole, states=states, handlers=(), procedures=())
     return replace(
         part,

@@ -246,6 +246,7 @@ class _ScenarioCheck:
         assert item.service is not None
         assert item.event is not None
         label, symbols = f"{item.service.text}.{item.event.name.text}", self.symbols
+        symbols.declarations.note_call(item.service, item.event.name)
         own = {call.label: call for call in symbols.calls if call.role == str(node.type)}
         if label not in own:
             if not symbols.diagnostics.has_errors:

@@ -22,10 +22,8 @@ from msgspec.structs import replace
 from accordant.diagnostics import Diagnostics
 from accordant.syntax import tree
 from accordant.typecheck import checked, terms, types, walk
-from accordant.typecheck.error_type import ERROR
-from accordant.typecheck.protocol import check, vocabulary
-from accordant.typecheck.tasks import build
-from accordant.typecheck.tasks.services import Services, body_of
+from accordant.typecheck.protocol import check
+from accordant.typecheck.tasks.operations import operations
 from accordant.upgrade.handlers import canonical, without_ghosts
 from accordant.upgrade.pairing import Pairing, same_start, variables_of
 from accordant.upgrade.renaming import Translation
@@ -113,8 +111,8 @@ def changed_operations(
     """Yield the operations that differ in more than ghost code. `embed` translates `last`."""
     ghosts = {place for place, one in pairing.variables.items() if one.kind == "ghost"}
     ghosts |= {("", one.name) for spec in (last, new) for one in spec.protocol.ghosts}
-    olds = dict(_operations(last))
-    for name, after in _operations(new):
+    olds = _operations(last)
+    for name, after in _operations(new).items():
         if name in olds:
             both = pairing.from_old.of(embed.of(olds[name])), pairing.from_new.of(after)
             before, now = (canonical(without_ghosts(one, ghosts)) for one in both)
@@ -127,19 +125,13 @@ def changed_operations(
                 yield incompatible(message, after.span, help_, olds[name].span)
 
 
-def _operations(spec: Spec) -> Iterator[tuple[str, checked.Handler]]:
-    """Yield each operation as a handler, also if no task calls it."""
-    for service in _services(spec):
-        symbols, _ = vocabulary(spec.tree, spec.protocol)
-        for declared in service.operations:
-            body, span = body_of(symbols, service, declared.name.text), declared.name.span
-            assert body is not None
-            name, fields = f"{service.name.text}.{declared.name.text}", body.operation.fields
-            own = build.bound(symbols, fields, span)
-            request = checked.Request(name, fields, (), None, span)
-            event = checked.RequestEvent(request, build.patterns(own))
-            code = Services(symbols, ERROR).run(body, own)
-            yield name, checked.Handler(name, event, None, None, code, None, span)
+def _operations(spec: Spec) -> dict[str, checked.Handler]:
+    """Return the operations, with requests whose names no declaration can have."""
+    found: dict[str, checked.Handler] = {}
+    for request, _, handler in operations(spec.tree, spec.protocol):
+        own = replace(request, name=f"{request.roles[0]}.{request.name}")
+        found[own.name] = replace(handler, event=replace(handler.event, request=own))
+    return found
 
 
 # --- tasks and calls ---

@@ -34,6 +34,15 @@ def special(place: Context, node: tree.Expression, hint: Type | None) -> checked
     """Return an expression about tasks or calls; None if it is an ordinary one."""
     symbols = place.symbols
     if isinstance(hint, EnumType) and IDLE in hint.members:  # no declared enum has that member
+        match node:
+            case tree.FieldExpression(subject=tree.NameExpression(name=name), field=field):
+                symbols.declarations.note_call(name, field)
+                labels = (one.partition(".") for one in hint.members)
+                symbols.declarations.uses.unknown(
+                    field, (c for s, _, c in labels if s == name.text)
+                )
+            case _:
+                pass
         if (written := "".join(node.span.text.split())) in hint.members:
             return checked.EnumValue(hint, written, node.span)
         if is_label(place, node):
@@ -82,11 +91,21 @@ def _member(
     if not isinstance(role, RoleType) or role.name not in roles:
         return None
     subject, whole = place.infer(task.subject), f"{name}.{node.field.text}"
-    variables = symbols.variables[role.name]
+    variables, declarations = symbols.variables[role.name], symbols.declarations
+    declared = next(one for one in declarations.roles() if one.name.text == role.name)
+    handler = task_names(declared).get(name)
+    if handler is not None and handler.event.name is not None:
+        timers = (one for one in declared.timers if handler.event.kind == "timeout")
+        event = handler.event.name.text
+        named = next((t for t in timers if t.name.text == event), declarations.names.get(event))
+        declarations.note_stem(task.field, (named.name if named else handler.event.name).span)
+    if member := variables.get(whole) or symbols.ghosts.get(f"{role}.{whole}"):
+        declarations.note_stem(node.field, member.span)
     if whole in variables and place.mode is Mode.FORMULA:
         return checked.Read(subject, variables[whole], node.span)
     known = (*variables, *(ghost.removeprefix(f"{role}.") for ghost in symbols.ghosts))
     own = [one.partition(".")[2] for one in known if one.startswith(f"{name}.")]
+    declarations.uses.unknown(node.field, own)
     help_ = f"{name} has {listing(own)}; a local is there only if the task uses it after an `await`"
     found = _ghost(place, f"{role}.{whole}", node.span, help_)
     return found if broken(found.type) else build.entry(found, [subject])
@@ -98,6 +117,8 @@ def _delayed(place: Context, node: tree.CallExpression) -> checked.Expression:
         help_ = "write `delayed(SERVICE.OPERATION(a, _))`"
         return place.error(Code.BAD_TASK, "`delayed` takes a call", node.span, help_)
     name = f"{call.node.span.text}.{call.function.text}"
+    if isinstance(call.node, tree.NameExpression):
+        place.symbols.declarations.note_call(call.node.name, call.function)
     help_ = "only a call that a task makes, of an operation with an effect, can be delayed"
     calls = _ghost(place, name, node.span, help_)
     if not isinstance(calls.type, SetType):
@@ -109,7 +130,6 @@ def _delayed(place: Context, node: tree.CallExpression) -> checked.Expression:
     service = place.symbols.declarations.names[call.node.span.text]
     assert is_service(service)
     declared = next(one for one in service.operations if one.name.text == call.function.text)
-    place.symbols.declarations.uses.note(call.function, declared.name.span)
     parameters = tuple(zip((p.name.text for p in declared.parameters), types, strict=True))
     wildcards: list[checked.Binding] = []
     inner, any_ = replace(place, wildcards=wildcards), tree.Name("_", node.span)

@@ -100,7 +100,7 @@ class TaskRewrite:
             labels.add(self._labels[site])
         self.enum = EnumType(f"{role}.{task.name}", (IDLE, *self._labels.values()), self._span)
         self._members: dict[str, checked.Variable] = {}
-        self._awaits = self._variable(AWAITS, self.enum, self._label(None))
+        self._awaits = self._variable(AWAITS, self.enum, self._label(None), self._span)
         self._mailbox()
         self._saved = self._locals()
         self.calls: list[checked.CallSite] = []
@@ -139,20 +139,20 @@ class TaskRewrite:
         keys = self._task.arguments
         return MapType(build.joined(keys).type, type_) if keys else type_
 
-    def _variable(self, name: str, type_: Type, initial: Expression | None) -> checked.Variable:
+    def _variable(
+        self, name: str, type_: Type, initial: Expression | None, span: Span
+    ) -> checked.Variable:
         name = numbered(name, self._members)
         whole, type_ = f"{self._task.name}.{name}", self._keyed(type_)
-        found = checked.Variable(self._role, whole, type_, "volatile", initial, None, self._span)
+        found = checked.Variable(self._role, whole, type_, "volatile", initial, None, span)
         self._members[name] = self._symbols.variables[self._role.name][whole] = found
         return found
 
-    def _ghost(self, name: str, type_: Type) -> checked.Variable:
+    def _ghost(self, name: str, type_: Type, span: Span) -> checked.Variable:
         """Return a part of the mailbox. It is not the role's, since a service writes it."""
         name = numbered(name, self._members)
         whole, type_ = f"{self._role}.{self._task.name}.{name}", self._keyed(type_)
-        found = checked.Variable(
-            None, whole, MapType(self._role, type_), "ghost", None, None, self._span
-        )
+        found = checked.Variable(None, whole, MapType(self._role, type_), "ghost", None, None, span)
         self._members[name] = self._symbols.ghosts[whole] = found
         return found
 
@@ -165,11 +165,13 @@ class TaskRewrite:
                 assert body is not None
                 self._bodies[site] = body
         if self._bodies:
-            self._ghost(ANSWERED, BOOL)
+            self._ghost(ANSWERED, BOOL, self._span)
         if any(body.writes for body in self._bodies.values()):
-            self._ghost(DELAYED, BOOL)
+            self._ghost(DELAYED, BOOL, self._span)
         self._answers = {
-            site: self._ghost(f"{self._short(site)}_answer", build.holder(body.operation.result))
+            site: self._ghost(
+                f"{self._short(site)}_answer", build.holder(body.operation.result), body.name
+            )
             for site, body in self._bodies.items()
             if body.operation.result is not None
         }
@@ -192,7 +194,8 @@ class TaskRewrite:
                 )
                 name, type_ = snake_case(binding.name.replace(" ", "_")), build.holder(binding.type)
                 name = binding.name if binding.name.isidentifier() else name
-                variables[binding.number] = next(free, None) or self._variable(name, type_, None)
+                found = next(free, None) or self._variable(name, type_, None, binding.span)
+                variables[binding.number] = found
                 sharing.setdefault(variables[binding.number], []).append(binding)
         kept = {
             site: {b.number: variables[b.number] for b in site.scope if b.number in needed}

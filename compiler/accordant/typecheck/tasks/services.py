@@ -35,13 +35,17 @@ _EFFECTS = checked.Assign | checked.Clear | checked.Emit | checked.Linearize
 
 @dataclass(frozen=True, slots=True)
 class Body:
-    """An operation as one segment, which the `early` draws of fresh values precede."""
+    """An operation as one segment, which the `early` draws of fresh values precede.
+
+    `name` is the place of its name.
+    """
 
     operation: control.Operation
     parameters: tuple[checked.Binding, ...]
     early: tuple[checked.Let, ...]
     statements: tuple[Statement, ...]
     doc: str | None
+    name: Span
 
     @property
     def writes(self) -> bool:
@@ -73,7 +77,8 @@ def body_of(symbols: Symbols, service: tree.RoleDeclaration, name: str) -> Body 
         return None
     own = build.expanded(statements, lambda one: () if id(one) in segments.made else (one,))
     statements = finished(code.scope, symbols, None, statements, own)
-    return Body(signature, parameters, tuple(segments.early.values()), statements, declared.doc)
+    early = tuple(segments.early.values())
+    return Body(signature, parameters, early, statements, declared.doc, declared.name.span)
 
 
 @dataclass(slots=True)

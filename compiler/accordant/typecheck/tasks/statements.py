@@ -116,6 +116,7 @@ class Sequential(Statements):
 
     def _await(self, node: tree.AwaitExpression, bind: _Bind) -> checked.Statement:
         call, declarations = node.call, self.symbols.declarations
+        self._offer(call)
         if not isinstance(call, tree.CallExpression):
             bind(ERROR)
             help_ = f"write `await {call.span.text}(…)`"
@@ -143,6 +144,21 @@ class Sequential(Statements):
             "await an operation of a service, an `async procedure`, or `sleep(50, 100)`",
         )
         return self._fail(f"{self.role} has no async procedure `{name}`", call.span, help_)
+
+    def _offer(self, call: tree.Expression) -> None:
+        """Note for editors what can be awaited in the place of an unfinished call."""
+        declarations = self.symbols.declarations
+        match call:
+            case tree.NameExpression(name=name) | tree.CallExpression(function=name, node=None):
+                roles = list(declarations.roles())
+                own = (p for r in roles if r.name.text == self.role.name for p in r.procedures)
+                found = *(r for r in roles if r.service), *(p for p in own if p.asynchronous)
+                declarations.uses.unknown(name, (*(one.name.text for one in found), "sleep"))
+            case tree.FieldExpression(subject=subject, field=name):
+                if is_service(service := declarations.names.get(subject.span.text)):
+                    declarations.uses.unknown(name, (one.name.text for one in service.operations))
+            case _:
+                pass
 
     def _call(
         self,

@@ -4,15 +4,14 @@ const CHUNK = 200;
 
 // The keywords, written by editors/generate.py.
 const WORDS = new Set(`
-  after and answered arm ask assert assume async at await become before break broadcast by byzantine
-  choose clear const continue counter crash crashes definition disarm durable elif else enum
-  eventually every except exists expect fact false for forall forge fresh from function ghost idle
-  if iff implies import in includes inductive initial invariant is leads let linearizable list map
-  meanwhile message most network never none not object of on opaque operation option or ordered
-  output owned parameter pick possible procedure proof protocol quorum record recover reply request
-  requested require return role safety scenario send sent service set shrinks single some start
-  state stops survives timeout timer to total true try union unreachable until violation volatile
-  when where while with without`.trim().split(/\s+/));
+  after and arm ask assert assume at await become before break broadcast by byzantine choose clear
+  const continue counter crash crashes definition disarm durable elif else enum eventually except
+  exists expect fact false for forall forge from function ghost idle if iff implies import in
+  includes inductive initial invariant is leads let linearizable list map meanwhile message most
+  network never none not object of on opaque operation option or ordered output owned parameter pick
+  possible procedure proof protocol quorum record recover reply request requested require return
+  role safety scenario send sent service set shrinks single some start state stops survives timeout
+  timer to total true try union unreachable violation volatile when where while with without`.trim().split(/\s+/));
 
 /** How the names of what leans on a region begin. */
 const LEANING = {

@@ -1,0 +1,228 @@
+"""Upgrades of specs with services and tasks."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from accordant.model.system import Requested
+from accordant.modelcheck.search import Search
+from accordant.upgrade import Composed, Incompatible, Mode, compose, migrations
+from accordant.verdict import Reachable
+
+from tests.command.running import run
+from tests.compiling import compile_spec
+from tests.upgrade.test_composition import is_proved
+from tests.upgrade.verified import edited
+from tests.upgrade.versions import composed, versions
+
+FILES = """\
+protocol Files
+
+opaque File
+request Publish
+
+service Table:
+    files: set File
+    head: option File
+
+    operation put(file: File): files += file
+    operation commit(file: File): head := some file
+    operation unused(): bool = true
+
+role Writer:
+    async on request Publish:
+        let file = fresh File
+        await Table.put(file)
+        await Table.commit(file)
+
+safety head_exists: forall f: File: Table.head = some f implies f in Table.files
+invariant uploaded: forall w: Writer, f: File:
+    w.Publish.file = some f and (w.Publish.awaits = Table.commit or w.Publish.answered)
+        implies f in Table.files
+invariant late: forall f: File: delayed(Table.commit(f)) implies f in Table.files
+invariant idle: forall w: Writer: w.Publish.answered implies w.Publish.awaits != none
+"""
+
+REWRITTEN = edited(
+    FILES,
+    ("    head: option File\n", "    head: option File\n    log: set File\n"),
+    (
+        "\nrole",
+        "    operation store(file: File):\n        files += file\n        log += file\n\nrole",
+    ),
+    ("let file", "let name"),
+    ("Table.put(file)", "Table.store(name)"),
+    ("Table.commit(file)", "Table.commit(name)"),
+    ("Publish.file", "Publish.name"),
+)
+
+COLLECTING = (
+    edited(
+        REWRITTEN,
+        (
+            "\nrole",
+            "    operation collect():\n"
+            "        files := {f for f in files where f in log or head = some f}\n\nrole",
+        ),
+        ("\nsafety", "    every 100: await Table.collect()\n\nsafety"),
+        ("        implies f in Table.files", "        implies f in Table.log"),
+        ("(f)) implies f in Table.files", "(f)) implies f in Table.log"),
+    )
+    + "invariant logged: forall f: File: f in Table.log implies f in Table.files\n"
+)
+
+
+def violation(system: Composed) -> list[str]:
+    found = Search(system.model).find_violation(None, 120)
+    assert isinstance(found, Reachable)
+    return [step.action.handler for step in found.trace.steps]
+
+
+def test_a_spec_with_itself_gains_only_the_restarts_of_its_roles() -> None:
+    spec = compile_spec("tests/services/specs/jobs.accord")
+    system = compose([spec], spec, "rolling")
+    actions = {action.name: action for action in system.model.actions}
+    assert actions.keys() - {a.name for a in spec.model.actions} == {
+        "Front.upgrade",
+        "Worker.upgrade",
+    }
+    assert all(actions[action.name] == action for action in spec.model.actions)
+    assert (system.model.tasks, system.model.calls) == (spec.model.tasks, spec.model.calls)
+
+
+@pytest.mark.parametrize("mode", ["rollback", "stop"])
+@pytest.mark.ci_cases("*")
+def test_other_awaits_and_locals_are_proved(mode: Mode) -> None:
+    system = composed(mode, FILES, REWRITTEN)
+    assert (system.warnings, system.notes, system.gaps) == ((), (), ())
+    assert is_proved(system)
+
+
+def test_tasks_are_not_migrated() -> None:
+    paused = [
+        edited(one, ("role Writer", "role Writer never crashes")) for one in (FILES, REWRITTEN)
+    ]
+    assert not composed("rollback", *paused).warnings
+    moves = migrations(*versions(*paused)).moves
+    assert moves["upgrade"]["Writer"].kept == moves["rollback"]["Writer"].kept == ()
+
+
+@pytest.mark.ci
+def test_an_old_call_lands_after_a_full_stop(tmp_path: Path) -> None:
+    old, new = tmp_path / "old.accord", tmp_path / "new.accord"
+    old.write_text(FILES)
+    new.write_text(COLLECTING)
+    result = run("verify", str(new), "--from", str(old), "--mode", "stop", "--jobs", "1")
+    assert result.code == 1, result.out
+    before, _, after = result.out.partition("full stop of all nodes")
+    assert "Table.commit(f0)" in before
+    assert after.index("Table.collect") < after.index("Table.commit(f0)")
+    assert "Writer.Table" not in result.out
+    assert "Writer.Publish" not in result.out
+
+
+@pytest.mark.ci
+def test_the_certificate_of_an_upgrade_is_confirmed(tmp_path: Path) -> None:
+    old, new, proof = (tmp_path / name for name in ("old.accord", "new.accord", "proof.json"))
+    old.write_text(FILES)
+    new.write_text(
+        REWRITTEN + "upgrade invariant both: forall w: Writer, f: File:\n"
+        "    w.Publish.awaits = Table.put and w.Publish.answered and w.Publish.file = some f\n"
+        "        or delayed(Table.commit(f)) implies f in Table.files\n"
+    )
+    upgrade = "--from", str(old), "--jobs", "1"
+    result = run("verify", str(new), *upgrade, "--mode", "stop", "--certificate", str(proof))
+    assert result.code == 0, result.out + result.err
+    assert run("check-proof", str(proof), "--spec", str(new), *upgrade).code == 0
+
+
+WAITING = """\
+protocol Waiting
+request Go
+service S:
+    operation f(): bool = true
+role N{}:
+    async on request Go:
+        let x = await S.f()
+"""
+
+
+@pytest.mark.parametrize("failures", ["", " never crashes", " stops"])
+def test_an_upgrade_ends_tasks_and_empties_their_mailboxes(failures: str) -> None:
+    old = WAITING.format(failures)
+    new = edited(
+        old,
+        ("    async", "    durable began: bool\n    async"),
+        ("let x = await S.f()", "began := true\n        let x = await S.f()\n        assert began"),
+    )
+    new += "invariant own: forall n: N: n.Go.awaits != none implies n.began\n"
+    new += "safety empty: forall n: N: n.Go.answered implies n.Go.awaits != none\n"
+    assert is_proved(composed("rollback", old, new))
+
+
+def test_periodic_tasks_start_again_after_a_pause() -> None:
+    old = WAITING.format(" never crashes") + "    every 10: await sleep(5)\n"
+    old += "clocks drift 1 percent\n"
+    system = composed("rollback", old, edited(old, ("every 10", "every 20"), ("(5)", "(6)")))
+    armed = {
+        action.trigger.request: [update.symbol.name for update in action.arming]
+        for action in system.model.actions
+        if isinstance(action.trigger, Requested) and action.name in system.upgrade_actions
+    }
+    assert [len(armed["Upgrade"]), len(armed["Rollback"])] == [1, 1]
+    assert armed["Upgrade"] != armed["Rollback"]
+
+
+def test_a_call_of_each_version_has_its_own_arguments() -> None:
+    old = "protocol P\nrequest Go\nservice S:\n    x: bool\n    operation f(y: bool): x := y\n"
+    old += "role N:\n    async on request Go: await S.f(true)\n"
+    new = edited(old, ("f(true)", "f(false)")) + "safety low: not S.x\n"
+    assert not is_proved(composed("rolling", old, new + "invariant i: not delayed(S.f(true))\n"))
+    assert violation(composed("rolling", old, new))[-1] == "f_of_n_runs_old"
+
+
+def test_a_bucket_that_the_new_version_lists_has_the_old_keys() -> None:
+    old = "protocol P\ncounter K\nopaque V\nrequest Put(k: K, v: V)\nservice B: Bucket of K to V\n"
+    old += "role N:\n    async on request Put(k, v): await B.put(k, v)\n"
+    new = old + "    every 10:\n        let first = await B.next_key(none)\n"
+    new += "safety listed: forall k: K: B.objects[k] is some implies k in B.keys\n"
+    assert is_proved(composed("rolling", old, new))
+
+
+def test_a_chain_in_which_a_task_gains_keys() -> None:
+    keyed = edited(
+        REWRITTEN.partition("invariant")[0],
+        ("request Publish\n", "request Publish(n: bool = false)\n"),
+        ("request Publish:", "request Publish(n) by n:"),
+    )
+    model = composed("rolling", FILES, REWRITTEN, keyed).model
+    assert [(task.keys, task.variables[0]) for task in model.tasks] == [
+        (1, "Publish.awaits"),
+        (0, "Publish.awaits_old"),
+    ]
+    requests = {request.name for request in model.requests}
+    assert {site.runs for site in model.calls} <= requests
+    assert len(model.calls) == 5
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "message"),
+    [
+        ("files += file", "files := {file}", "the operation `Table.put` changes"),
+        ("bool = true", "bool = false", "the operation `Table.unused` changes"),
+        ("    head:", "    n: int\n    head:", "the type of `n` of the service Table changes"),
+        ("    head:", "    n: bool = true\n    head:", "initial value of `n` of the service"),
+        ("    head:", "    on upgrade: files := {}\n    head:", "can't be migrated"),
+    ],
+)
+def test_changes_of_a_service_are_refused(before: str, after: str, message: str) -> None:
+    old = edited(FILES, ("    head:", "    n: bool\n    head:"))
+    with pytest.raises(Incompatible, match=message):
+        composed("stop", old, edited(FILES, (before, after)))
+
+
+def test_an_operation_can_gain_ghost_code() -> None:
+    new = edited(FILES, (": files += file", ":\n        files += file\n        seen += file"))
+    system = composed("rolling", FILES, new + "ghost seen: set File\n")
+    assert system.versions[0].actions == system.versions[1].actions
