@@ -12,7 +12,7 @@ from contextlib import suppress
 from accordant import library
 from accordant.command.console import color
 from accordant.describe.clocks import readings
-from accordant.describe.executions import describe_step, trace_diagram, trace_text
+from accordant.describe.executions import describe_step, shown_steps, trace_diagram, trace_text
 from accordant.describe.scenario import scenario_text
 from accordant.describe.states import Painter, added, changes
 from accordant.diagnostics import Code, Source, SpecError
@@ -84,6 +84,7 @@ class _Session:
         self.model = one.model
         self.path = path
         self.painter = Painter(one.model, path.trace.states[0])
+        self.plain = Painter(one.model, path.trace.states[0], plain=True)
         self.commands: Mapping[str, Callable[[list[str]], None]] = {
             "all": lambda _: self._list(self.path.offers, all_=True),
             "back": self._back,
@@ -121,7 +122,7 @@ class _Session:
     # --- steps ------------------------------------------------------------------------------
 
     def _text(self, offer: Offer) -> str:
-        text = str(describe_step(self.painter, offer.step))
+        text = str(describe_step(self.painter, offer.step, self.path.trace.states[-1]))
         if not isinstance(offer.step.action.trigger, Ticked):
             return text
         clocks = readings(self.path.model, offer.after, self.painter.naming)
@@ -162,11 +163,16 @@ class _Session:
             print(f"no step matches `{' '.join(words)}`; `help` lists the commands")
 
     def _take(self, offer: Offer) -> None:
-        before = self.painter.picture(self.path.trace.states[-1])
+        before, text = self.plain.picture(self.path.trace.states[-1]), self._text(offer)
+        number = len(self.path.trace.steps) + 1
         self.path.take(offer)
-        after = self.painter.picture(offer.after)
-        print(f"{len(self.path.trace.steps)}. {self._text(offer)}")
-        for change in changes(before, after):
+        after = self.plain.picture(offer.after)
+        if self.model.calls:  # an outcome may complete the line of its call, as in `path`
+            shown = shown_steps(self.model, self.path.trace)
+            number, last = next((n, s) for n, s in enumerate(shown, 1) if number - 1 in s.steps)
+            text = text if last.call is None else str(last.text)
+        print(f"{number}. {text}")
+        for change in (c for c in changes(before, after) if not self.plain.of_task(c.place)):
             print(f"     {change}  (was {change.before})")
         for record in added(before, after):
             print(f"     {record}")
@@ -177,7 +183,7 @@ class _Session:
         if words and not words[0].isdecimal():
             raise UsageError("`back` takes a number of steps")
         count = self.path.back(int(words[0]) if words else 1)
-        left = plural(len(self.path.trace.steps), "step")
+        left = plural(len(shown_steps(self.model, self.path.trace)), "step")
         print(f"{plural(count, 'step')} back, {left} left")
         self._list(self.path.offers)
 

@@ -11,10 +11,9 @@ from typing import Final, Literal, TypeAlias
 
 from msgspec.structs import replace
 
-from accordant.describe.common import range_of
-from accordant.document.common import Call
+from accordant.document.common import Call, Place
+from accordant.model.layout import FieldLayout
 from accordant.model.system import Action, CallSite, Model, Requested, TimedOut
-from accordant.model.term import Sort
 from accordant.report.text.calls import line_text
 
 Kind: TypeAlias = Literal["runs", "answered", "unknown", "delayed", "lands"]
@@ -22,10 +21,10 @@ Kind: TypeAlias = Literal["runs", "answered", "unknown", "delayed", "lands"]
 _KINDS: Final[tuple[Kind, ...]] = ("runs", "answered", "unknown", "delayed", "lands")
 
 _DOES: Final = {
-    "runs": "the effect of",
+    "runs": "the call of",
     "answered": "the code after",
     "unknown": "an unknown outcome of",
-    "delayed": "the delay of",
+    "delayed": "a delay of",
 }
 
 
@@ -74,6 +73,12 @@ def site_of(model: Model, request: str) -> tuple[CallSite, Kind] | None:
     return next((one for one in events if getattr(*one) == request), None)
 
 
+def result_of(model: Model, site: CallSite) -> FieldLayout | None:
+    """Return the field in which a call's answer has its result, if the operation has one."""
+    fields = {layout.name: layout.fields for layout in model.requests}
+    return next(iter(fields[site.answered][len(fields[site.unknown]) :]), None)
+
+
 def call_event(
     site: CallSite, kind: Kind, node: str, fields: Sequence[str], result: str | None
 ) -> CallEvent:
@@ -89,14 +94,14 @@ def call_event(
 
 def call_of(event: CallEvent) -> Call:
     """Return an event by itself, without what came before it."""
-    site, kind = event.site, event.kind
+    site, kind, span = event.site, event.kind, event.site.span
     return Call(
         caller=event.caller,
         task=_keyed(site.task, event.keys),
         service=site.service,
         operation=site.operation,
         arguments=list(event.arguments),
-        place=range_of(site.span),
+        place=Place(span.source.path, span.line, span.column, span.end_line, span.end_column),
         outcome="late" if kind == "lands" else kind,
         effect="now" if kind in ("runs", "lands") else None,
         result=event.result,
@@ -104,12 +109,15 @@ def call_of(event: CallEvent) -> Call:
     )
 
 
-def folded(moments: Sequence[Moment], cuts: Collection[int] = ()) -> list[Entry]:
+def folded(
+    moments: Sequence[Moment], cuts: Collection[int] = (), given: Sequence[int] | None = None
+) -> list[Entry]:
     """Return the steps of a report. None has steps from both sides of a state in `cuts`.
 
     An outcome joins the step in which its call ran if it follows at once. If it is quiet, steps of
     other nodes may lie between: they commute with it, so the order shown is a real one too. A delay
-    joins the unknown outcome, unless the call lands before that.
+    joins the unknown outcome, unless the call lands before that. Calls refer to steps by their
+    numbers in the report, unless the numbers of the moments are `given`.
     """
     entries: dict[int, Entry] = {}  # by their first steps, in the order of the report
     waiting: dict[object, tuple[int, Call]] = {}  # by task: the last step of its call
@@ -151,7 +159,7 @@ def folded(moments: Sequence[Moment], cuts: Collection[int] = ()) -> list[Entry]
         elif event.kind == "unknown":
             call = replace(call, effect="never")
         entries[index] = Entry((index,), call)
-    number = numbers(list(entries.values()))
+    number = numbers([*entries.values()]) if given is None else dict(enumerate(given, 1))
     return [
         Entry(one.steps, replace(one.call, since=number[one.call.since + 1]))
         if one.call is not None and one.call.since is not None
@@ -165,15 +173,6 @@ def numbers(entries: Sequence[Entry]) -> dict[int, int]:
     return {index + 1: number for number, one in enumerate(entries, 1) for index in one.steps}
 
 
-def sleep_of(model: Model, action: Action) -> str | None:
-    """Return the task whose `await sleep` an action ends, if it does."""
-    if isinstance(trigger := action.trigger, TimedOut):
-        for task in (task for task in model.tasks if task.role == action.role):
-            if trigger.timer in model.enums[Sort(f"{task.role}.{task.name}")]:
-                return task.name
-    return None
-
-
 def sleep_text(action: Action, task: str, keys: Sequence[str]) -> str:
     """Return the end of an `await sleep` in words."""
     assert action.span is not None
@@ -184,15 +183,23 @@ def _keyed(task: str, keys: Sequence[str]) -> str:
     return f"{task}[{', '.join(keys)}]" if keys else task
 
 
-def title(model: Model, action: Action) -> str | None:
+def part_of(model: Model, action: Action) -> tuple[CallSite, Kind] | None:
+    """Return the call of which an action is an event, if it is one."""
+    return site_of(model, action.trigger.request) if isinstance(action.trigger, Requested) else None
+
+
+def title(model: Model, action: Action | None) -> str | None:
     """Return what to call an action that is no handler of the spec, but a part of a task."""
-    if action.span is None:
+    if action is None or action.span is None:
         return None
-    if sleep_of(model, action):
+    if isinstance(action.trigger, TimedOut) and model.resumes(action):
         return f"the code after `sleep` in line {action.span.line}"
-    trigger = action.trigger
-    if not isinstance(trigger, Requested) or not (found := site_of(model, trigger.request)):
+    if (found := part_of(model, action)) is None:
         return None
     site, kind = found
     name = f"{site.service}.{site.operation}"
-    return f"a late {name}" if kind == "lands" else f"{_DOES[kind]} {name} in line {site.span.line}"
+    return (
+        f"a late effect of {name}"
+        if kind == "lands"
+        else f"{_DOES[kind]} {name} in line {site.span.line}"
+    )

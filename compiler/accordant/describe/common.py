@@ -8,6 +8,7 @@ import subprocess
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, TypedDict
 
+from accordant.describe.calls import title
 from accordant.diagnostics import Diagnostic, Severity, Span, SpecError
 from accordant.document import common as doc
 
@@ -96,7 +97,7 @@ def on_demand(model: Model | None, path: str | None = None) -> list[doc.Finding]
 
 def actions(model: Model) -> list[doc.Action]:
     """Return the actions of a model."""
-    return [doc.Action(action.name, place(action.span)) for action in model.actions]
+    return [doc.Action(one.name, place(one.span), title(model, one)) for one in model.actions]
 
 
 def claims(model: Model | None) -> list[doc.Claim]:

@@ -221,8 +221,8 @@ def describe_step(painter: Painter, step: Step, before: Structure | None = None)
             shapes = [shape for timer in timers for shape in timer.fields]
             values = fields(parameters, shapes or [None] * len(parameters))
             what = "on timeout " + call(name, values)
-            if task := calls.sleep_of(painter.model, action):
-                timeout, what = what, calls.sleep_text(action, task, values)
+            if task := painter.model.resumes(action):
+                timeout, what = what, calls.sleep_text(action, task.name, values)
         case Started():
             what = "on start"
         case Recovered():
@@ -269,15 +269,14 @@ def _call_event(
     fields: Sequence[str],
 ) -> calls.CallEvent:
     model, result = painter.model, None
-    layouts = {layout.name: layout for layout in model.requests}
-    answer = layouts[site.answered].fields[len(layouts[site.unknown].fields) :]
+    answer = calls.result_of(model, site)
     if answer and kind == "answered":
         result = fields[-1]
     elif answer and before is not None:
         given = tuple(step.arguments[parameter] for parameter in step.action.parameters)
         for compiled in machine(model).effects(step.action):
             for row, _ in compiled(before, given) if compiled.effect.name == site.returns else ():
-                result = value_text(model, answer[0], row[0], painter.flat)
+                result = value_text(model, answer, row[0], painter.flat)
     return calls.call_event(site, kind, painter.node(step), fields, result)
 
 
@@ -427,7 +426,10 @@ def trace_data(model: Model, trace: Trace, found: Reachable | None = None) -> Da
         if model.clocks is not None:
             data["now"] = one.text.now
         variables: dict[str, Data] = {change.place: change.after for change in one.changes}
-        steps.append(data | {"changed": {"variables": variables, "records": [*one.records]}})
+        changed: dict[str, Data] = {"variables": variables, "records": [*one.records]}
+        if implied := [change.place for change in one.changes if change not in one.told]:
+            changed["implied"] = [*dict.fromkeys(implied)]
+        steps.append(data | {"changed": changed})
     return {
         "elements": _elements(painter, trace.states[0]),
         "parameters": dict(trace.parameters),

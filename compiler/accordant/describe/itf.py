@@ -10,11 +10,12 @@ from collections.abc import Iterable, Iterator
 from typing import Any, TypeAlias, assert_never, cast
 
 from accordant.describe.clocks import deadlines, readings
-from accordant.describe.executions import describe_steps
+from accordant.describe.executions import shown_steps
 from accordant.describe.states import Painter, map_keys, value_at
 from accordant.finite.naming import set_rows
 from accordant.finite.operations import rank
 from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.successors import apply
 from accordant.model import layout
 from accordant.model.sorts import IntegerSort, ListSort, MapSort, SetSort
 from accordant.model.system import Model
@@ -28,9 +29,15 @@ Itf: TypeAlias = Any
 def itf_trace(model: Model, execution: Reachable, source: str) -> dict[str, Itf]:
     """Return an execution of the spec at `source`, with every variable in every state."""
     trace, lasso = execution.trace, execution.endless
-    painter = Painter(model, trace.states[0], trace.named)
-    actions = ("init", *(step.action.name for step in trace.steps))
-    texts = ("", *map(str, describe_steps(model, trace)))
+    painter = Painter(model, trace.states[0], trace.named, plain=True)
+    steps = shown_steps(model, trace, execution)
+    actions = ("init", *(trace.steps[one.steps[-1]].action.name for one in steps))
+    texts = ("", *(str(one.text) for one in steps))
+    passed = [trace.states[0]]
+    for one in steps if model.calls else ():  # they may be in another order
+        passed.append(passed[-1])
+        for step in (trace.steps[index] for index in one.steps):
+            passed[-1] = apply(model, step.action, passed[-1], step.arguments)
     states = [
         {
             "#meta": {"index": index},
@@ -38,15 +45,15 @@ def itf_trace(model: Model, execution: Reachable, source: str) -> dict[str, Itf]
             "accordant::step": texts[index],
             **dict(_State(painter, state).variables()),
         }
-        for index, state in enumerate(trace.states)
+        for index, state in enumerate(passed if model.calls else trace.states)
     ]
     meta = {"generator": "accordant", "format": "ITF", "source": source, "claim": execution.name}
     where = [*painter.elements(trace.states[0]), *(f"{n} = {v}" for n, v in trace.parameters)]
-    loop = {}
+    loop, again = {}, sum(lasso is not None and one.steps[0] < lasso.again for one in steps)
     if lasso is not None and lasso.raised:  # ITF's loop returns to the same state
-        where.append(f"the steps after state {lasso.again} repeat with greater values")
+        where.append(f"the steps after state {again} repeat with greater values")
     elif lasso is not None:
-        loop["loop"] = lasso.again
+        loop["loop"] = again
     return {
         "#meta": meta | {"description": "; ".join(where)},
         "vars": [*states[0]][1:],
@@ -64,6 +71,8 @@ class _State:
         painter, model, state = self._painter, self._painter.model, self._state
         for role in (*model.roles, model.ghosts):
             for one in role.variables:
+                if role.sort is None and one.name in painter.hidden:
+                    continue
                 if role.sort is None:
                     yield one.name, self._stored(one.stored, ())
                 else:

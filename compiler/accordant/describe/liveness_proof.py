@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from accordant.describe.calls import title
 from accordant.describe.common import place
 from accordant.document import proofs as doc
 from accordant.model.system import Eventuality, Model
@@ -32,6 +33,7 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
     steps = {step_name(claim, number): one for number, one in enumerate(claim.proof, 1)}
     step, action = steps.get(obligation.name), obligation.action
     handler = f"{action.role}.{action.handler.split()[0]}" if action and action.role else ""
+    handler = title(model, action) or handler
     if step is not None:
         subject = f"`{step.kind}` in line {step.span.line}"
         words = _CLAIMS[step.kind][bool(handler)].format(handler)
@@ -63,7 +65,7 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
 def _lines(model: Model, claim: Eventuality, found: Counterexample) -> Iterator[str]:
     """Yield a counterexample, with the proof's constants, armed timers and pending messages."""
     from accordant.describe.executions import describe_step
-    from accordant.describe.states import Painter
+    from accordant.describe.states import Painter, stated
     from accordant.finite.evaluate import evaluate
     from accordant.model.fairness import pending_symbol
     from accordant.model.liveness_rule import reduced
@@ -80,14 +82,14 @@ def _lines(model: Model, claim: Eventuality, found: Counterexample) -> Iterator[
             value = evaluate(Apply(symbol, ()), state, {})
             yield f"  {symbol.name.removeprefix('the ')} = {name(symbol.result, value)}"
     yield "state"
-    yield from (f"  {place} = {value}" for place, value in picture.places.items())
+    yield from (f"  {stated(place, value)}" for place, value in picture.places.items())
     yield from (f"  {line}" for line in (*picture.records, *picture.pending))
     kinds = [(timer.armed, timer.name, 1) for timer in model.timers]
     kinds += [(pending_symbol(h), one.name, 2) for one in model.messages for h in one.histories]
-    for symbol, title, ends in kinds:
+    for symbol, label, ends in kinds:
         for row in sorted(state.relations.get(symbol, ()), key=str):
             texts = list(map(name, symbol.arguments, row))
-            event = title + f"({', '.join(texts[ends:])})" * bool(texts[ends:])
+            event = label + f"({', '.join(texts[ends:])})" * bool(texts[ends:])
             if ends == 1:
                 yield f"  armed({texts[0]}.{event})"
             else:

@@ -26,7 +26,7 @@ class _Writing(PlayedMonitor):
 
     def begin(self, module: Module, cluster: Any, code: Mapping[NodeId, Role]) -> None:
         super().begin(module, cluster, code)
-        self.log = StepLog(self, opaque=self.cast.played(cluster))
+        self.log = StepLog(self, opaque=self.cast.played(cluster), model=self.model)
         self.log.begin(module, cluster, code)
 
     def before(self, step: Step, code: Role) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 
+from accordant.describe.calls import title
 from accordant.document import proofs as doc
 from accordant.verdict import ObligationResult, Profile, Report
 
@@ -33,6 +34,7 @@ def profile_of(report: Report, profile: Profile) -> doc.Profile:
                 applied=dict(one.instances),
                 needed=list(one.uses),
                 given=one.given,
+                title=title(report.model, one.obligation.action),
             )
             for one in profile.slowest
         ],

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from accordant.describe.clocks import deadlines, milliseconds, readings
 from accordant.describe.executions import describe_step, integer_parameters
-from accordant.describe.states import Painter, added, changes
+from accordant.describe.states import Painter, added, changes, stated
 from accordant.finite.slicing import Cell, slice_of
 from accordant.finite.structure import Structure
 from accordant.model.clocks import stamp_symbol
@@ -58,7 +58,7 @@ def relevant(model: Model, obligation: Obligation, found: Counterexample) -> Rel
     return Relevant(
         tuple(_where(painter, state, cells.before | cells.after)),
         tuple(_state(painter, state, cells.before)),
-        "" if step is None else str(describe_step(painter, step)),
+        "" if step is None else str(describe_step(painter, step, state)),
         tuple(after),
         tuple(instance),
     )
@@ -88,12 +88,12 @@ def _state(painter: Painter, state: Structure, cells: Collection[Cell]) -> Itera
     hidden = _unread_times(painter, state, kinds)
     places = {p: value for p, value in picture.places.items() if p not in hidden}
     initial = painter.initial.places
-    yield from (f"{p} = {value}" for p, value in places.items() if initial.get(p) != value)
+    yield from (stated(p, value) for p, value in places.items() if initial.get(p) != value)
     yield from _records(painter, state, cells)
     yield from _ages(painter, state, cells)
     pending = {symbol.declared for symbol, _ in cells if symbol.kind == "pending"}
     yield from (one for one in picture.pending if _message(one) in pending)
-    yield from (f"{p} = {value}" for p, value in places.items() if initial.get(p) == value)
+    yield from (stated(p, value) for p, value in places.items() if initial.get(p) == value)
 
 
 def _ages(painter: Painter, state: Structure, cells: Collection[Cell]) -> Iterator[str]:

@@ -20,6 +20,7 @@ from accordant_runtime.step import Deliver, Entry, Tick
 from accordant.conformance import Monitor, Violation
 from accordant.conformance.coverage import handlers
 from accordant.describe import common
+from accordant.describe.calls import title as title_of
 from accordant.describe.step_log import StepLog, Watched
 from accordant.document import runs as doc
 from accordant.document.common import Action
@@ -58,7 +59,9 @@ def simulation(
         steps=result.steps,
         claims=common.claims(model),
         safety_only=not plan.invariants,
-        listing=None if again is None else listing(module, again.shrunk.schedule, again.stable),
+        listing=None
+        if again is None
+        else listing(module, again.shrunk.schedule, again.stable, model),
         liveness=liveness(model, result.liveness),
         on_demand=common.on_demand(model) if plan.invariants and not mixture_of(module) else [],
         check=plan.check,
@@ -72,7 +75,10 @@ def simulation(
         outputs=dict(result.outputs),
         faults=dict(result.faults),
         timeouts=dict(result.timeouts),
-        actions=[Action(action.name, common.place(action.span)) for action in actions],
+        actions=[
+            Action(action.name, common.place(action.span), model and title_of(model, action))
+            for action in actions
+        ],
         handlers={action.name: coverage.taken[action.name] for action in actions},
         never_ran=never,
         untaken=never,
@@ -106,7 +112,7 @@ def replayed(
         steps=len(schedule.steps),
         claims=common.claims(model),
         safety_only=False,
-        listing=listing(module, schedule, stable),
+        listing=listing(module, schedule, stable, model),
         liveness=liveness(model, tallies),
         ignored=[index for index in result.ignored if index < len(schedule.steps)],
         outputs=[
@@ -171,7 +177,9 @@ def _versions(module: Module) -> str | None:
     return f"{hashes}, {how}{' and back' if last.rollback else ''}"
 
 
-def listing(module: Module, schedule: Schedule, stable: Sequence[Entry] = ()) -> doc.Listing:
+def listing(
+    module: Module, schedule: Schedule, stable: Sequence[Entry] = (), model: Model | None = None
+) -> doc.Listing:
     """Return a schedule as text: each step as in its file, with repeated deliveries marked."""
     codec, first, lines = Codec(module), dict[object, int](), []
     once = {class_ for class_, link in links(module).items() if link.once}
@@ -186,7 +194,59 @@ def listing(module: Module, schedule: Schedule, stable: Sequence[Entry] = ()) ->
                 line += f" (duplicate of step {earliest})"
         lines.append(line)
     after = None if schedule.stable is None else lines[end:]
-    return doc.Listing(list(_start(module, schedule)), lines[:end], after)
+    words = [*_transcript(model, module, schedule, stable)] if model and model.calls else None
+    return doc.Listing(list(_start(module, schedule)), lines[:end], after, words)
+
+
+def _transcript(
+    model: Model, module: Module, schedule: Schedule, stable: Sequence[Entry]
+) -> Iterator[str]:
+    """Yield a run with each call as one line, under the numbers of its steps in the schedule."""
+    steps = (*schedule.steps, *stable[:STABLE_SHOWN])
+    log, end = (
+        _logged(model, module, schedule.with_steps(steps), None, len(steps)),
+        len(schedule.steps),
+    )
+    own = [number for number, step in enumerate(steps, 1) if not isinstance(step, Tick)]
+    rows: list[tuple[int, str, Sequence[str]]] = [
+        (number, f"{number}", [f"time passes until {_readings(step.clocks)}"])
+        for number, step in enumerate(steps, 1)
+        if isinstance(step, Tick)
+    ]
+    position = 0
+    for entry, step in log.folded([sum(number <= end for number in own)], own):
+        numbers = [own[index] for index in entry.steps]
+        event = {"message": "on ", "request": "on request ", "timeout": "on timeout "}.get(
+            step.kind
+        )
+        text = f"{step.node}: {event or ''}{step.event}" + f" from {step.sender}" * bool(
+            step.sender
+        )
+        changes = (f"{one.place} = {one.after}" for one in step.changes if not one.implied)
+        position = numbers[0] if numbers[0] > position else numbers[-1]
+        lines = [", ".join((text, *step.choices)), *changes, *step.records]
+        rows.append((position, "+".join(map(str, numbers)), lines))
+    if schedule.stable is not None:
+        rows.append((end, "", ["the network becomes stable"]))
+    width = max((len(label) for _, label, _ in rows), default=0)
+    for _, label, (first, *effects) in sorted(rows, key=lambda row: row[0]):
+        yield f"{label:>{width}}{'.' if label else ' '} {first}"
+        yield from (f"{'':{width + 4}}{effect}" for effect in effects)
+
+
+def _logged(
+    model: Model | None, module: Module, schedule: Schedule, monitor: Monitor | None, most: int
+) -> StepLog:
+    """Return what the code does on a schedule."""
+    log = StepLog(monitor, most=most, model=model)
+    result = replay(module, schedule, Watched(monitor, log))
+    if result.failed is not None:  # an `assert` ends a step before observers see it
+        step = result.taken[-1]
+        assert not isinstance(step, Tick)
+        code = result.nodes[step.node]
+        assert code is not None
+        log.after(step, code, ())
+    return log
 
 
 def _start(module: Module, schedule: Schedule) -> Iterator[str]:
@@ -216,23 +276,19 @@ def run_again(
     stable: Sequence[Entry] = (),
 ) -> Execution:
     """Return the steps of the code on a schedule. A violation ends it, and replaces the title."""
-    remarks = [f"The network is stable after step {len(schedule.steps)}."] * bool(schedule.stable)
-    schedule = schedule.with_steps((*schedule.steps, *stable[: 3 * STABLE_SHOWN]))
+    whole = schedule.with_steps((*schedule.steps, *stable[: 3 * STABLE_SHOWN]))
     monitor = None if model is None else Monitor(model, check="end", invariants=False)
-    log = StepLog(monitor)
-    result = replay(module, schedule, Watched(monitor, log))
-    if result.failed is not None:  # an `assert` ends a step before observers see it
-        step = result.taken[-1]
-        assert not isinstance(step, Tick)
-        code = result.nodes[step.node]
-        assert code is not None
-        log.after(step, code, ())
+    log, end = _logged(model, module, whole, monitor, 1000), len(schedule.steps)
+    cuts = [sum(not isinstance(step, Tick) for step in schedule.steps)]
+    end -= sum(len(one.steps) - 1 for one, _ in log.folded(cuts) if one.steps[0] < cuts[0])
+    remarks = [f"The network is stable after step {end}."] * bool(schedule.stable)
     if violation is None:
-        return replace(log.execution(title, "plain"), remarks=tuple(remarks))
+        return replace(log.execution(title, "plain", cuts=cuts), remarks=tuple(remarks))
     shown = log.execution(
         titled(violation.kind, violation.name),
         "bad",
         ending=ending_of(violation.kind, violation.name, violation.detail),
         ending_lines=claim_lines(common.claims(model), violation.name),
+        cuts=cuts,
     )
     return replace(shown, remarks=tuple(remarks))

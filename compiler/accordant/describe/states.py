@@ -133,7 +133,7 @@ class Painter:
 
     def lines(self, picture: Picture) -> list[str]:
         """Return the lines of a state that differ from the initial one."""
-        lines = [str(change) for change in changes(self.initial, picture)]
+        lines = [stated(one.place, one.after) for one in changes(self.initial, picture)]
         clocks = (f"{p} = {v}" for p, v in self.clocks.items() if picture.places[p] == v)
         records = (r for r in picture.records if r not in self.initial.records)
         return [*lines, *clocks, *records, *picture.pending]
@@ -418,6 +418,13 @@ def _rank(sorts: Sequence[Sort], row: Row, structure: Structure) -> list[tuple[A
 def call(name: str, fields: Sequence[str]) -> str:
     """Return `name(fields)`, or `name` alone if there are none."""
     return f"{name}({', '.join(fields)})" if fields else name
+
+
+def stated(place: str, value: str) -> str:
+    """Return the formula that says what a place holds."""
+    if place.startswith("delayed(") and value in ("true", "false"):
+        return "not " * (value == "false") + place
+    return f"{place} = {value}"
 
 
 def changes(before: Picture, after: Picture) -> list[Change]:

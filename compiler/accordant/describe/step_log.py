@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import enum
 import hashlib
-from collections.abc import Collection, Iterator, Mapping
-from dataclasses import fields, is_dataclass
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import fields, is_dataclass, replace
 from typing import Any, Final, assert_never
 
+from accordant_runtime.calls import Calls, draws, services
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Effects, Link, Message, Module, NodeId, Role, links
 from accordant_runtime.integers import show
@@ -30,7 +31,10 @@ from accordant_runtime.step import (
 from accordant_runtime.step import Step as Taken
 
 from accordant.conformance import Monitor
+from accordant.describe import calls
+from accordant.model.system import Model
 from accordant.report.html.document import ABSENT, Change, Execution, Kind, Lines, Step, Tone
+from accordant.report.html.executions import with_call
 
 _LONGEST: Final = 240
 """Characters of a value that are shown."""
@@ -40,7 +44,7 @@ class StepLog(Observer):
     """Writes down `most` steps of a run, the first of them the one with the index `since`.
 
     If there is a monitor, it has seen each step before this does, and knows its handler. The
-    variables of `opaque` nodes are not shown.
+    variables of `opaque` nodes are not shown. Calls are shown as such if there is a model.
     """
 
     def __init__(
@@ -49,7 +53,10 @@ class StepLog(Observer):
         since: int = 0,
         most: int = 1000,
         opaque: Collection[NodeId] = (),
+        model: Model | None = None,
     ) -> None:
+        self._model = model
+        self._moments: list[calls.Moment] = []
         self._opaque = opaque
         self.steps: list[Step] = []
         self._monitor = monitor
@@ -63,6 +70,8 @@ class StepLog(Observer):
         self._links = links(module)
         self._members = by_role(module, cluster)
         self._roles = nodes(module, cluster)
+        self._services = {self._members[name][0]: name for name in services(module)}
+        self._hides, self._draws = Calls(module).hides, draws(module)
         self._code = dict(code)
         self._now: dict[NodeId, dict[str, str]] = {}
         self._initial: dict[str, str] = {}
@@ -70,6 +79,7 @@ class StepLog(Observer):
         self._delivered: set[tuple[NodeId, NodeId, Message]] = set()
         self._index = 0
         self.steps.clear()
+        self._moments.clear()
 
     def before(self, step: Taken, code: Role) -> None:
         """Look at all nodes before the first step that is written down."""
@@ -82,9 +92,30 @@ class StepLog(Observer):
         """Write a step down, if it is one of those."""
         self._code[step.node] = code
         if self._since <= self._index < self._since + self._most:
-            self.steps.append(self._described(step, code, effects))
+            self.steps.append(own := self._described(step, code, effects))
+            quiet = not own.records and all(change.implied for change in own.changes)
+            quiet &= getattr(step, "now", None) is None  # ticks are not among the steps
+            event = self._event(step, effects or ())
+            self._moments.append(calls.Moment(own.node, event, quiet, isinstance(step, Crash)))
         self._index += 1
         return False
+
+    def folded(
+        self, cuts: Collection[int] = (), numbers: Sequence[int] | None = None
+    ) -> Iterator[tuple[calls.Entry, Step]]:
+        """Yield the steps with each call as one; see `calls.folded`."""
+        entries = calls.folded(self._moments, cuts, numbers)
+        places = calls.numbers(entries)
+        for entry in entries:
+            parts = [self.steps[index] for index in entry.steps]
+            step = replace(
+                parts[-1],
+                sent=None if parts[-1].sent is None else places[parts[-1].sent + 1] - 1,
+                choices=tuple(choice for part in parts for choice in part.choices),
+                changes=tuple(change for part in parts for change in part.changes),
+                records=tuple(record for part in parts for record in part.records),
+            )
+            yield entry, step if entry.call is None else with_call(step, entry.call)
 
     def execution(
         self,
@@ -94,14 +125,15 @@ class StepLog(Observer):
         remarks: tuple[str, ...] = (),
         ending: str = "",
         ending_lines: Lines | None = None,
+        cuts: Collection[int] = (),
     ) -> Execution:
         """Return what was written down."""
         return Execution(
             title=title,
             tone=tone,
-            nodes=self._members,
+            nodes={r: tuple(map(self._name, own)) for r, own in self._members.items()},
             initial=self._initial,
-            steps=tuple(self.steps),
+            steps=tuple(step for _, step in self.folded(cuts)),
             remarks=remarks,
             ending=ending,
             ending_lines=ending_lines,
@@ -141,13 +173,14 @@ class StepLog(Observer):
                 kind, event = "other", "recover"
             case _:
                 assert_never(step)
-        choices = [f"{name} = {shown(value)}" for name, value in getattr(step, "answers", ())]
+        answers = ((self._draws.get(n), n, v) for n, v in getattr(step, "answers", ()))
+        choices = [f"{f'fresh {t}' if t else name} = {shown(value)}" for t, name, value in answers]
         if (now := getattr(step, "now", None)) is not None:
             choices.append(f"now = {now}")
         if effects is None:
             choices.append("ignored: no handler accepts it in this state")
         return Step(
-            node=step.node,
+            node=self._name(step.node),
             kind=kind,
             event=event,
             name=name or event,
@@ -161,11 +194,31 @@ class StepLog(Observer):
             duplicate=duplicate,
         )
 
+    def _name(self, node: NodeId) -> str:
+        return self._services.get(node, node)
+
+    def _event(self, step: Taken, effects: Effects) -> calls.CallEvent | None:
+        """Return what a step does to a call."""
+        if self._model is None or not isinstance(step, Request):
+            return None
+        if (found := calls.site_of(self._model, self._codec.name(step.request))) is None:
+            return None
+        (site, kind), values = found, [*map(shown, _parts(step.request))]
+        outputs = (one.output for one in effects if isinstance(one, self._module.Tell))
+        results = [v for o in outputs if self._codec.name(o) == site.returns for v in _parts(o)]
+        result = shown(results[0]) if results else None
+        if kind == "answered" and calls.result_of(self._model, site):
+            result = values[-1]
+        return calls.call_event(site, kind, step.node, values, result)
+
     def _changes(self, node: NodeId, code: Role) -> Iterator[Change]:
         before, after = self._now[node], dict(self._places(node, code))
         self._now[node] = after
+        tasks = self._model.tasks if self._model else ()
+        of_tasks = {name for t in tasks if t.role == self._roles[node] for name in t.variables}
         for place in {**before, **after}:
-            change = Change(place, before.get(place, ABSENT), after.get(place, ABSENT))
+            implied = place.removeprefix(f"{node}.").partition("[")[0] in of_tasks
+            change = Change(place, before.get(place, ABSENT), after.get(place, ABSENT), implied)
             if change.before != change.after:
                 yield change
 
@@ -175,7 +228,7 @@ class StepLog(Observer):
             if isinstance(effect, self._module.Send):
                 receivers.setdefault(effect.message, []).append(effect.receiver)
                 self._sent[node, effect.receiver, effect.message] = number
-            elif isinstance(effect, self._module.Tell):
+            elif isinstance(effect, self._module.Tell) and not self._hides(type(effect.output)):
                 yield f"output {self._text(effect.output)}"
         for message, those in receivers.items():
             yield f"sent {self._text(message)} to {', '.join(those)}"
@@ -194,7 +247,7 @@ class StepLog(Observer):
         if node in self._opaque:
             return
         for name, attribute in self._module.ROLES[self._roles[node]].VARIABLES.items():
-            yield from _entries(f"{node}.{name}", getattr(code, attribute))
+            yield from _entries(f"{self._name(node)}.{name}", getattr(code, attribute))
 
     def _text(self, message: Message) -> str:
         values = ", ".join(map(shown, _parts(message)))

@@ -100,6 +100,7 @@ class _Translation:
             elif request == one.stop:
                 step["event"] = STOP
         changed["variables"] = self._variables(changed["variables"])
+        changed["implied"] = [*self._variables(dict.fromkeys(changed.get("implied", ()), ""))]
         changed["records"] = [self._words(record) for record in changed["records"]]
 
     def _overwritten(self, node: str, before: int) -> dict[str, str]:
@@ -159,9 +160,13 @@ def _text(data: UpgradeExecution, where: list[str], history: Iterable[str]) -> s
     width = len(str(len(data.steps)))
     for number, step in enumerate(data.steps, 1):
         place, changed = step.place, step.changed
-        at = "" if place is None else f"  [{place.file}:{place.line}]"
+        at = "" if place is None or step.call else f"  [{place.file}:{place.line}]"
         lines.append(f"  {number:>{width}}. {step_text(step)}{at}")
-        effects = [f"{name} = {value}" for name, value in changed.variables.items()]
+        effects = [
+            f"{name} = {value}"
+            for name, value in changed.variables.items()
+            if name not in changed.implied
+        ]
         lines += [" " * (width + 6) + effect for effect in (*effects, *changed.records)]
         crash, text = step.event.startswith("crash"), step.event.removeprefix("on ")
         plain = Event("crash" if crash else "event", step.node, text, step.sender)

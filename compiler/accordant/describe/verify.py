@@ -9,6 +9,7 @@ from typing import Any
 from msgspec import convert, structs
 
 from accordant.describe import common
+from accordant.describe.calls import title
 from accordant.describe.common import place, range_of
 from accordant.describe.environment import environment
 from accordant.describe.failure import failure_of
@@ -16,7 +17,7 @@ from accordant.describe.graph import proof_graph
 from accordant.describe.liveness_proof import liveness_proof
 from accordant.diagnostics import Diagnostic, Span
 from accordant.document import proofs as doc
-from accordant.document.common import Exclusion, Execution
+from accordant.document.common import Exclusion, Execution, Place
 from accordant.model.layout import symbols_in
 from accordant.model.system import Axiom, Eventuality, Linearizability, Model, Possibility
 from accordant.model.term import Symbol, symbols_of
@@ -67,7 +68,7 @@ def verification(
         depends_on_assumptions=used,
         rests_on=used,
         seconds=round(report.seconds, 3),
-        assumptions=[*_assumptions(model, model.assumed), *_questions(model)],
+        assumptions=[*_assumptions(model, model.assumed), *_questions(model), *_services(model)],
         environment=[doc.Environment(d.text, place(d.span), d.kind) for d in environment(model)],
         inferred=list(report.inferred.names),
         inference_notes=list(report.inferred.notes),
@@ -172,7 +173,29 @@ def _assumptions(model: Model, spans: Iterable[Span]) -> list[doc.Assumption]:
 def _questions(model: Model) -> Iterator[doc.Assumption]:
     for name, span in model.questions:
         meaning = f"asking `{name}` has no effect, and may be repeated"
-        yield doc.Assumption(span.text, range_of(span), meaning)
+        if name not in model.draws:
+            yield doc.Assumption(span.text, range_of(span), meaning)
+
+
+def _services(model: Model) -> Iterator[doc.Assumption]:
+    """Yield what is assumed of services, and of `fresh` where it first makes a value of a type."""
+    for name in model.services:
+        span = model.sort(name).span
+        assert span is not None
+        meanings = [
+            f"each operation of {name} is atomic and durable, and nobody else changes {name}"
+        ]
+        if any(site.lands for site in model.calls if site.service == name):
+            meanings += [
+                f"a call to {name} with an unknown outcome runs at most once, at any later time"
+            ]
+        heading = Place(
+            span.source.path, span.line, span.column, span.line, span.column + len("service")
+        )
+        yield from (doc.Assumption(f"service {name}", heading, one) for one in meanings)
+    drawn = {span.text: span for name, span in reversed(model.questions) if name in model.draws}
+    for text, span in reversed(drawn.items()):
+        yield doc.Assumption(text, range_of(span), f"`{text}` never gives a value that was used")
 
 
 def _declarations(model: Model) -> Iterator[doc.Declaration]:
@@ -249,12 +272,12 @@ def _skipped(instances: Iterable[Skipped]) -> list[doc.Skipped]:
 
 
 def _fact(model: Model, result: FactResult) -> doc.Fact:
-    title, quorum = result.name, None  # a quorum may have the name of a declared fact
+    label, quorum = result.name, None  # a quorum may have the name of a declared fact
     if result.kind != "fact":
         quorum = next((q for q in model.quorums if q.sort.name == result.name), None)
         what = "the set of all nodes" if not quorum or quorum.met is None else "a large enough set"
-        title += f": {what} is a quorum" if result.kind == "available" else f": {MONOTONE}"
-    about = result.kind, result.name, title, place(result.span)
+        label += f": {what} is a quorum" if result.kind == "available" else f": {MONOTONE}"
+    about = result.kind, result.name, label, place(result.span)
     match result.verdict:
         case FactProved():
             return doc.Fact(*about, "proved")
@@ -291,14 +314,23 @@ def _property(model: Model, result: PropertyResult) -> doc.Property:
         ],
         searched=None if found is None else found.bound,
         checked=_searched(found),
+        notes=list(_needs(model, found)) if isinstance(found, Reachable) and model.calls else [],
     )
+
+
+def _needs(model: Model, found: Reachable) -> Iterator[str]:
+    from accordant.describe.executions import step_numbers
+    from accordant.describe.outcomes import needed
+
+    return needed(model, found, step_numbers(model, found))
 
 
 def _alternative(model: Model, first: Reachable, other: Reachable) -> doc.Alternative:
     from accordant.modelcheck.alternatives import kind
 
-    without = ", ".join(sorted(kind(first) - kind(other)))
-    instead = ", ".join(sorted(kind(other) - kind(first)))
+    names = {action.name: title(model, action) or action.name for action in model.actions}
+    without = ", ".join(names[name] for name in sorted(kind(first) - kind(other)))
+    instead = ", ".join(names[name] for name in sorted(kind(other) - kind(first)))
     difference = f"without {without}" + (f", but with {instead}" if instead else "")
     return doc.Alternative(
         **structs.asdict(_execution(model, other)),
@@ -445,13 +477,14 @@ def _scenario(model: Model, result: ScenarioResult) -> doc.Scenario:
 def _obligation(model: Model, result: ObligationResult) -> doc.Obligation:
     one, seconds = result.obligation, round(result.seconds, 3)
     goal = one.kind, one.name, None if one.action is None else one.action.name, seconds
+    named = title(model, one.action)
     match result.verdict:
         case Proved(by=by):
-            return doc.Obligation(*goal, "proved", by)
+            return doc.Obligation(*goal, "proved", by, title=named)
         case Refuted(counterexample=found):
             from accordant.describe.executions import counterexample_data
 
             shown = convert(counterexample_data(model, found), doc.Counterexample)
-            return doc.Obligation(*goal, "refuted", counterexample=shown)
+            return doc.Obligation(*goal, "refuted", counterexample=shown, title=named)
         case Unknown(reason=reason):
-            return doc.Obligation(*goal, "unknown", reason=reason)
+            return doc.Obligation(*goal, "unknown", reason=reason, title=named)

@@ -81,17 +81,25 @@ class Finding(Record, frozen=True):
 
 
 class Action(Record, frozen=True):
-    """An action of the model: a handler, or an event such as a crash."""
+    """An action of the model: a handler, or an event such as a crash.
+
+    One that is a part of a task or of a call has a `title`, which reports use for its name.
+    """
 
     name: str
     place: Place | None
+    title: str | None = None
 
 
 class State(Record, frozen=True):
-    """The `variables` that differ from before, and `records` of messages, requests and outputs."""
+    """The `variables` that differ from before, and `records` of messages, requests and outputs.
+
+    The changes that are `implied` only say where a task waits, and with which locals.
+    """
 
     variables: dict[str, str]
     records: list[str]
+    implied: list[str] = []
 
 
 class Call(Record, frozen=True, kw_only=True):

@@ -99,6 +99,7 @@ class Property(Record, frozen=True):
     Its proof `depends_on` other claims and `depends_on_assumptions`; `leans_on` and `rests_on` are
     the same. `fails`: an obligation of its own is not proved. `lemmas` counts the inferred
     invariants. `searched` says which executions were searched, and `checked` lists the instances.
+    `notes` say which outcome of a call the execution needs.
     """
 
     kind: Literal["safety", "invariant", "assertion"]
@@ -116,6 +117,7 @@ class Property(Record, frozen=True):
     others: list[Alternative]
     searched: str | None
     checked: Searched | None
+    notes: list[str] = []
 
 
 class Lasso(Record, frozen=True):
@@ -244,7 +246,10 @@ class Counterexample(Record, frozen=True):
 
 
 class Goal(Record, frozen=True):
-    """That a claim holds initially, that an action preserves it, or that an assertion holds."""
+    """That a claim holds initially, that an action preserves it, or that an assertion holds.
+
+    Each kind of goal has the `title` of its action, if that has one.
+    """
 
     kind: Literal["initial", "preserved", "assertion"]
     name: str
@@ -259,6 +264,7 @@ class Obligation(Goal, frozen=True):
     by: Literal["solver", "cache", "untouched"] | None = None
     counterexample: Counterexample | None = None
     reason: str | None = None
+    title: str | None = None
 
 
 class Node(Record, frozen=True):
@@ -327,6 +333,7 @@ class SlowObligation(Goal, frozen=True):
     applied: dict[str, int]
     needed: list[str]
     given: int
+    title: str | None = None
 
 
 class Profile(Record, frozen=True):

@@ -83,12 +83,14 @@ class FoundViolation(Violation, frozen=True):
 class Listing(Record, frozen=True):
     """A schedule as text: how the nodes `start`, and a line for each step.
 
-    If a stable phase follows, `stable` has its first steps.
+    If a stable phase follows, `stable` has its first steps. If the spec calls services, the
+    `transcript` has all these in its words, under the same numbers.
     """
 
     start: list[str]
     steps: list[str]
     stable: list[str] | None = None
+    transcript: list[str] | None = None
 
 
 class Distribution(Record, frozen=True):

@@ -165,7 +165,7 @@ def lower(protocol: checked.Protocol) -> Model:
         messages=storage.messages,
         requests=storage.requests,
         outputs=storage.outputs,
-        questions=tuple((q.name, q.span) for q in protocol.questions if not q.fresh),
+        questions=tuple((q.name, q.span) for q in protocol.questions),
         services=tuple(role.type.name for role in protocol.roles if role.service),
         tasks=tuple(system.Task(*astuple(task)) for task in protocol.tasks),
         calls=tuple(system.CallSite(*astuple(call)) for call in protocol.calls),

@@ -61,7 +61,8 @@ def _of_verification(document: proofs.Verification) -> Iterator[str]:
     if document.upgrade is not None:
         modes = document.upgrade.modes.items()
         yield from _listed("Upgrades", (f"{name} is {mode.status}" for name, mode in modes))
-    assumed = [one.text for one in document.assumptions] + [e.text for e in document.environment]
+    assumed = [one.meaning or one.text for one in document.assumptions]
+    assumed += (one.text for one in document.environment)
     assumed += (text for v in verdicts if isinstance(v, proofs.ModelChecked) for text in v.assumes)
     yield from _listed("Assumed", assumed, "; ")
     open_ = (f for f in document.findings if f.severity == "error" or f.undecided)

@@ -557,7 +557,7 @@ class Model(Struct, frozen=True):
     linearizabilities: tuple[Linearizability, ...] = ()
     on_demand: tuple[tuple[str, Span], ...] = ()  # the claims that are left out
     imports: Imports = Imports()
-    questions: tuple[tuple[str, Span], ...] = ()  # the declarations of `ask`
+    questions: tuple[tuple[str, Span], ...] = ()  # the declarations of `ask`, and the `draws`
     services: tuple[str, ...] = ()  # among the roles
     tasks: tuple[Task, ...] = ()
     calls: tuple[CallSite, ...] = ()
@@ -577,6 +577,19 @@ class Model(Struct, frozen=True):
         """`Call`, whose values tell equal delayed calls apart; None if no call can be delayed."""
         late = {site.lands for site in self.calls}
         return next((leaves(r.fields[0].shape)[0] for r in self.requests if r.name in late), None)
+
+    def resumes(self, action: Action) -> Task | None:
+        """Return the task that an action continues after an `await`, if it does."""
+        for task in (task for task in self.tasks if task.role == action.role):
+            sites = (c for c in self.calls if (c.role, c.task) == (task.role, task.name))
+            match action.trigger:
+                case TimedOut(timer=name) if name in self.enums[Sort(f"{task.role}.{task.name}")]:
+                    return task
+                case Requested(request=name) if any(name in (c.answered, c.unknown) for c in sites):
+                    return task
+                case _:
+                    pass
+        return None
 
     @property
     def with_marks(self) -> Model:

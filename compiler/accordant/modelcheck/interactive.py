@@ -54,6 +54,7 @@ def small_scope(model: Model, sizes: Mapping[str, int]) -> Scope:
     usual = Sizes(role=2, opaque=2, ordered=4, integer=RADIUS, length=LENGTH, link=16).by_name(
         model
     )
+    usual |= {model.call_sort.name: 1} if model.call_sort else {}
     for more in range(_MOST_NODES - 2):
         growing = {name: more + 1 for name in counted & set(usual) if not is_single(model, name)}
         chosen = tuple(
@@ -147,10 +148,10 @@ class Path:
         for action in self.model.actions:
             if isinstance(action.trigger, Started):
                 continue
-            seen = set()
+            seen, unseen = set(), _unseen(self.model, action)
             most = _OFFERS if self._machine.large_inputs(action, state, ()) else None
             for arguments in islice(self._machine.enabled(action, state, {}), most):
-                meant = _meant(action, arguments)
+                meant = _meant(action, arguments, unseen)
                 if meant in seen:
                     continue
                 seen.add(meant)
@@ -165,7 +166,12 @@ class Path:
         yield from idle
 
 
-def _meant(action: Action, arguments: Mapping[Var, Value]) -> tuple[Value, ...]:
+def _unseen(model: Model, action: Action) -> set[Var]:
+    """Return the parameters of which one value is as good as another: those of `fresh`."""
+    return {v for choice in action.choices if choice.name in model.draws for v in choice.variables}
+
+
+def _meant(action: Action, arguments: Mapping[Var, Value], unseen: set[Var]) -> tuple[Value, ...]:
     """Return the arguments that mean something: an option that is `none` has no content."""
     absent = {
         variable
@@ -173,4 +179,4 @@ def _meant(action: Action, arguments: Mapping[Var, Value]) -> tuple[Value, ...]:
         if field.present is not None and not arguments[field.present]
         for variable in field.variables
     }
-    return tuple(arguments[v] for v in action.parameters if v not in absent)
+    return tuple(arguments[v] for v in action.parameters if v not in absent | unseen)

@@ -32,7 +32,7 @@ from accordant.model.sorts import (
     RoleSort,
     SetSort,
 )
-from accordant.model.system import FaultyLayout, Model, QuorumLayout, Requested, Ticked
+from accordant.model.system import FaultyLayout, Model, QuorumLayout, Ticked
 from accordant.model.term import BOOL, INT, Number, Sort, subterms
 from accordant.model.thresholds import quantities
 
@@ -114,10 +114,7 @@ class Scope:
 
 def call_sorts(model: Model) -> set[Sort]:
     """Return `Call`, whose size bounds the equal calls that are delayed at once, if it is there."""
-    lands = {site.lands for site in model.calls}
-    triggers = (action.trigger for action in model.actions if lands)
-    late = (one for one in triggers if isinstance(one, Requested) and one.request in lands)
-    return {trigger.fields[0].variables[0].sort for trigger in late}
+    return set() if model.call_sort is None else {model.call_sort}
 
 
 def drawn_sorts(model: Model) -> Counter[Sort]:

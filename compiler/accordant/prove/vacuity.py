@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from accordant.cache import Cache, key_of
 from accordant.deadline import Deadline, OutOfTime, limited, time_left
-from accordant.model.system import Action, Model
+from accordant.model.system import Action, Model, Recovered, Requested, Started, TimedOut
 from accordant.model.term import FALSE, TRUE, conjuncts, never
 from accordant.prove.obligations import Obligations, Task, consequence, exclusion
 from accordant.prove.solve import solve
@@ -116,6 +116,25 @@ def marked_unreachable(model: Model) -> frozenset[str]:
     )
 
 
+def _implied(model: Model) -> frozenset[str]:
+    """Return the actions that need not be seen: those marked, and those that the spec lacks.
+
+    Of the actions of a call only its unknown outcome counts, which is enabled whenever the task
+    waits there. A handler that only starts the timer of an `every` has that task's place.
+    """
+    events = {name for c in model.calls for name in (c.runs, c.answered, c.delayed, c.lands)}
+    periodic = {(a.role, a.span) for a in model.actions if isinstance(a.trigger, TimedOut)}
+    return marked_unreachable(model) | {
+        action.name
+        for action in model.actions
+        if (isinstance(action.trigger, Requested) and action.trigger.request in events)
+        or (
+            isinstance(action.trigger, Started | Recovered)
+            and (action.role, action.span) in periodic
+        )
+    }
+
+
 def _condition(action: Action) -> str:
     """Name the condition of an action that can never happen, as far as it is known which it is."""
     if action.assumption == TRUE:
@@ -126,13 +145,18 @@ def _condition(action: Action) -> str:
 
 def _actions(model: Model, search: Search, evidence: Evidence, deadline: Deadline) -> list[Finding]:
     found = []
-    seen, bound = evidence.seen | marked_unreachable(model), evidence.looked
+    seen, bound = evidence.seen | _implied(model), evidence.looked
     if not bound:
         seen, bound = search.find_enabled(max(0.0, deadline.remaining), seen)
     for action in model.actions:
         if action.name in seen or action.skips:
             continue
-        if action.name in evidence.dead:
+        if model.resumes(action) and action.span is not None:  # a branch, and not a handler
+            how = f"was never reached (searched {bound or 'nothing'})"
+            how = "is never reached" if action.name in evidence.dead else how
+            message = f"the `await` in line {action.span.line} {how}"
+            found.append(Finding("note", "unseen_action", action.name, message, action.span))
+        elif action.name in evidence.dead:
             message = f"{action.name} can never happen: the properties exclude {_condition(action)}"
             if action.handler.startswith("on_"):
                 message += "; if that is intended, end the handler with the statement `unreachable`"
@@ -173,7 +197,7 @@ def vacuity_of_whole(
     end = time.monotonic() + seconds
     model = search.model
     left = max(0.5, min(_SECONDS, seconds))
-    marked = marked_unreachable(model)
+    marked = _implied(model)
     seen, looked = search.find_enabled(left, shown | marked) if search.scopes else (shown, "")
     unseen = frozenset(a.name for a in model.actions if not a.skips) - seen - marked
     evidence = Evidence(
@@ -199,7 +223,7 @@ def vacuity_of_part(
     """
     deadline = time.monotonic() + seconds
     model = search.model
-    wanted = frozenset(a.name for a in model.actions if not a.skips) - marked_unreachable(model)
+    wanted = frozenset(a.name for a in model.actions if not a.skips) - _implied(model)
     seen = frozenset(search.walks.actions(wanted, _WALK_SECONDS) if search.scopes else ())
     unseen = [action for action in work.model.actions if action.name in wanted - seen]
     unproved = {property_.name for property_ in model.properties} - proved

@@ -90,7 +90,7 @@ def of_simulation(run: Simulation | Replay | ModelBasedTest) -> Iterator[Outcome
         seed = None if run.violation is None else run.violation.seed
     if violation is not None and run.status == "violation":
         name, where = violation.name, "" if seed is None else f"seed {seed}, "
-        lines = [] if run.listing is None else run.listing.steps
+        lines = [] if run.listing is None else run.listing.transcript or run.listing.steps
         message = f"{violation.kind} `{name}` in {where}step {violation.step}"
         details, steps = (
             "\n".join((violation.detail, "", *lines)),

@@ -70,7 +70,10 @@ def of_findings(path: str, findings: Iterable[Finding]) -> Iterator[Outcome]:
 def steps_of(actions: list[Action], execution: Execution) -> tuple[Located, ...]:
     """Return the steps of an execution, each with the place of its handler."""
     places = {action.name: action.place for action in actions}
-    return tuple(Located(event_text(step), places.get(step.action)) for step in execution.steps)
+    return tuple(
+        Located(event_text(step), step.call.place if step.call else places.get(step.action))
+        for step in execution.steps
+    )
 
 
 def violated(name: str, execution: Execution) -> str:
@@ -193,7 +196,7 @@ def _unproved(obligations: list[Obligation], searched: str | None = None) -> tup
     """Return the result and the details of some obligations that are not proved."""
     parts = []
     for one in obligations:
-        where = one.action or "the initial state"
+        where = one.title or one.action or "the initial state"
         if one.counterexample is not None:
             parts += [f"{where} violates it:", one.counterexample.text, ""]
         else:

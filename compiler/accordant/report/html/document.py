@@ -13,7 +13,7 @@ from typing import Final, Literal, TypeAlias
 Tone: TypeAlias = Literal["good", "bad", "open", "plain"]
 """How a verdict is shown: it holds, it does not, nobody knows, or it is no verdict."""
 
-Kind: TypeAlias = Literal["message", "request", "timeout", "crash", "forge", "other"]
+Kind: TypeAlias = Literal["message", "request", "timeout", "crash", "forge", "late", "other"]
 """What makes a node take a step."""
 
 ABSENT: Final = "—"
@@ -78,11 +78,15 @@ class Spec:
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """A place in a state (`a1.promised`) whose value is another one."""
+    """A place in a state (`a1.promised`) whose value is another one.
+
+    One that is `implied` by its step is not listed beside it.
+    """
 
     place: str
     before: str
     after: str
+    implied: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,6 +98,7 @@ class Step:
     in which, if that is among the steps. `records` are what the step sent, was asked and told.
     `lines` are those of its handler. `up`: whether the node is up from then on, if that changes.
     `duplicate`: whether the node has received the same message from the same sender before.
+    `arrow` has the ends of a call or of its answer.
     """
 
     node: str
@@ -108,6 +113,7 @@ class Step:
     lines: Lines | None = None
     up: bool | None = None
     duplicate: bool = False
+    arrow: tuple[str, str] | None = None
 
 
 @dataclass(frozen=True, slots=True)

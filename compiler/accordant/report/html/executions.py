@@ -15,6 +15,7 @@ from msgspec.structs import asdict
 from accordant.document import common
 from accordant.document.proofs import Counterexample
 from accordant.report.html.document import Change, Execution, Kind, Lines, Step, Tone
+from accordant.report.text.calls import call_arrow, call_node, call_text
 
 Handlers: TypeAlias = Mapping[str, Lines | None]
 """Every action by its name (`Acceptor.on_prepare`), with the lines of its handler if it has one."""
@@ -32,7 +33,18 @@ def lines_of(place: common.Place | None) -> Lines | None:
 
 def handlers_of(actions: Sequence[common.Action]) -> Handlers:
     """Return the lines of each action's handler. Crashes and the like have none."""
-    return {a.name: lines_of(a.place) if ".on_" in a.name else None for a in actions}
+    return {
+        a.name: lines_of(a.place) if ".on_" in a.name or _is_await(a) else None for a in actions
+    }
+
+
+def _is_await(action: common.Action) -> bool:
+    """A late effect has the place of its operation, which may be in the library."""
+    return (
+        action.title is not None
+        and action.place is not None
+        and action.title.endswith(f"line {action.place.line}")
+    )
 
 
 def execution(
@@ -80,7 +92,7 @@ def _step(
     data: common.Step, earlier: Sequence[Step], now: Mapping[str, str], handlers: Handlers
 ) -> Step:
     kind, event = _kind(data)
-    return Step(
+    step = Step(
         node=data.node,
         kind=kind,
         event=event,
@@ -89,13 +101,28 @@ def _step(
         sent=None if data.sender is None else _sent(data.sender, event, data, earlier),
         choices=tuple(data.choices),
         changes=tuple(
-            Change(place, now.get(place, ""), value)
+            Change(place, now.get(place, ""), value, place in data.changed.implied)
             for place, value in data.changed.variables.items()
         ),
         records=tuple(data.changed.records),
         lines=handlers.get(data.action),
         up=_up(data),
         duplicate=data.duplicate_of is not None,
+    )
+    return with_call(step, data.call) if data.call else step
+
+
+def with_call(step: Step, call: common.Call) -> Step:
+    """Return a step as a part of a call."""
+    drawn = call_arrow(call)
+    return replace(
+        step,
+        node=call_node(call),
+        kind="late" if call.outcome == "late" else "other",
+        event=call_text(call),
+        name=f"{call.service}.{call.operation}",
+        lines=lines_of(call.place),
+        arrow=None if drawn.sender is None else (drawn.sender, drawn.node),
     )
 
 
@@ -140,6 +167,7 @@ def _nodes(
 ) -> dict[str, tuple[str, ...]]:
     """Return by role, in the order of the spec, the nodes that take part."""
     taking_part = {step.node for step in steps} | {step.sender for step in steps}
+    taking_part |= {end for step in steps for end in step.arrow or ()}
     roles = {name.partition(".")[0] for name in handlers}
     found = {
         role: tuple(node for node in elements[role] if node in taking_part)

@@ -26,11 +26,15 @@ def graph_of(data: Verification, execution: Callable[[str], int | None]) -> tupl
     members: dict[str, list[Node]] = {}
     for node in data.graph:
         members.setdefault(boxes.get(node.name, node.name), []).append(node)
-    nodes = []
+    nodes, titles = [], {one.name: one.title or one.name for one in data.actions}
     for name, group in members.items():
         worst = max(group, key=lambda node: list(_TONES).index(node.status))
         needs = (boxes.get(other, other) for node in group for other in node.needs)
-        actions = (action or "the initial state" for node in group for action in node.open)
+        actions = (
+            titles.get(action, action) if action else "the initial state"
+            for node in group
+            for action in node.open
+        )
         shown = (execution(node.name) for node in group)
         named = (f"{n.name} ({n.status})" for n in group if n.status == worst.status)
         nodes.append(
@@ -57,7 +61,7 @@ def _boxes(data: Verification) -> dict[str, str]:
     handlers: dict[str, list[str]] = {}
     for obligation in data.obligations:
         if obligation.kind == "assertion" and obligation.action is not None:
-            handlers.setdefault(obligation.action, []).append(obligation.name)
+            handlers.setdefault(obligation.title or obligation.action, []).append(obligation.name)
     return {
         name: f"{action}: {len(names)} asserts"
         for action, names in handlers.items()

@@ -164,10 +164,10 @@ def _handlers(run: Simulation) -> Iterator[Claim]:
         count, why = run.handlers[action.name], run.never_ran.get(action.name)
         yield Claim(
             group="Handlers",
-            name=action.name,
+            name=action.title or action.name,
             tone="plain" if count else "open",
             verdict=plural(count, "step") if count else "never",
-            remarks=(why,) if why else (),
+            remarks=(why,) if why and not action.title else (),
             lines=lines_of(action.place),
         )
 

@@ -9,7 +9,16 @@ from typing import Final
 from msgspec import structs
 
 from accordant.document.proofs import ModelChecked, Obligation, Property, Scenario, Verification
-from accordant.report.html.document import Claim, Execution, Part, Region, Spec, Tone, tone_of
+from accordant.report.html.document import (
+    Claim,
+    Execution,
+    Lines,
+    Part,
+    Region,
+    Spec,
+    Tone,
+    tone_of,
+)
 from accordant.report.html.executions import (
     Handlers,
     broken_step,
@@ -56,6 +65,7 @@ def verify_part(data: Verification, text: str, spec: Spec | None) -> Part:
         remarks=(
             *(f"{f.name} is refuted: {f.explanation}" for f in data.facts if f.status == "refuted"),
             *(f"Assumed, and provided by the runtime: {d.text}" for d in data.environment),
+            *(f"Assumed, not proved: {one.meaning}" for one in data.assumptions if one.meaning),
             *(
                 f"{one.severity}: {one.message}"
                 for one in data.findings
@@ -249,6 +259,7 @@ class _Executions:
                 remarks=(
                     *_given(first.searched),
                     *(sentence(one.text) for one in exclusions),
+                    *map(sentence, first.notes if isinstance(first, Property) else ()),
                 ),
                 ending=ending,
                 ending_lines=lines_of(first.place),
@@ -266,7 +277,7 @@ class _Executions:
             assert one.counterexample is not None
             title = f"{name} does not hold initially"
             if one.action is not None:
-                title = f"{one.action} does not preserve {name}"
+                title = f"{one.title or one.action} does not preserve {name}"
             properties = self._data.properties
             searched = any(p.searched for p in properties if p.name == name)
             self._shows.setdefault(name, len(self.found))
@@ -312,10 +323,13 @@ def _regions(data: Verification, claims: Sequence[Claim], handlers: Handlers) ->
         if obligation.action is not None and obligation.by != "untouched":
             checked.setdefault(obligation.action, []).append(obligation)
     names = {claim.name for claim in claims}
-    for name, lines in handlers.items():
-        if lines is None:
-            continue
-        found = [one for one in checked.get(name, ()) if one.name in names]
-        kept = tuple(one.name for one in found if one.status == "proved")
-        broken = tuple(one.name for one in found if one.status != "proved")
+    regions: dict[tuple[str, Lines], list[Obligation]] = {}  # the parts of an `await` are one
+    for action in data.actions:
+        if (lines := handlers[action.name]) is not None:
+            name = action.name if action.title is None else f"line {lines[0]}"
+            regions.setdefault((name, lines), []).extend(checked.get(action.name, ()))
+    for (name, lines), found in regions.items():
+        own = dict.fromkeys(one.name for one in found if one.name in names)
+        failed = {one.name for one in found if one.status != "proved"}
+        kept, broken = (tuple(n for n in own if (n in failed) == bad) for bad in (False, True))
         yield Region("handler", name, lines, kept, broken)

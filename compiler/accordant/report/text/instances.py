@@ -130,5 +130,10 @@ def execution_lines(
     """Yield the steps, how they continue forever, their diagram, and what would exclude them."""
     steps, _, diagram = execution.text.removesuffix(ending and f"\n\n{ending}").partition("\n\n")
     yield from (*steps.splitlines(), *[f"  {ending}"] * bool(ending), "", *diagram.splitlines())
-    for note, _, caveat in (one.text.partition(". ") for one in exclusions):
+    yield from note_lines(one.text for one in exclusions)
+
+
+def note_lines(notes: Iterable[str]) -> Iterator[str]:
+    """Yield notes on an execution: the first sentence of each, and below it the others."""
+    for note, _, caveat in (one.partition(". ") for one in notes):
         yield from ("", f"  note: {note}.", *(f"        {line}" for line in wrap(caveat, 92)))

@@ -5,31 +5,31 @@ from __future__ import annotations
 from collections.abc import Iterator
 from textwrap import wrap
 
-from accordant.document.proofs import Goal, Profile, Verification
+from accordant.document.proofs import Obligation, Profile, Verification
 from accordant.report.text.plurals import plural
 
 
-def violation(goal: Goal) -> str:
+def violation(goal: Obligation) -> str:
     """Return the sentence that says that an obligation fails."""
     if goal.action is None:
         return f"{goal.name} does not hold initially"
     if goal.kind == "assertion":
-        return f"{goal.name} of {goal.action} does not hold"
-    return f"{goal.action} does not preserve {goal.name}"
+        return f"{goal.name} of {goal.title or goal.action} does not hold"
+    return f"{goal.title or goal.action} does not preserve {goal.name}"
 
 
-def question(goal: Goal) -> str:
+def question(goal: Obligation) -> str:
     """Return an obligation as a question."""
     if goal.action is None:
         return f"does {goal.name} hold initially?"
     if goal.kind == "assertion":
-        return f"does {goal.name} of {goal.action} hold?"
-    return f"does {goal.action} preserve {goal.name}?"
+        return f"does {goal.name} of {goal.title or goal.action} hold?"
+    return f"does {goal.title or goal.action} preserve {goal.name}?"
 
 
 def undecided(document: Verification) -> Iterator[str]:
     """Yield the open obligations by reason, and what makes such proofs hard."""
-    reasons: dict[str, list[Goal]] = {}
+    reasons: dict[str, list[Obligation]] = {}
     for one in document.obligations:
         if one.reason is not None:
             reasons.setdefault(one.reason, []).append(one)
@@ -56,7 +56,8 @@ def profile_lines(profile: Profile) -> Iterator[str]:
         yield f"    {title}: {', '.join([f'{name} {s:.1f} s' for name, s in times.items()][:3])}"
     yield "  the slowest obligations, proved again with profiling"
     for one in profile.slowest:
-        goal = f"{one.action} {'asserts' if one.kind == 'assertion' else 'keeps'} {one.name}"
+        verb = "asserts" if one.kind == "assertion" else "keeps"
+        goal = f"{one.title or one.action} {verb} {one.name}"
         yield f"    {one.seconds:5.1f} s  {goal if one.action else f'{one.name} holds initially'}"
         if applied := ", ".join(f"{name or 'itself'} {n:,}" for name, n in one.applied.items()):
             yield from _wrapped(f"quantifier instantiations: {applied}", 13)

@@ -52,7 +52,9 @@ def simulation_lines(run: Simulation) -> Iterator[str]:
         yield f"  delayed   an event, {times}, {why}"
     seed = None if run.violation is None else run.violation.seed
     if seed is None:  # else the runs have ended early
-        yield from (f"  never ran {name}: {why}" for name, why in run.never_ran.items())
+        titles = {action.name: action.title for action in run.actions}
+        for name, why in run.never_ran.items():
+            yield f"  never ran {titles.get(name) or f'{name}: {why}'}"
     if run.status == "nothing checked":
         yield "nothing checked: no node took a step in any seed"
     elif run.status == "no violation":
@@ -105,6 +107,9 @@ def _unchecked(run: Simulation | ModelBasedTest) -> Iterator[str]:
 def _numbered(listing: Listing | None) -> Iterator[str]:
     if listing is not None:
         yield from (f"       {line}" for line in listing.start)
+        if listing.transcript is not None:
+            yield from (f"    {line}" for line in listing.transcript)
+            return
         yield from (f"  {number:3}. {line}" for number, line in enumerate(listing.steps, 1))
     if listing is not None and listing.stable is not None:
         yield f"       the network becomes stable{'; the first steps:' * bool(listing.stable)}"

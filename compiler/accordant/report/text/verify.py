@@ -26,6 +26,7 @@ from accordant.report.text.instances import (
     limits,
     linearizability_text,
     listed,
+    note_lines,
     seen,
     skipped,
     under,
@@ -268,6 +269,7 @@ def _counterexample(document: Verification, group: list[Property | ModelChecked]
         yield f"\n{names} {verb} violated by this execution ({first.searched}):"
     assert first.execution is not None
     yield from execution_lines(first.execution, first.excluded_by, lasso.text if lasso else "")
+    yield from note_lines(first.notes if isinstance(first, Property) else ())
     for one in group:
         for other in one.others if isinstance(one, Property) else ():
             yield f"\nanother counterexample to {one.name}, {other.difference}:"

@@ -40,6 +40,10 @@ function diagram(execution, sight, roles, lane) {
   const dots = shown.map((index) => [x(execution.steps[index].node), y(index)]);
   for (const index of shown) {
     const step = execution.steps[index];
+    if (step.arrow?.every((end) => lanes.includes(end))) {
+      const [from, to] = step.arrow.map((end) => [x(end), y(index)]);
+      picture.append(arrow(from, to, index, step.kind !== "late", []));
+    }
     if (step.sender === null || !lanes.includes(step.sender) || !lanes.includes(step.node)) continue;
     const seen = step.sent !== null && rows.has(step.sent);
     const from = [x(step.sender), seen ? y(/** @type {number} */ (step.sent)) : y(index) - ROW / 2];
@@ -162,12 +166,14 @@ function causes({ steps }, last) {
   const found = new Set([last]);
   for (let index = last; index >= 0; index--) {
     if (!found.has(index)) continue;
-    const { node, sent } = steps[index];
+    const { node, sent, arrow } = steps[index];
     if (sent !== null) found.add(sent);
-    for (let earlier = index - 1; earlier >= 0; earlier--) {
-      if (steps[earlier].node === node) {
-        found.add(earlier);
-        break;
+    for (const end of arrow ?? [node]) {
+      for (let earlier = index - 1; earlier >= 0; earlier--) {
+        if (steps[earlier].node === end || steps[earlier].arrow?.includes(end)) {
+          found.add(earlier);
+          break;
+        }
       }
     }
   }

@@ -10,7 +10,7 @@ const MOST = 200;
 const ABSENT = "—";
 
 /** How a step is said, by its kind. */
-const SAID = { message: "", request: "request ", timeout: "timeout ", crash: "", forge: "forges ", other: "" };
+const SAID = { message: "", request: "request ", timeout: "timeout ", crash: "", forge: "forges ", late: "", other: "" };
 
 class ExecutionView {
   /**
@@ -188,7 +188,7 @@ class ExecutionView {
     }
     const own = `${step.node}.`;
     const effects = step.changes
-      .filter(({ place }) => place !== `${own}phase`) // the diagram shows it
+      .filter(({ place, implied }) => !implied && place !== `${own}phase`) // the diagram shows it
       .map(({ place, after }) => `${place.replace(own, "")} = ${after}`);
     return make(
       "li",

@@ -37,12 +37,13 @@
  * @property {string} place
  * @property {string} before
  * @property {string} after
+ * @property {boolean} implied
  */
 
 /**
  * @typedef {object} Step
  * @property {string} node
- * @property {"message" | "request" | "timeout" | "crash" | "forge" | "other"} kind
+ * @property {"message" | "request" | "timeout" | "crash" | "forge" | "late" | "other"} kind
  * @property {string} event
  * @property {string} name
  * @property {string | null} sender
@@ -53,6 +54,7 @@
  * @property {Lines | null} lines
  * @property {boolean | null} up
  * @property {boolean} duplicate
+ * @property {[string, string] | null} arrow
  */
 
 /**
