@@ -224,6 +224,10 @@ class ModuleWriter:
                 "# Earlier versions are defined inside functions.",
                 "# ruff: noqa: E501, N806",
             ]
+        driven = self.protocol.tasks or any(role.service for role in self.protocol.roles)
+        if driven and ("if not choices" in text or "assert False" in text):
+            lines.append("# A `pick` that can't be refused asserts that it has a candidate.")
+            lines.append("# ruff: noqa: B011, PT015, RET501")
         if "def _defined(" in text:
             lines += ["# Each lambda is called at once.", "# ruff: noqa: B023"]
         return [*lines, ""] if lines else []
@@ -393,7 +397,8 @@ class ModuleWriter:
             lines += [] if hidden else _union(kind, [*map(self.names.signature, declared)])
         for question in self.protocol.questions:
             lines += self.signature(self.names.question(question), question, "question")
-        lines += _union("Question", questions)
+        after_class = hidden and not questions and not lines[-1].startswith("# ---")
+        lines += [""] * bool(after_class) + _union("Question", questions)
         lines += ["", "", "# --- timers ---"]
         for timer in timers:
             lines += self.signature(self.names.timer(timer), timer, f"{timer.role} timer")

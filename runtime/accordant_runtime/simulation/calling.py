@@ -28,6 +28,10 @@ COUNTS: Final = ("unknown outcomes", "lost answers", "late effects", "calls neve
 _PATIENT: Final = 0.3
 """The share of the delays that the caller sits out."""
 
+_TARGETED: Final = 0.3
+"""How often a fault strikes the calls of one site, which each run chooses. Faults that are frequent
+at all sites would keep a task from getting far."""
+
 _LINGERING: Final = 0.8
 """The probability that a call of a node that is down waits again, so that it outlasts a restart."""
 
@@ -69,6 +73,7 @@ class Calling:
         self._random, self._take, self._fresh = random, take, Fresh()
         self._awaited: dict[Task, Flight] = {}
         self._running: Flight | None = None
+        self._target = random.choice([None, *(s for s in calls.sites.values() if s.lands)])
         world.counts |= dict.fromkeys(COUNTS, 0)
 
     def tell(self, node: Node, effect: Tell) -> None:
@@ -93,6 +98,8 @@ class Calling:
         """Send a call or its answer, with the faults of a message; return whether it arrives."""
         world, faults, random = self._world, self._faults, self._random
         caller, luck = world.nodes[flight.call.caller], random.random()
+        if flight.call.site is self._target and random.random() < _TARGETED:
+            luck *= faults.loss + faults.delay
         cut = caller.side != self._services[flight.call.site.service].side
         lost = luck < faults.loss or (cut and (stage == "answered" or random.random() < 0.5))
         time = world.now + world.latency()
