@@ -52,9 +52,7 @@ def simulation_lines(run: Simulation) -> Iterator[str]:
         yield f"  delayed   an event, {times}, {why}"
     seed = None if run.violation is None else run.violation.seed
     if seed is None:  # else the runs have ended early
-        titles = {action.name: action.title for action in run.actions}
-        for name, why in run.never_ran.items():
-            yield f"  never ran {titles.get(name) or f'{name}: {why}'}"
+        yield from (f"  never ran {name}: {why}" for name, why in run.never_ran.items())
     if run.status == "nothing checked":
         yield "nothing checked: no node took a step in any seed"
     elif run.status == "no violation":

@@ -10,7 +10,7 @@ const MOST = 200;
 const ABSENT = "—";
 
 /** How a step is said, by its kind. */
-const SAID = { message: "", request: "request ", timeout: "timeout ", crash: "", forge: "forges ", late: "", other: "" };
+const SAID = { message: "", request: "request ", timeout: "timeout ", crash: "", forge: "forges ", call: "", late: "", other: "" };
 
 class ExecutionView {
   /**
