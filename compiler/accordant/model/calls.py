@@ -14,6 +14,8 @@ class Task(Placed, frozen=True):
 
     Its `variables` belong to its role: `T.awaits`, and then the locals. Its `mailbox` are ghosts of
     the protocol, each a map from the node. With keys, all have a further column for each key.
+    It begins with the flags `answered` and `delayed`, as far as there are any. `scopes` has for
+    each local and each answer the labels of the sites at which it has a value.
     """
 
     role: str
@@ -22,6 +24,7 @@ class Task(Placed, frozen=True):
     variables: tuple[str, ...]
     mailbox: tuple[str, ...]
     span: Span
+    scopes: tuple[tuple[str, tuple[str, ...]], ...] = ()
 
 
 class CallSite(Placed, frozen=True):

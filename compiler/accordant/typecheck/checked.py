@@ -1506,6 +1506,7 @@ class Task(Placed, frozen=True):
     variables: tuple[str, ...]
     mailbox: tuple[str, ...]
     span: Span
+    scopes: tuple[tuple[str, tuple[str, ...]], ...] = ()
 
 
 class CallSite(Placed, frozen=True):

@@ -256,8 +256,12 @@ class TaskRewrite:
         """Return what the engines need to know of the task."""
         variables = tuple(v.name for v in self._members.values() if v.role)
         mailbox = tuple(v.name for v in self._members.values() if not v.role)
-        name = self._task.name
-        return checked.Task(self._role.name, name, len(self._keys), variables, mailbox, self._span)
+        scopes: dict[str, tuple[str, ...]] = {}
+        for site, label in self._labels.items():
+            for one in (*self._saved[site].values(), *filter(None, [self._answers.get(site)])):
+                scopes[one.name] = (*scopes.get(one.name, ()), label)
+        role, name, keys = self._role.name, self._task.name, len(self._keys)
+        return checked.Task(role, name, keys, variables, mailbox, self._span, (*scopes.items(),))
 
     def on_crash(self) -> Iterator[Statement]:
         """Yield the statements that empty the mailboxes of a node."""
