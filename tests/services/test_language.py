@@ -72,7 +72,9 @@ def test_no_control_statement_leaves_the_checker():
 
 
 def test_only_locals_that_are_read_after_an_await_are_kept():
-    body = "        let a = n\n        let b = n\n        output Got(a)\n        await S.put(zero)\n"
+    body = (
+        "        let a = n\n        let b = n\n        output Got(a)\n        await S.put(zero)\n"
+    )
     assert variables(f"{body}        output Got(b)\n") == ["awaits", "b"]
 
 

@@ -115,7 +115,8 @@ def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> l
         changed, records = changes(before, after), added(before, after)
         told = [change for change in changed if painter.of_task(change.place) in read]
         single.append(Shown((index,), text, None, changed, told, records))
-        quiet = not records and all(painter.of_task(change.place) for change in changed)
+        quiet = text.event is not None and all(painter.of_task(one.place) for one in changed)
+        quiet = quiet and not _is_heard(model, step, trace.states[index])
         trigger, node = step.action.trigger, painter.node(step)
         timed, crashes = isinstance(trigger, Ticked), isinstance(trigger, Crashed)
         moments.append(calls.Moment(None if timed else node, text.event, quiet, crashes))
@@ -135,6 +136,17 @@ def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> l
         records = [record for part in parts for record in part.records]
         steps.append(Shown(entry.steps, text, entry.call, changed, told, records))
     return steps
+
+
+def _is_heard(model: Model, step: Step, before: Structure) -> bool:
+    """Whether a step sends or outputs something, even if the model keeps no record of it."""
+    hidden = {name for site in model.calls for name in (site.call, site.returns)}
+    given = tuple(step.arguments[parameter] for parameter in step.action.parameters)
+    return any(
+        any(compiled(before, given))
+        for compiled in machine(model).effects(step.action)
+        if compiled.effect.kind in ("send", "output") and compiled.effect.name not in hidden
+    )
 
 
 def _read(model: Model, name: str) -> set[str]:
