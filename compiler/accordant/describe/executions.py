@@ -115,7 +115,8 @@ def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> l
         changed, records = changes(before, after), added(before, after)
         told = [change for change in changed if painter.of_task(change.place) in read]
         single.append(Shown((index,), text, None, changed, told, records))
-        quiet = not records and all(painter.of_task(change.place) for change in changed)
+        quiet = text.event is not None and all(painter.of_task(one.place) for one in changed)
+        quiet = quiet and not _is_heard(model, step, trace.states[index])
         trigger, node = step.action.trigger, painter.node(step)
         timed, crashes = isinstance(trigger, Ticked), isinstance(trigger, Crashed)
         moments.append(calls.Moment(None if timed else node, text.event, quiet, crashes))
@@ -135,6 +136,17 @@ def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> l
         records = [record for part in parts for record in part.records]
         steps.append(Shown(entry.steps, text, entry.call, changed, told, records))
     return steps
+
+
+def _is_heard(model: Model, step: Step, before: Structure) -> bool:
+    """Whether a step sends or outputs something, even if the model keeps no record of it."""
+    hidden = {name for site in model.calls for name in (site.call, site.returns)}
+    given = tuple(step.arguments[parameter] for parameter in step.action.parameters)
+    return any(
+        any(compiled(before, given))
+        for compiled in machine(model).effects(step.action)
+        if compiled.effect.kind in ("send", "output") and compiled.effect.name not in hidden
+    )
 
 
 def _read(model: Model, name: str) -> set[str]:
@@ -221,8 +233,8 @@ def describe_step(painter: Painter, step: Step, before: Structure | None = None)
             shapes = [shape for timer in timers for shape in timer.fields]
             values = fields(parameters, shapes or [None] * len(parameters))
             what = "on timeout " + call(name, values)
-            if task := calls.sleep_of(painter.model, action):
-                timeout, what = what, calls.sleep_text(action, task, values)
+            if task := painter.model.resumes(action):
+                timeout, what = what, calls.sleep_text(action, task.name, values)
         case Started():
             what = "on start"
         case Recovered():
@@ -269,15 +281,14 @@ def _call_event(
     fields: Sequence[str],
 ) -> calls.CallEvent:
     model, result = painter.model, None
-    layouts = {layout.name: layout for layout in model.requests}
-    answer = layouts[site.answered].fields[len(layouts[site.unknown].fields) :]
+    answer = calls.result_of(model, site)
     if answer and kind == "answered":
         result = fields[-1]
     elif answer and before is not None:
         given = tuple(step.arguments[parameter] for parameter in step.action.parameters)
         for compiled in machine(model).effects(step.action):
             for row, _ in compiled(before, given) if compiled.effect.name == site.returns else ():
-                result = value_text(model, answer[0], row[0], painter.flat)
+                result = value_text(model, answer, row[0], painter.flat)
     return calls.call_event(site, kind, painter.node(step), fields, result)
 
 
@@ -427,7 +438,10 @@ def trace_data(model: Model, trace: Trace, found: Reachable | None = None) -> Da
         if model.clocks is not None:
             data["now"] = one.text.now
         variables: dict[str, Data] = {change.place: change.after for change in one.changes}
-        steps.append(data | {"changed": {"variables": variables, "records": [*one.records]}})
+        changed: dict[str, Data] = {"variables": variables, "records": [*one.records]}
+        if implied := [change.place for change in one.changes if change not in one.told]:
+            changed["implied"] = [*dict.fromkeys(implied)]
+        steps.append(data | {"changed": changed})
     return {
         "elements": _elements(painter, trace.states[0]),
         "parameters": dict(trace.parameters),

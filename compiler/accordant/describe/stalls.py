@@ -73,6 +73,12 @@ def why_stalled(model: Model, found: Reachable) -> str:
     if not cycle:
         reasons.append("no timer has to fire" if lost else "no message or timeout is due")
     elif not reasons:
-        causes = (text.what.removeprefix("on ") for _, text in cycle if text.sender is None)
+        causes = (
+            f"call in line {text.event.site.span.line}"
+            if text.event
+            else (text.timeout or text.what).removeprefix("on ")
+            for _, text in cycle
+            if text.sender is None and (text.event is None or text.event.caller)
+        )
         reasons.append(f"each {_listed(causes)} only leads back to where it began")
     return f"nothing moves because {', and '.join(reasons)}"
