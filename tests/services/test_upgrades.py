@@ -116,7 +116,9 @@ def test_an_old_call_lands_after_a_full_stop(tmp_path: Path) -> None:
     result = run("verify", str(new), "--from", str(old), "--mode", "stop", "--jobs", "1")
     assert result.code == 1, result.out
     before, _, after = result.out.partition("full stop of all nodes")
-    assert "Table.commit(f0)" in before
+    line = FILES.splitlines().index("        await Table.commit(file)") + 1
+    assert f"(old): line {line}: await Table.commit(f0)" in before
+    assert f"Table (old): late effect of Table.commit(f0), called by w1 in line {line}" in after
     assert after.index("Table.collect") < after.index("Table.commit(f0)")
     assert "Writer.Table" not in result.out
     assert "Writer.Publish" not in result.out

@@ -108,6 +108,7 @@ def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> l
     again, read = endless is not None, {None, *(_read(model, found.name) if found else ())}
     texts, single, moments = describe_steps(model, trace, again), list[Shown](), []
     before = painter.picture(trace.states[0])
+    mailboxes = {name for task in model.tasks for name in task.mailbox}
     for index, (step, text) in enumerate(zip(trace.steps, texts, strict=True)):
         if again or _counts_events(model):
             before = painter.picture(_unsent(model, trace.states[index], step))
@@ -119,6 +120,8 @@ def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> l
         quiet = quiet and not _is_heard(model, step, trace.states[index])
         trigger, node = step.action.trigger, painter.node(step)
         timed, crashes = isinstance(trigger, Ticked), isinstance(trigger, Crashed)
+        # An upgrade empties the mailboxes of tasks, as a crash does.
+        crashes |= text.event is None and any(s.declared in mailboxes for s in step.action.changed)
         moments.append(calls.Moment(None if timed else node, text.event, quiet, crashes))
         before = after
     entries = calls.folded(moments, () if endless is None else (endless.since, endless.again))

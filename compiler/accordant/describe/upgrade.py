@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from msgspec import convert, structs
 
+from accordant.describe.calls import part_of
 from accordant.describe.common import place as _place
 from accordant.describe.executions import shown_steps, step_numbers, trace_data
 from accordant.describe.histories import history_lines
@@ -36,7 +37,7 @@ def upgrade_execution(model: Model, execution: Reachable, of: Composed | str) ->
     roles = {node: role.name for role in model.roles for node in data["elements"][role.name]}
     where = data["text"].partition("\nsteps")[0].splitlines()
     if isinstance(of, str):
-        data["versions"] = dict.fromkeys(roles, of)
+        data["versions"] = {node: of for node, role in roles.items() if role not in model.services}
         for step, action in zip(data["steps"], actions, strict=True):
             step |= {"version": of, "place": _place(action.span) if _is_handler(action) else None}
     else:
@@ -68,7 +69,8 @@ class _Translation:
     def apply(self, actions: list[Action], where: list[str]) -> list[str]:
         """Translate everything; return the lines on the instance, without the composition's."""
         data = self._data
-        data["versions"] = {node: self._labels[self._index(node)] for node in self._roles}
+        nodes = (n for n, role in self._roles.items() if role not in self._composed.model.services)
+        data["versions"] = {node: self._labels[self._index(node)] for node in nodes}
         data["initial"] = self._variables(data["initial"])
         born = {f"{node}.{step.born}" for step in self._composed.steps for node in self._roles}
         data["constants"] = {p: value for p, value in data["constants"].items() if p not in born}
@@ -91,6 +93,7 @@ class _Translation:
         self._now |= changed["variables"]
         step["version"], step["event"] = self._labels[index], self._words(step["event"])
         step["place"] = _place(_own_span(self._composed.versions[index], action))
+        self._own_line(step, action, self._composed.versions[index])
         request = action.trigger.request if isinstance(action.trigger, Requested) else ""
         for one in self._composed.steps:
             if request in (one.upgrade, one.rollback):
@@ -102,6 +105,23 @@ class _Translation:
         changed["variables"] = self._variables(changed["variables"])
         changed["implied"] = [*self._variables(dict.fromkeys(changed.get("implied", ()), ""))]
         changed["records"] = [self._words(record) for record in changed["records"]]
+
+    def _own_line(self, step: dict[str, Any], action: Action, version: Version) -> None:
+        """Give a call or a sleep its line in the version that awaits it; a late effect too."""
+        call, model = step.get("call"), self._composed.model
+        place = step["place"] if model.resumes(action) else None
+        if call and call["outcome"] == "late" and call["since"] is not None:
+            first = self._data["steps"][call["since"] - 1]
+            step["version"], place = first["version"], first["call"]["place"]
+        elif found := part_of(model, action):
+            sites = version.compiled.model.calls
+            own = (s.span for s in sites if version.name("output", s.call) == found[0].call)
+            place = _place(next(own, None))
+        if place is not None:
+            step["event"] = re.sub(r"\bline \d+", f"line {place.line}", step["event"], count=1)
+            step["place"] = place
+            if call:
+                call["place"] = place
 
     def _overwritten(self, node: str, before: int) -> dict[str, str]:
         """Return the variables that a change of version leaves with other values than they had."""
@@ -124,7 +144,8 @@ class _Translation:
             name, role = re.split(r"\W", rest)[0], self._roles.get(node, "")
             versions = self._composed.versions
             owners = [_variables_of(version, role) for version in versions]
-            for own in (owners[self._index(node)],) if node else reversed(owners):
+            versioned = node and role not in self._composed.model.services
+            for own in (owners[self._index(node)],) if versioned else reversed(owners):
                 if name in own:
                     prefix = f"{node}." if node else ""
                     shown[prefix + own[name] + rest[len(name) :]] = self._words(value)
