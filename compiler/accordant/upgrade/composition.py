@@ -220,19 +220,22 @@ def _check_written(whole: checked.Protocol, safety: int) -> None:
 
 
 def _as_code(whole: checked.Protocol) -> checked.Protocol:
-    """Return a protocol without the statements of rollbacks that go through all keys of a map."""
+    """Return a protocol without the statements of rollbacks that go through all keys of a map.
+
+    A service's handlers lose the test of the caller's version: those of one call have equal code.
+    """
 
     def is_code(part: checked.Statement) -> bool:
         return not any(
             isinstance(one, checked.Binding) and one.name == EVERY_KEY for one in checked.walk(part)
         )
 
-    def code(handler: checked.Handler) -> checked.Handler:
-        return replace(handler, body=tuple(filter(is_code, handler.body)))
+    def code(role: checked.Role) -> checked.Role:
+        own = (replace(h, guard=None) if role.service else h for h in role.handlers)
+        handlers = (replace(h, body=tuple(filter(is_code, h.body))) for h in own)
+        return replace(role, handlers=tuple(handlers))
 
-    return replace(
-        whole, roles=tuple(replace(r, handlers=tuple(map(code, r.handlers))) for r in whole.roles)
-    )
+    return replace(whole, roles=tuple(map(code, whole.roles)))
 
 
 def _lowered(whole: checked.Protocol, steps: Sequence[Step], versions: Sequence[Version]) -> Model:
