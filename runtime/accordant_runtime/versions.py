@@ -16,6 +16,7 @@ from accordant_common.errors import AccordantError
 
 from accordant_runtime.contract import (
     CLASSES,
+    Message,
     Module,
     NodeId,
     Write,
@@ -108,6 +109,12 @@ class Upgrade:
     ) -> list[Write]:
         """Return all rows in the old version, from those of the new one; see `migrate`."""
         return self._move("rollback", role, node, cluster, constants, rows, old)
+
+    def armed(self, role: str, *, forward: bool) -> dict[Message, tuple[int, int]]:
+        """Return the timers that a pausing role starts in its next version, with their bounds."""
+        module, plan = (self.new, "upgrade") if forward else (self.old, "rollback")
+        arms = self._entry[plan][role].get("arms", {})
+        return {module.TIMERS[role, name](): bounds for name, bounds in arms.items()}
 
     def running(self, old: Module) -> Upgrade:
         """Return the same upgrade for the values of the complete old module."""

@@ -176,6 +176,21 @@ def test_periodic_tasks_start_again_after_a_pause() -> None:
     assert armed["Upgrade"] != armed["Rollback"]
 
 
+@pytest.mark.ci
+@pytest.mark.parametrize(("failures", "mode"), [("", "stop"), (" never crashes", "rollback")])
+def test_the_code_of_both_versions_conforms(failures: str, mode: str, tmp_path: Path) -> None:
+    old, new, module = (tmp_path / name for name in ("old.accord", "new.accord", "new.py"))
+    role = f"role Writer{failures}:\n    every 20: await sleep(5, 10)\n"
+    old.write_text(edited(FILES, ("role Writer:\n", f"{role}    durable a: bool = true\n")))
+    role += "    durable b: bool\n    on upgrade: b := old(a)\n"
+    new.write_text(edited(REWRITTEN, ("role Writer:\n", role)))
+    assert run("build", new, "--from", old, "--unproved", "--output", tmp_path).code == 0
+    result = run("simulate", module, "--from", old, "--mode", mode, "--seeds", "3", "--jobs", "1")
+    assert result.code == 0, result.out
+    assert "late effects" in result.out
+    assert "upgrades" in result.out
+
+
 def test_a_call_of_each_version_has_its_own_arguments() -> None:
     old = "protocol P\nrequest Go\nservice S:\n    x: bool\n    operation f(y: bool): x := y\n"
     old += "role N:\n    async on request Go: await S.f(true)\n"

@@ -26,12 +26,14 @@ class Move:
     `kept` are the variables that keep their values. `request` triggers the handler that runs the
     spec's own statements, if there are any. That handler `reads` variables of the source version
     and `writes` those of the target; both map them to their names in the migration.
+    `arms` has the delays of the timers that start again although the change is only a pause.
     """
 
     kept: tuple[str, ...]
     request: str | None = None
     reads: Mapping[str, str] = field(default_factory=dict)
     writes: Mapping[str, str] = field(default_factory=dict)
+    arms: Mapping[str, tuple[int, int]] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,6 +107,8 @@ def _move(move: Move) -> str:
         entry["request"] = literal(move.request)
         for key, names in ("reads", move.reads), ("writes", move.writes):
             entry[key] = _dict({name: literal(other) for name, other in names.items()})
+    if move.arms:
+        entry["arms"] = _dict({name: str(delay) for name, delay in move.arms.items()})
     return _dict(entry)
 
 

@@ -23,7 +23,9 @@ def previous(
     """Return the entry of `UPGRADES` for the upgrade from `old` to `new`."""
     found = migrations(old, new)
     moves = {
-        direction: {role: Move(m.kept, m.request, m.reads, m.writes) for role, m in roles.items()}
+        direction: {
+            role: Move(m.kept, m.request, m.reads, m.writes, m.arms) for role, m in roles.items()
+        }
         for direction, roles in found.moves.items()
     }
     return Previous(old.protocol, proved, reason, rollback, moves, found.protocol, earlier)

@@ -10,11 +10,12 @@ from typing import Final
 from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Span
+from accordant.emit.effects import durability
 from accordant.syntax import tree
 from accordant.typecheck import checked, terms, types, walk
 from accordant.typecheck.checked import Expression, Statement
 from accordant.upgrade import texts
-from accordant.upgrade.pairing import Pair, Pairing, Place, is_stored, variables_of
+from accordant.upgrade.pairing import Pair, Pairing, Place, is_stored, periodic, variables_of
 from accordant.upgrade.renaming import OTHER, Translation, owner_of
 from accordant.upgrade.result import Direction, Move, incompatible
 from accordant.upgrade.texts import Block, Spec
@@ -261,7 +262,9 @@ class Programs:
             found = ((name, pair.old if old else pair.new) for name, pair in pairs.items())
             return {n: v.name for n, v in found if v and v.kind != "ghost" and (role, n) in places}
 
-        move = Move(kept)
+        target = self._pairing.new if forward else self._pairing.last
+        pauses = any(r.type.name == role and durability(target, r).whole for r in target.roles)
+        move = Move(kept, arms={t.name: t.delay for t in periodic(target, role) if pauses})
         if (direction, role) not in self.written:
             return move
         direct = {(role, name) for name in kept}  # the migration can read these without `old`

@@ -99,13 +99,15 @@ class Move:
     `kept` are the variables that keep their values. `request` triggers the handler with the spec's
     own statements, if there are any. It `reads` variables of the source version and `writes` those
     of the target, which start as they are kept, or else with their initial values. Both map the
-    variables to their names in the handler. `state` counts as a variable.
+    variables to their names in the handler. `state` counts as a variable. `arms` has the delays of
+    the target's `every` timers, if the change is a pause and so no `on recover` starts them.
     """
 
     kept: tuple[str, ...]
     request: str | None = None
     reads: Mapping[str, str] = field(default_factory=dict)
     writes: Mapping[str, str] = field(default_factory=dict)
+    arms: Mapping[str, tuple[int, int]] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)

@@ -314,6 +314,7 @@ class _Conversion:
                     found[timer] = note
             elif key not in (PAUSED, TIMERS) and (pauses or key != WHOLE):
                 found[key] = note  # without the first two, a graceful stop counts as a crash
+        found |= self._upgrade.armed(self._target.role, forward=self._forward)
         roles = {node.id: node.role for node in self._config.everyone.values()}
         convert_outboxes(found, self._upgrade, roles, self._source.id, forward=self._forward)
         return found

@@ -319,7 +319,9 @@ class MixedNode:
         self._boot(index + forward, rows)
         write = mixture.plain.Write
         gone = (write(row.variable, row.keys, row.value, True) for row in before)
-        return [mixture.plain.Persist((*gone, *rows, write(_VERSION, (), self._index)))]
+        timers = upgrade.armed(self.ROLE, forward=forward).items()
+        armed = (mixture.plain.Arm(self._version.lift(timer), *bounds) for timer, bounds in timers)
+        return [mixture.plain.Persist((*gone, *rows, write(_VERSION, (), self._index))), *armed]
 
 
 def version_of(code: Any) -> int:
