@@ -113,8 +113,10 @@ def test_an_old_call_lands_after_a_full_stop(tmp_path: Path) -> None:
     old, new = tmp_path / "old.accord", tmp_path / "new.accord"
     old.write_text(FILES)
     new.write_text(COLLECTING)
-    result = run("verify", str(new), "--from", str(old), "--mode", "stop", "--jobs", "1")
+    options = "--mode", "stop", "--jobs", "1", "--save-executions", str(tmp_path)
+    result = run("verify", str(new), "--from", str(old), *options)
     assert result.code == 1, result.out
+    assert (tmp_path / "new_stop_head_exists.json").exists()
     before, _, after = result.out.partition("full stop of all nodes")
     line = FILES.splitlines().index("        await Table.commit(file)") + 1
     assert f"(old): line {line}: await Table.commit(f0)" in before
@@ -237,6 +239,12 @@ def test_changes_of_a_service_are_refused(before: str, after: str, message: str)
     old = edited(FILES, ("    head:", "    n: bool\n    head:"))
     with pytest.raises(Incompatible, match=message):
         composed("stop", old, edited(FILES, (before, after)))
+
+
+def test_an_operation_cannot_come_back() -> None:
+    without = edited(REWRITTEN, ("    operation put(file: File): files += file\n", ""))
+    with pytest.raises(Incompatible, match="was removed, and comes back"):
+        composed("rolling", FILES, without, FILES)
 
 
 def test_an_operation_can_gain_ghost_code() -> None:

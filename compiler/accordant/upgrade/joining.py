@@ -21,7 +21,7 @@ from accordant.upgrade.claims import Continuity
 from accordant.upgrade.conflicts import conflicts, is_given_up
 from accordant.upgrade.extension import events_of, named_types
 from accordant.upgrade.pairing import Pairing, periodic, state_variable, variables_of
-from accordant.upgrade.programs import Programs, reset
+from accordant.upgrade.programs import Programs
 from accordant.upgrade.renaming import Translation, owner_of
 from accordant.upgrade.result import Incompatible, Key, Kind, Lemma, Mode, Step
 from accordant.upgrade.texts import Block, Spec
@@ -415,8 +415,9 @@ class Joining:
                 when: Literal["up", "restart"] = (
                     "up" if durability(self.pairing.new, role).whole else "restart"
                 )
-                if when == "up":
-                    body = (*self._ending_tasks(role, forward), *body)
+                timers = self._periodic(text, forward) if when == "up" else ()
+                armed = (checked.Arm(timer, (), span) for timer in timers)
+                body = (*services.ended(self.pairing, role), *armed, *body)
                 own[text].append(
                     replace(found, guard=terms.all_of(tests, span), body=(*body, switch), when=when)
                 )
@@ -433,17 +434,11 @@ class Joining:
             switch = checked.Assign(self._stopped(step), (), "set", done, found.span)
             own[role.type.name].append(replace(found, body=(*found.body, switch), when="always"))
 
-    def _ending_tasks(self, role: checked.Role, forward: bool) -> Iterator[checked.Statement]:
-        """Yield what a restart would do to tasks, for a role whose change of version is a pause."""
-        name, pairing, old = role.type.name, self.pairing, self._old
-        for task in (task for task in services.tasks(pairing) if task.role == name):
-            yield from (reset(pairing.variables[name, v], pairing.from_new) for v in task.variables)
-        yield from services.emptied(pairing, role)
+    def _periodic(self, role: str, forward: bool) -> tuple[checked.Timer, ...]:
+        """Return the timers of the `every` tasks of the version that a node enters."""
         if forward:
-            timers = pairing.from_new.of(periodic(pairing.new, name))
-        else:
-            timers = pairing.from_old.of(old.embed.of(periodic(old.last.protocol, name)))
-        yield from (checked.Arm(timer, (), role.span) for timer in timers)
+            return self.pairing.from_new.of(periodic(self.pairing.new, role))
+        return self.pairing.from_old.of(self._old.embed.of(periodic(self._old.last.protocol, role)))
 
     # --- lemmas and names ---
 

@@ -26,11 +26,13 @@ from accordant.typecheck.protocol import check
 from accordant.typecheck.tasks.operations import operations
 from accordant.upgrade.handlers import canonical, without_ghosts
 from accordant.upgrade.pairing import Pairing, same_start, variables_of
+from accordant.upgrade.programs import reset
 from accordant.upgrade.renaming import Translation
 from accordant.upgrade.result import Incompatible, incompatible
 from accordant.upgrade.texts import Spec
 
 _TREE = checked.__name__, types.__name__
+_RENAME = "give the new operation another name: an old call can land after the upgrade"
 
 # --- preparing the versions ---
 
@@ -113,16 +115,17 @@ def changed_operations(
     ghosts |= {("", one.name) for spec in (last, new) for one in spec.protocol.ghosts}
     olds = _operations(last)
     for name, after in _operations(new).items():
-        if name in olds:
+        if name not in olds and any(
+            name == f"{c.service}.{c.operation}" for c in pairing.old.calls
+        ):
+            message = f"the operation `{name}` was removed, and comes back"
+            yield incompatible(message, after.span, _RENAME)
+        elif name in olds:
             both = pairing.from_old.of(embed.of(olds[name])), pairing.from_new.of(after)
             before, now = (canonical(without_ghosts(one, ghosts)) for one in both)
             if before != now:
-                help_ = (
-                    "give the new operation another name: calls of the old version can land "
-                    "after the upgrade"
-                )
                 message = f"the operation `{name}` changes"
-                yield incompatible(message, after.span, help_, olds[name].span)
+                yield incompatible(message, after.span, _RENAME, olds[name].span)
 
 
 def _operations(spec: Spec) -> dict[str, checked.Handler]:
@@ -185,3 +188,11 @@ def emptied(pairing: Pairing, role: checked.Role) -> Iterator[checked.Statement]
             assert isinstance(ghost.type, types.MapType)
             empty = terms.default_of(ghost.type.value, role.span)
             yield checked.Assign(ghost, (node,), "set", empty, role.span)
+
+
+def ended(pairing: Pairing, role: checked.Role) -> Iterator[checked.Statement]:
+    """Yield the statements that end a node's tasks, which a pause would not do by itself."""
+    name = role.type.name
+    for task in (task for task in tasks(pairing) if task.role == name):
+        yield from (reset(pairing.variables[name, v], pairing.from_new) for v in task.variables)
+    yield from emptied(pairing, role)
