@@ -9,21 +9,19 @@ there is one.
 
 The model checker sees every spec. The prover is left out if an answer can disable a handler, of
 which it proves little, and the simulator's stable phase if the claim is refuted. Every tenth seed
-gets all three. Scenarios, objects, imports and upgrades, which add no step to a
-protocol's own executions, are not generated.
+gets all three. About a third of the seeds also get one of `companions`, which have imports,
+scenarios, `possible`, objects and upgrades.
 """
 
 from __future__ import annotations
 
-import argparse
 import dataclasses
-import gc
 import re
-import sys
 import traceback
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
+from random import Random
 from unittest.mock import patch
 
 from accordant.conformance import Monitor
@@ -38,10 +36,12 @@ from msgspec.structs import replace
 
 from tests.end_to_end.many import limited
 from tests.fuzz.cases import compiled
+from tests.fuzz.command import as_command, reported, seed_parser
+from tests.fuzz.companions import COMPANIONS, STATES
 from tests.fuzz.liveness import Event, Spec, is_proved, proof_from
 from tests.fuzz.opinions import Outcome
 
-_STATES, _STEPS, _RUNS = 400, 12, 3
+_STEPS, _RUNS = 12, 3
 
 _LONGEST = 3
 """Seconds of processor time after which a spec is given up."""
@@ -66,6 +66,13 @@ _DECLARATIONS = {
     "Most": "quorum Most of A: size >= total // 2 + 1\nfact enough: Most survives 0",
     "flipped": "function flipped(x: bool): bool = not x",
     "asked": "definition asked: exists a: A: not a.began",
+    "ever": "history ever: exists a: A: a.flag",
+    "witnessed": "ghost witnessed: bool",
+    "strict": "const strict: bool default true",
+    "Epoch": "ordered Epoch owned by A",
+    "Shown": "output Shown volatile",
+    "Ping": "message Ping(x: bool) unreliable",
+    "Pong": "message Pong(x: bool) at most once",
 }
 """Declarations, by the name whose use needs them."""
 
@@ -82,6 +89,9 @@ _MEMBERS = {
     "token": "const token: Token",
     "noted": "ghost noted: bool",
     "toggle": "procedure toggle(): flag := not flag",
+    "epoch": "epoch: Epoch",
+    "Ping": "on Ping(x) from n: ROLE: flag := x",
+    "Pong": "on Pong(_): pass",
     "Busy": "state Idle (initial)\n    state Busy",
 }
 """The same for the members of a role."""
@@ -153,6 +163,22 @@ _EFFECTS = (
     "become Busy",
 )
 
+_RARE_EFFECTS = (
+    "items.append(flag)\nitems := items[-1:]",
+    "if last is some: flag := true\nelif last is not none: unreachable",
+    "flag := 0 <= 2 * count < 2 iff true not in seen",
+    "seen -= flag\nflag := forall x, y in seen: x = y",
+    "flag := strict = strict and epoch.owner = epoch.owner",
+    "noted := ever",
+    "noted := exists q: Most of {n: A where true}: exists n: A: n in q",
+    "witnessed := output Shown\noutput Shown",
+    "witnessed := sent Ping(true)\nsend Ping(flag) to self",
+    "if not done: send Pong(flag) to self\nnoted := any(x for pending Pong(x))",
+)
+"""These have their own source of randomness, so a new one leaves most specs as they are."""
+
+_CLOCKS = ("1 percent", "100 ppm")
+
 
 def _filled(form: str, parts: dict[str, list[str]]) -> Iterator[str]:
     """Yield the lines of a form, with the lines of `parts` for its words, and full indentation."""
@@ -175,10 +201,22 @@ class _Spec(Spec):
     lengths, role_counts = (1, 1, 1, 2), (1, 1, 1, 2)
     failures = ("", " stops", *[" never crashes"] * 3, *[" single never crashes"] * 3)
 
+    def __init__(self, seed: int) -> None:
+        self._rare = Random(f"rare {seed}")
+        super().__init__(seed, all_forms=True)
+        self.sizes = {
+            role: 1 + (seed % 16 == n and "single" not in self._failures[role])
+            for n, role in enumerate(self.roles)
+        }
+        kind = COMPANIONS[seed % len(COMPANIONS)]
+        self.companion = kind and kind(self.text, self.sizes, self._rare)
+
     def _handle(self, event: Event, head: str, body: list[str]) -> None:
         choice = self._random.choice
         if self._chance(0.4):
             body = [*body, *_filled(choice(_EFFECTS), {})]
+        if self._rare.random() < 0.1:
+            body = [*body, *self._rare.choice(_RARE_EFFECTS).splitlines()]
         if self._chance(0.15):
             self._add(event.role, head, body)
             return
@@ -197,11 +235,12 @@ class _Spec(Spec):
             lines.append(line)
             if line.startswith("role "):
                 used = str(self._handlers[line[5]])
-                lines += (f"    {member}" for member in _needed(_MEMBERS, used))
+                lines += (f"    {one}".replace("ROLE", line[5]) for one in _needed(_MEMBERS, used))
+                lines += ["    durable state"] * ("Busy" in used and self._rare.random() < 0.5)
         text = "\n".join(lines)
         lines += _needed(_DECLARATIONS, text)
         lines += ["network at most once"] * (self._chance(0.05) and "fifo" not in text)
-        lines += ["clocks drift 1 percent"] * self._chance(0.03)
+        lines += [f"clocks drift {self._rare.choice(_CLOCKS)}"] * self._chance(0.03)
         self._questions = [name for name in ("ok", "allowed") if f"ask {name}(" in text]
         yield from lines
 
@@ -245,49 +284,49 @@ def _compare(spec: _Spec, outcome: Outcome) -> None:
     claim = replace(claim, proof=())
     built = dataclasses.replace(built, model=replace(built.model, eventualities=(claim,)))
     outcome.text = spec.text
-    sizes = {role: 1 + (outcome.seed % 16 == n) for n, role in enumerate(spec.roles)}
-    no_compiler = patch.object(CompiledGraph, "__init__", side_effect=NoCompiler("slow to start"))
-    sizes |= {role.type.name: 1 for role in built.protocol.roles if role.single}
-    with outcome.timed("model checker"), no_compiler:
-        status = decide(built.model, claim, 600.0, None, _STATES, sizes).status
+    with outcome.timed("model checker"):
+        status = decide(built.model, claim, 600.0, None, STATES, spec.sizes).status
     proved = "not run"
     if steps and (whole or not any(map(may_decline, built.model.actions))):
         with outcome.timed("prover"):
             proof = proof_from(built.model, steps)
             proved = "proved" if proof is not None and is_proved(built.model, proof) else "no proof"
     with outcome.timed("simulator"):
-        runs = _simulated(built, sizes, whole or status != "refuted", outcome)
+        runs = _simulated(built, spec.sizes, whole or status != "refuted", outcome)
     outcome.kind = f"model checker: {status}; prover: {proved}; simulator: {runs}"
     if proved == "proved" and status == "refuted":
         outcome.findings.append("proved and refuted")
     if runs == "stuck" and (proved == "proved" or status == "holds"):
         outcome.findings.append("stuck in the simulator")
+    if spec.companion is not None:
+        with outcome.timed("companions"):
+            spec.companion.examine(status, outcome)
 
 
-def text_of(seed: int) -> str:
-    """Return the spec of a seed."""
-    spec = _Spec(seed, all_forms=True)
-    return spec.with_proof(spec.candidates)
+def texts_of(seed: int) -> list[str]:
+    """Return the spec of a seed, and the files of its companion."""
+    spec = _Spec(seed)
+    files = spec.companion.files() if spec.companion else {}
+    return [spec.with_proof(spec.candidates), *files.values()]
 
 
 def examine(seed: int) -> Outcome:
     """Return the outcome of a seed. Its `kind` has the three results."""
     outcome = Outcome(seed, "failed")
     try:
-        _compare(_Spec(seed, all_forms=True), outcome)
+        with patch.object(CompiledGraph, "__init__", side_effect=NoCompiler("slow to start")):
+            _compare(_Spec(seed), outcome)
     except Exception as error:
         if isinstance(error, TimeoutError) or "TimeoutError" in str(error):  # also while loading
-            raise TimeoutError from None
-        outcome.findings.append(f"internal error: {traceback.format_exc()}")
+            outcome.kind = "given up"  # with the findings so far
+        else:
+            outcome.findings.append(f"internal error: {traceback.format_exc()}")
     return outcome
 
 
 def main(arguments: list[str]) -> int:
     """Return the exit code."""
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("first", type=int, help="the first seed")
-    parser.add_argument("count", type=int, help="how many specs")
-    given, counts = parser.parse_args(arguments), Counter[str]()
+    given, counts = seed_parser(__doc__).parse_args(arguments), Counter[str]()
     for done, seed in enumerate(range(given.first, given.first + given.count), 1):
         outcome = Outcome(seed, "given up")
         with suppress(TimeoutError), limited(_LONGEST):
@@ -295,14 +334,12 @@ def main(arguments: list[str]) -> int:
         counts.update({**outcome.counts, outcome.kind: 1, "findings": len(outcome.findings)})
         if outcome.findings:
             print(f"seed {seed}", outcome.text, outcome.kind, *outcome.findings, sep="\n")
+        elif outcome.kind == "given up":
+            print(f"seed {seed} is given up")
         if done % 250 == 0:
             print(f"{done:,} specs, {counts['findings']:,} findings", flush=True)
-    for name, number in sorted(counts.items()):
-        print(f"{number:10,} {name}")
-    return 1 if counts["findings"] else 0
+    return reported(counts)
 
 
 if __name__ == "__main__":
-    gc.freeze()
-    gc.set_threshold(200_000)  # as in a command
-    sys.exit(main(sys.argv[1:]))
+    as_command(main)

@@ -11,10 +11,7 @@ Effort is limited in solver steps and in states, so a seed has the same outcome 
 
 from __future__ import annotations
 
-import argparse
 import dataclasses
-import gc
-import sys
 import traceback
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
@@ -31,6 +28,7 @@ from accordant.verdict import Proved
 from msgspec.structs import replace
 
 from tests.fuzz.cases import compiled
+from tests.fuzz.command import as_command, reported, seed_parser
 from tests.fuzz.opinions import Outcome
 
 ALL_FORMS = False
@@ -280,8 +278,12 @@ def proof_from(model: Model, candidates: Sequence[ProofStep]) -> list[ProofStep]
 
 def is_proved(model: Model, proof: Sequence[ProofStep]) -> bool:
     """Whether all obligations hold, without the shortcuts of the search."""
-    problem = reduced(model, replace(model.eventualities[0], proof=tuple(proof)))
-    answers = solve(work_of(problem, ()), effort="quick", first_failure=True)
+    return holds_inductively(reduced(model, replace(model.eventualities[0], proof=tuple(proof))))
+
+
+def holds_inductively(model: Model) -> bool:
+    """Whether the prover's first attempts prove all properties of a model."""
+    answers = solve(work_of(model, ()), effort="quick", first_failure=True)
     return all(isinstance(answer.outcome, Proved) for answer in answers)
 
 
@@ -319,9 +321,7 @@ def examine(seed: int, all_forms: bool = ALL_FORMS) -> Outcome:
 
 def main(arguments: list[str]) -> int:
     """Return the exit code."""
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("first", type=int, help="the first seed")
-    parser.add_argument("count", type=int, help="how many specs")
+    parser = seed_parser(__doc__)
     parser.add_argument("--all-forms", action="store_true", default=ALL_FORMS)
     given = parser.parse_args(arguments)
     counts = Counter[str]()
@@ -330,12 +330,8 @@ def main(arguments: list[str]) -> int:
         counts.update({**outcome.counts, outcome.kind: 1, "findings": len(outcome.findings)})
         if outcome.findings:
             print(f"seed {seed}", outcome.text, *outcome.findings, sep="\n", flush=True)
-    for name, number in sorted(counts.items()):
-        print(f"{number:10,} {name}")
-    return 1 if counts["findings"] else 0
+    return reported(counts)
 
 
 if __name__ == "__main__":
-    gc.freeze()
-    gc.set_threshold(200_000)  # as in a command
-    sys.exit(main(sys.argv[1:]))
+    as_command(main)

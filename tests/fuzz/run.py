@@ -9,12 +9,9 @@ a run can be resumed. The exit code is 1 if there is a finding. Without a file n
 
 from __future__ import annotations
 
-import argparse
-import gc
 import json
 import os
 import re
-import sys
 from collections import Counter
 from collections.abc import Iterable
 from contextlib import suppress
@@ -22,6 +19,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from tests.end_to_end.many import limited
+from tests.fuzz.command import as_command, reported, seed_parser
 from tests.fuzz.opinions import Outcome, examine
 
 LONGEST = 2
@@ -70,9 +68,7 @@ def totals(outcomes: Iterable[Outcome]) -> Counter[str]:
 
 def main(arguments: list[str]) -> int:
     """Return the exit code."""
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("first", type=int, help="the first seed")
-    parser.add_argument("count", type=int, help="how many specs")
+    parser = seed_parser(__doc__)
     parser.add_argument("--results", type=Path, default=Path(os.devnull))
     given = parser.parse_args(arguments)
     seeds, done = range(given.first, given.first + given.count), dict[int, Outcome]()
@@ -88,13 +84,8 @@ def main(arguments: list[str]) -> int:
             print(json.dumps(vars(outcome)), file=results, flush=True)
             if outcome.findings:
                 print(outcome.text, *outcome.findings, sep="\n", flush=True)
-    counts = totals(done[seed] for seed in seeds)
-    for name, number in sorted(counts.items()):
-        print(f"{number:10,} {name}")
-    return 1 if counts["findings"] else 0
+    return reported(totals(done[seed] for seed in seeds))
 
 
 if __name__ == "__main__":
-    gc.freeze()
-    gc.set_threshold(200_000)  # as in a command
-    sys.exit(main(sys.argv[1:]))
+    as_command(main)

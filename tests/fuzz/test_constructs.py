@@ -2,28 +2,31 @@
 
 from __future__ import annotations
 
-from typing import get_args
-
 import pytest
 from accordant.diagnostics import Diagnostics, Source
 from accordant.modelcheck.liveness import fairness
-from accordant.syntax import tree
-from accordant.syntax.parser import parse
-from accordant.typecheck.mentions import nodes
+from accordant.syntax import parser
+from accordant.syntax.automaton import END
+from lark import Token
 
-from tests.fuzz.constructs import examine, text_of
+from tests.fuzz.constructs import examine, texts_of
 
 pytestmark = pytest.mark.ci
 
-NOT_GENERATED = {"ScenarioDeclaration", "Linearize"}
 
-
-def test_every_construct_is_generated():
-    kinds = (tree.Expression, tree.Statement, tree.Declaration)
-    missing = {kind.__forward_arg__ for union in kinds for kind in get_args(union)} - NOT_GENERATED
-    for seed in range(400):
-        parsed = parse(Source("fuzz.accord", text_of(seed)), Diagnostics())
-        missing -= {type(node).__name__ for node in nodes(parsed)}
+def test_every_rule_of_the_grammar_is_generated():
+    lark, _ = parser._parser()
+    inlined = {r for r in lark.rules if r.origin.name.startswith("_") or r.options.expand1}
+    missing = {rule.alias or rule.origin.name for rule in lark.rules if rule not in inlined}
+    missing |= {rule.alias for rule in inlined if rule.alias}
+    missing.remove("mistake")  # error recovery
+    for text in (text for seed in range(1000) for text in texts_of(seed)):
+        feeding = lark.parse_interactive()
+        for token in parser.read(Source("fuzz.accord", text), Diagnostics())[1]:
+            feeding.feed_token(token)
+        missing -= {tree.data for tree in feeding.feed_token(Token(END, "")).iter_subtrees()}
+        if not missing:
+            break
     assert not missing
 
 
