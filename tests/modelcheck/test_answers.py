@@ -72,6 +72,8 @@ ENDING = {
     "a counter in one branch": f"""{START}on timeout poll:
     if ask ok(): view := view.next
     done := true""",
+    "a large integer": f"""{START}on timeout poll when ask amount() < 100: done := true
+on timeout poll: done := true""",
     "both answers": f"""{START}on timeout poll when ask ok(): done := true
 on timeout poll when not ask ok(): done := true""",
     "both answers at the start": """on start when ask ok(): done := true

@@ -305,3 +305,44 @@ scenario goes_after_a_crash:
     assert [told(step) for step in verdict.trace.steps] == ["n.crash", "n.on_request_go"]
     never = model_of(spec.replace("    n: crash\n", ""))  # where no scenario has it, it is none
     assert [action.name for action in never.actions] == ["Node.on_request_go"]
+
+
+ASKING = """protocol Asking
+request Go
+ask ok(): bool
+ask amount(): int
+role Node single:
+    blocked: bool
+    last: bool
+{handlers}
+    on request Go{guard}: last := true
+scenario falls_through:
+    {line}
+    expect Node.last
+"""
+
+
+@pytest.mark.parametrize("line", ["Node: request Go", "..."])
+@pytest.mark.parametrize(
+    ("guards", "own", "found"),
+    [
+        (["ask ok()"], "", True),
+        (["ask amount() < 100"], "", True),
+        (["ask ok()"], " when not ask ok()", True),
+        (["ask ok() or not blocked"], "", False),
+        (["ask ok()", "not ask ok()"], "", False),
+        (["ask ok()"], " when ask ok()", False),
+        (["ask ok()", "not blocked"], "", False),
+        (["ask ok()", "blocked"], "", True),
+        (["ask amount() > 1", "ask amount() < 2"], "", False),
+    ],
+)
+def test_a_later_handler_needs_answers_with_which_the_earlier_ones_decline(
+    guards: list[str], own: str, found: bool, line: str
+) -> None:
+    handlers = "\n".join(f"    on request Go when {guard}: pass" for guard in guards)
+    model = model_of(ASKING.format(handlers=handlers, guard=own, line=line))
+    verdict = decide(model, model.scenarios[0], 60.0).verdict
+    assert isinstance(verdict, Reachable) == found
+    if isinstance(verdict, Reachable):
+        assert all(step.action in model.actions for step in verdict.trace.steps)

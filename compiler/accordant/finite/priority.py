@@ -25,6 +25,7 @@ from accordant.model.system import (
     TimedOut,
 )
 from accordant.model.term import (
+    INT,
     Term,
     Var,
     conjunction,
@@ -92,17 +93,32 @@ def refused(actions: Sequence[Action], last: Action, asking: bool = True) -> Act
     )
 
 
-def after_questions(actions: Sequence[Action], action: Action) -> Action:
-    """Return one of the `actions` for the case that the earlier handlers that ask can decline.
+def with_earlier_answers(actions: Sequence[Action], action: Action) -> Action:
+    """Return one of the `actions` with the answers on which earlier handlers that ask decline.
 
     With `Rivals` for the others, it then has only the steps that generated code can take.
     """
     if action.span is None or action.skips:  # no handler; its guard says so already
         return action
-    whole = refused(actions[: actions.index(action)], action)
+    earlier = [a for a in actions[: actions.index(action)] if asks(a) and same_event(a, action)]
+    if not earlier:
+        return action
+    whole = refused(earlier, action)
+    added = (replace(choice, declined=True) for choice in whole.choices[len(action.choices) :])
+    return replace(whole, choices=(*action.choices, *added))
+
+
+def after_questions(actions: Sequence[Action], action: Action) -> Action:
+    """Return the action of `with_earlier_answers`, with a quantifier in place of new parameters.
+
+    An integer stays a parameter: a quantifier tries only those that guard it, and nothing does.
+    """
+    whole = with_earlier_answers(actions, action)
+    answers = whole.parameters[len(action.parameters) :]
+    if whole is action or any(answer.sort == INT for answer in answers):
+        return whole
     own = conjuncts(action.guard)
     declined = conjunction(part for part in conjuncts(whole.guard) if part not in own)
-    answers = whole.parameters[len(action.parameters) :]
     return replace(action, guard=conjunction((action.guard, exists(answers, declined))))
 
 
@@ -117,8 +133,8 @@ def enabling(action: Action, hidden: Sequence[Var]) -> Term:
 
 
 def asks(action: Action) -> bool:
-    """Whether a step has answers of the application among its parameters."""
-    return any(choice.kind == "ask" for choice in action.choices)
+    """Whether a step has answers to its own questions among its parameters."""
+    return any(choice.kind == "ask" and not choice.declined for choice in action.choices)
 
 
 def same_event(one: Action, other: Action) -> bool:

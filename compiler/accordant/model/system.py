@@ -212,7 +212,7 @@ class Choice(Struct, frozen=True):
 
     `among`: the list that is picked from, in whose order generated code tries the candidates.
     `shape`: that of an answer. `key`: what code knows it by. Within a step, handlers that have the
-    same key get the same answer.
+    same key get the same answer. `declined`: an earlier handler has asked, and left the event.
     """
 
     kind: Literal["pick", "ask"]
@@ -221,6 +221,7 @@ class Choice(Struct, frozen=True):
     among: Term | None = None
     shape: Flat | None = None
     key: str = ""
+    declined: bool = False
 
 
 class Elements(Struct, frozen=True):

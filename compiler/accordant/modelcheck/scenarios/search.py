@@ -24,6 +24,7 @@ from msgspec import structs
 from accordant.deadline import Deadline, OutOfTime
 from accordant.diagnostics import Span
 from accordant.finite.obstacles import false_conjuncts
+from accordant.finite.priority import with_earlier_answers
 from accordant.finite.quorums import evaluate_condition
 from accordant.finite.ranges import collection_sorts, computed_sorts
 from accordant.finite.rigid import constants
@@ -51,7 +52,7 @@ from accordant.modelcheck.scenarios.stages import Stage, Stages
 from accordant.modelcheck.scope import Scope, quorum_sets
 from accordant.modelcheck.untimed import retimed, untimed
 from accordant.native.build import NoCompiler, compiler
-from accordant.verdict import Impossible, Reachable, ScenarioResult, Unknown
+from accordant.verdict import Impossible, Reachable, ScenarioResult, Step, Trace, Unknown
 
 _FURTHER = ((0, 0), (2, 0), (2, 2), (6, 6), (16, 16))
 """How many more values there are of each ordered sort than are likely to be needed, in turn.
@@ -80,10 +81,21 @@ _FURTHER_SECONDS = 10.0
 def decide(model: Model, scenario: Scenario, seconds: float) -> ScenarioResult:
     """Return whether there is an execution that fits the scenario, within about `seconds`."""
     plain = untimed(model, (_expected(model, scenario),))
-    verdict = _Search(plain or model, scenario, Deadline(seconds)).run()
-    if plain is not None and isinstance(verdict, Reachable):
-        verdict = retimed(model, verdict)
+    searched = plain or model
+    actions = tuple(with_earlier_answers(searched.actions, action) for action in searched.actions)
+    verdict = _Search(structs.replace(searched, actions=actions), scenario, Deadline(seconds)).run()
+    if isinstance(verdict, Reachable):
+        verdict = structs.replace(verdict, trace=_own_steps(searched, verdict.trace))
+        verdict = verdict if plain is None else retimed(model, verdict)
     return ScenarioResult(scenario, verdict)
+
+
+def _own_steps(model: Model, trace: Trace) -> Trace:
+    """Return an execution with the model's own actions, which lack the answers to earlier ones."""
+    own = {action.name: action for action in model.actions}
+    pairs = ((own[step.action.name], step.arguments) for step in trace.steps)
+    steps = (Step(action, {p: given[p] for p in action.parameters}) for action, given in pairs)
+    return structs.replace(trace, steps=tuple(steps))
 
 
 def is_late(result: ScenarioResult) -> bool:
