@@ -121,7 +121,8 @@ class Scenarios(Companion):
         if self.random.random() < 0.3:  # a constant that the scenarios set
             text = re.sub(r"(?m)^role .*\n", r"\g<0>    const wary: bool\n", text)
             text = text.replace("done := true", "done := wary")
-        return {_MAIN: text + Execution(compiled(text), sizes, self.random).scenarios()}
+        execution = Execution(compiled(text), sizes, self.random)
+        return {_MAIN: text + execution.scenarios()} if execution.has_started else {}
 
     def compare(self, spec: Compiled, status: str, outcome: Outcome) -> str:
         machine, kinds = Machine(spec_of(spec)), list[str]()

@@ -223,6 +223,7 @@ class _Spec(Spec):
         again = self._cause(event) if event.source == event.role else ["pass"]
         parts = {"GO": body, "AGAIN": again, "RETRY": [*choice(_RAISES).splitlines(), *again]}
         form = re.sub("ASK", lambda _: choice(_CONDITIONS), choice(_FORMS).replace("EVENT", head))
+        form = form.replace("> 1", self._rare.choice(("> 1", "< 5")))  # zero is not always enough
         for line in _filled(form, parts):
             if line.startswith("on "):
                 self._handlers[event.role].append((line[3:-1], []))

@@ -12,7 +12,7 @@ from accordant.frontend import Compiled
 from accordant.interpreter import Machine, domains
 from accordant.interpreter.machine import Impossible, Step
 from accordant.interpreter.proposals import Proposer
-from accordant.interpreter.state import SHARED, Choose, Instance, State
+from accordant.interpreter.state import PHASE, SHARED, Choose, Instance, State
 from accordant.interpreter.values import NUMBERS, Type, Value, show
 from accordant.pipeline.interpreted import _outcomes, spec_of
 
@@ -59,6 +59,11 @@ class Execution:
                 self._try(step)
         for node in self._names:  # or the scenario would start it before its first step
             self._try(Step("start", node))
+
+    @property
+    def has_started(self) -> bool:
+        """Whether all nodes have, as in every scenario. A false `assume` can prevent it."""
+        return all(self.states[0].get(node, PHASE) != "new" for node in self._names)
 
     def _try(self, step: Step) -> None:
         """Take a step in all ways, unless there is none."""
