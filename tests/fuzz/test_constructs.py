@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import pytest
 from accordant.diagnostics import Diagnostics, Source
+from accordant.interpreter import operations
 from accordant.modelcheck.liveness import fairness
+from accordant.modelcheck.scenarios import search
 from accordant.syntax import parser
 from accordant.syntax.automaton import END
 from lark import Token
@@ -53,3 +55,29 @@ def test_a_hidden_lack_of_values_is_noticed(monkeypatch):
 def test_a_false_refutation_is_noticed(monkeypatch):
     monkeypatch.setattr(fairness, "waits", lambda *_: True)
     assert examine(178).findings == ["proved and refuted"]
+
+
+COMPANIONS = {
+    "imports: refuted": 38,
+    "scenarios: reachable, reachable, impossible": 316,
+    "possibility: holds": 34,
+    "objects: violated": 572,
+    "upgrades: stop": 1721,  # with a parameter
+}
+
+
+@pytest.mark.parametrize("result", COMPANIONS)
+def test_a_companion_agrees(result):
+    outcome = examine(COMPANIONS[result])
+    assert not outcome.findings, "\n".join([outcome.text, *outcome.findings])
+    assert result in outcome.counts
+
+
+def test_a_scenario_that_code_cannot_take_is_noticed(monkeypatch):
+    monkeypatch.setattr(search, "with_earlier_answers", lambda _, action: action)
+    assert examine(316).findings == ["the scenario never is reachable"]
+
+
+def test_a_wrong_verdict_on_a_history_is_noticed(monkeypatch):
+    monkeypatch.setattr(operations.Claim, "holds", lambda *_: True)
+    assert any(finding.startswith("histories differ") for finding in examine(531).findings)

@@ -33,7 +33,7 @@ def walks(model: Model, seed: int, count: int, steps: int = 7) -> list[Trace]:
         return []  # these nodes have no quorum
     known = dict(carriers(model, scope))
     known |= {d.sort: small_sets(d.element, known) for d in model.sorts_of(SetSort)}
-    first = list(islice(starts(model, known, {}, deadline=Deadline(None)), 8))
+    first = list(islice(starts(model, known, dict(scope.parameters), deadline=Deadline(None)), 8))
     found = []
     for _ in range(count if first else 0):
         states, taken = [random.choice(first)], list[Step]()

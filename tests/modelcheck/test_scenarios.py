@@ -323,6 +323,7 @@ scenario falls_through:
 
 
 @pytest.mark.parametrize("line", ["Node: request Go", "..."])
+@pytest.mark.parametrize("native", [False, pytest.param(True, marks=pytest.mark.ci)])
 @pytest.mark.parametrize(
     ("guards", "own", "found"),
     [
@@ -338,8 +339,15 @@ scenario falls_through:
     ],
 )
 def test_a_later_handler_needs_answers_with_which_the_earlier_ones_decline(
-    guards: list[str], own: str, found: bool, line: str
+    guards: list[str],
+    own: str,
+    found: bool,
+    line: str,
+    native: bool,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
+    if native:
+        monkeypatch.setattr(scenarios, "_ALONE", 0.0)
     handlers = "\n".join(f"    on request Go when {guard}: pass" for guard in guards)
     model = model_of(ASKING.format(handlers=handlers, guard=own, line=line))
     verdict = decide(model, model.scenarios[0], 60.0).verdict
