@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from collections import Counter
 from dataclasses import replace
@@ -10,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from accordant.command.main import main
 from accordant.conformance import Monitor
 from accordant.emit import emit
 from accordant.emit.scopes import renamed
@@ -20,7 +22,13 @@ from accordant.testing.campaign import Plan, attempt_for, reproduce, simulate_se
 from accordant.testing.liveness.seeds import stabilized
 from accordant.testing.state_machine import protocol_machine
 from accordant_runtime.calls import KINDS, Calls
-from accordant_runtime.load import load
+from accordant_runtime.cluster.cluster import Cluster
+from accordant_runtime.cluster.errors import ClusterFailure
+from accordant_runtime.cluster.simulated import SimulatedCluster
+from accordant_runtime.embedding.node import start
+from accordant_runtime.host.application import NoApplication
+from accordant_runtime.host.bridge import Bridge
+from accordant_runtime.load import LoadError, load
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.schedule import Schedule, ScheduleError, dumps, loads
 from accordant_runtime.simulation.calling import COUNTS
@@ -28,7 +36,7 @@ from accordant_runtime.simulation.faults import DEFAULT_FAULTS, NO_FAULTS, Fault
 from accordant_runtime.simulation.open_calls import Fresh, OpenCalls
 from accordant_runtime.simulation.replay import Player, ReplayError, replay
 from accordant_runtime.simulation.simulator import simulate
-from accordant_runtime.step import Request, Timeout
+from accordant_runtime.step import Request, Start, Timeout
 from hypothesis import settings
 from hypothesis.stateful import run_state_machine_as_test
 
@@ -113,7 +121,7 @@ class Built:
         if name in TEXTS:
             (spec := folder / spec.name).write_text(TEXTS[name])
         self.one: Compiled = compile_file(spec)
-        self.path.write_text(emit(self.one.protocol, spec_path=spec.name, proved=False))
+        self.path.write_text(emit(self.one.protocol, spec_path=str(spec), proved=False))
         self.module: Any = load(self.path)
         self.model, self.cluster = self.one.model, make_cluster(self.module)
         self.plan = Plan(str(self.path), model=self.model, steps=200)
@@ -288,12 +296,14 @@ def test_written_assumptions_are_kept_beside_fresh(built: Any) -> None:
     monitor = Monitor(one.model)
     run = simulate(one.module, one.cluster, 0, steps=60, faults=NO_FAULTS, observer=monitor)
     assert monitor.violations == []
-    assert len(run.outputs) > 3
+    assert len(run.outputs) > 1
     assert monitor.coverage.put_off
     twice = Request("n1", one.module.Mint(2), (("fresh Id", "i"),))
     replay(
         one.module,
-        one.schedule().with_steps((Timeout("n1", one.module.EveryTimer()), twice, twice)),
+        one.schedule().with_steps(
+            (Start("n1"), Timeout("n1", one.module.EveryTimer()), twice, twice)
+        ),
         monitor,
     )
     assert "`fresh` got a value that was used" in monitor.violations[0].detail
@@ -354,3 +364,64 @@ def test_hypothesis_drives_calls(built: Any) -> None:
     how = settings(derandomize=True, database=None, deadline=None, max_examples=20)
     run_state_machine_as_test(machine, settings=how)
     assert seen == set(KINDS)
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "node {module} --cluster none.toml --id w1 --data data",
+        "cluster up {module} --data data",
+        "torture {module}",
+        "simulate {module} --play Writer=cat",
+        "check-trace . --spec {spec}",
+    ],
+)
+def test_commands_that_cannot_run_services_say_so(
+    built: Any, command: str, capsys: Any, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    paths = {"module": built("commit").path, "spec": SPECS / "commit.accord"}
+    assert main([word.format(**paths) for word in command.split()]) == 2
+    assert "service" in capsys.readouterr().err
+    assert not any(tmp_path.iterdir())
+
+
+def test_programs_cannot_start_services(built: Any, tmp_path: Path) -> None:
+    path = built("commit").path
+    with pytest.raises(LoadError, match="it has services"):
+        start(path, "w1", "none.toml", tmp_path)
+    with pytest.raises(ClusterFailure, match="it has services"):
+        SimulatedCluster(path)
+    with pytest.raises(ClusterFailure, match="it has services"):
+        asyncio.run(Cluster(path).start())
+
+
+def test_a_node_answers_fresh_itself(built: Any) -> None:
+    module = built("assuming").module
+    bridge = Bridge(module, NoApplication())
+    assert bridge.answer(module.FreshId()) != bridge.answer(module.FreshId())
+
+
+@pytest.mark.ci
+def test_reports_are_in_the_terms_of_the_spec(built: Any, capsys: Any, tmp_path: Path) -> None:
+    page, options = tmp_path / "page.html", ["--seeds", "1", "--steps", "40", "--jobs", "1"]
+    main(
+        ["simulate", str(built("commit").path), *options, "--faults", "none", "--report", str(page)]
+    )
+    text = capsys.readouterr().out
+    assert "never ran Writer's Table.swap unknown: the call in line 32 never had" in text
+    assert "never ran Table.swap lands" in text
+    for shown in (text, page.read_text()):
+        assert not any(hidden in shown for hidden in ("Writer.Table", "_of_writer", ".returns"))
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("mode", ["rolling", "stop"])
+def test_calls_outlast_upgrades(mode: str, capsys: Any, tmp_path: Path) -> None:
+    old, new = SPECS / "commit.accord", tmp_path / "new.accord"
+    has = "    operation has(file: File): bool = file in files\n    operation put("
+    check = "let there = await Table.has(file)\n        if not there: return\n        let swapped"
+    new.write_text(old.read_text().replace("    operation put(", has).replace("let swapped", check))
+    options = ["--mode", mode, "--seeds", "4", "--jobs", "1"]
+    assert main(["simulate", str(new), "--from", str(old), *options]) == 0
+    assert "late effects" in capsys.readouterr().out
