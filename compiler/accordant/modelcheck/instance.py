@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import combinations
+from itertools import combinations, islice
 from math import comb
 from typing import assert_never
 
@@ -11,6 +11,7 @@ from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import integer_range
 from accordant.finite.links import burst
 from accordant.finite.naming import element_names
+from accordant.finite.priority import event_inputs
 from accordant.finite.ranges import shape_rows, shape_size, with_ranges
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.layout import Flat, leaves
@@ -30,10 +31,12 @@ from accordant.model.system import (
     GivenStep,
     Model,
     OpenSteps,
+    Requested,
     Scenario,
     Started,
 )
 from accordant.model.term import BOOL, INT, Apply, Sort, Symbol, Term, Var, symbols_of
+from accordant.modelcheck.scope import call_sorts, drawn_sorts
 
 _CAPACITY = 3
 """For how many steps the links have room at first."""
@@ -50,7 +53,7 @@ def instance(
     Nodes and named opaque values are called what the scenario calls them. Of an opaque sort without
     names there is one value, and one more than the named for the constants of roles. Of an ordered
     sort there are as many as the scenario is likely to need, and `further` ones for each owner; of
-    a counter, `counted` ones.
+    a counter, `counted` ones. Steps that draw a fresh value or delay a call add what they need.
     """
     found: dict[Sort, tuple[Value, ...]] = {BOOL: (False, True)}
     constants = {s.result for s in model.symbols if not s.mutable and s.arguments}
@@ -65,7 +68,15 @@ def instance(
                 names = tuple(
                     v.name for v in known_from_the_start(model, scenario) if v.sort == sort
                 )
-                other = element_names(model, sort, 1) if not names or sort in constants else ()
+                count = int(not names or sort in constants)
+                other = element_names(model, sort, count)
+                if more := _consumed(model, scenario, sort, further):
+                    unnamed = (
+                        x
+                        for x in element_names(model, sort, more + 1 + len(names))
+                        if x not in names
+                    )
+                    other = tuple(islice(unnamed, more + (sort in constants)))
                 found[sort] = tuple(dict.fromkeys((*other, *names)))
             case OrderedSort():
                 more = further if declaration.next is None else counted
@@ -154,6 +165,36 @@ def _size(model: Model, scenario: Scenario, declaration: OrderedSort, further: i
     named = sum(variable.sort == sort for columns in scenario.values for variable in columns)
     nodes = 1 if owner is None else sum(node.sort == owner.result for node in scenario.nodes)
     return 1 + (max(1, made, named) + further) * nodes
+
+
+def _consumed(model: Model, scenario: Scenario, sort: Sort, further: int) -> int:
+    """Return how many values of an opaque sort a scenario's draws or delayed calls can need."""
+    actions = {action.name: action for action in model.actions}
+    given = [[actions[a] for a in s.actions] for s in scenario.steps if isinstance(s, GivenStep)]
+    if sort in call_sorts(model):
+        delays = {site.delayed for site in model.calls}
+        triggers = ([action.trigger for action in own] for own in given)
+        return sum(
+            any(isinstance(t, Requested) and t.request in delays for t in own) for own in triggers
+        )
+    if sort not in (places := drawn_sorts(model)):
+        return 0
+    hidden = {
+        name for s in model.calls for name in (s.runs, s.answered, s.unknown, s.delayed, s.lands)
+    }
+
+    def values(action: Action) -> int:
+        answers = (v for choice in action.choices if choice.kind == "ask" for v in choice.variables)
+        trigger = action.trigger
+        asked = isinstance(trigger, Requested) and trigger.request not in hidden
+        sent = event_inputs(action) if asked else ()  # what a client sends is used up as well
+        return sum(variable.sort == sort for variable in (*answers, *sent))
+
+    given += ([*starting(model, node)] for node in scenario.nodes)
+    free = any(isinstance(step, OpenSteps) for step in scenario.steps)
+    return sum(max(map(values, own), default=0) for own in given) + free * (
+        places[sort] + min(further, 2)
+    )
 
 
 def _makes(action: Action, declaration: OrderedSort) -> bool:

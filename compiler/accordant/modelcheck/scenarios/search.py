@@ -48,7 +48,7 @@ from accordant.modelcheck.initial_states import Keys, are_all, starts
 from accordant.modelcheck.instance import fixed_constants, has_all_sets, instance, owners
 from accordant.modelcheck.scenarios.native import seek
 from accordant.modelcheck.scenarios.stages import Stage, Stages
-from accordant.modelcheck.scope import Scope, quorum_sets
+from accordant.modelcheck.scope import Scope, drawn_sorts, quorum_sets
 from accordant.modelcheck.untimed import retimed, untimed
 from accordant.native.build import NoCompiler, compiler
 from accordant.verdict import Impossible, Reachable, ScenarioResult, Unknown
@@ -137,6 +137,8 @@ class _Search:
         self.telling = tuple(action for action in model.actions if action.changed & told)
         self.formula = formula
         self.ordered = bool(model.orders)
+        free = any(isinstance(step, OpenSteps) for step in scenario.steps)
+        self.drawn = [sort.name for sort in drawn_sorts(model) if free]  # open steps may lack these
 
     def run(self) -> Reachable | Impossible | Unknown:
         """Search instances with more and more ordered values, as long as these may help."""
@@ -158,7 +160,7 @@ class _Search:
             if not isinstance(found, Unknown):
                 return found
             answer = found
-            if not self.cramped:
+            if not (self.cramped or self.drawn):
                 break
             self.left = _AGAIN
             self.stages.room = self.stages.room or Room(self.model, self._concerned(), self.formula)
@@ -221,8 +223,8 @@ class _Search:
     def _doubts(self, carriers: Mapping[Sort, Sequence[Value]]) -> Iterator[str]:
         """Yield what an execution may need that the instance just searched did not allow."""
         ordered = [sort.name for sort in self.model.orders if sort != self.model.positions]
-        if self.cramped and ordered:
-            yield f"more values of {' and '.join(ordered)}"
+        if lacking := [*ordered * self.cramped, *self.drawn]:
+            yield f"more values of {' and '.join(lacking)}"
         if self.cramped and self.model.positions is not None:
             yield "a greater link capacity"
         if has_ticks(self.model):
