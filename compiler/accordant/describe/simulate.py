@@ -18,9 +18,8 @@ from accordant_runtime.simulation.replay import Replay, replay
 from accordant_runtime.step import Deliver, Entry, Tick
 
 from accordant.conformance import Monitor, Violation
-from accordant.conformance.coverage import handlers
+from accordant.conformance.coverage import listed
 from accordant.describe import common
-from accordant.describe.calls import title as title_of
 from accordant.describe.step_log import StepLog, Watched
 from accordant.document import runs as doc
 from accordant.document.common import Action
@@ -49,7 +48,7 @@ def simulation(
     model, coverage = plan.model, result.coverage
     again = None if broken is None else broken.reproduced
     shrunk = None if again is None else again.shrunk.schedule
-    actions = [] if model is None else list(handlers(model))
+    actions = {} if model is None else listed(model)
     never = {} if model is None else dict(coverage.untaken(model))
     texts = {} if model is None else {s.line: " ".join(s.text.split()) for s in model.assumed}
     delayed = [doc.Delay(line, n, texts[line]) for line, n in coverage.assumptions().items()]
@@ -75,11 +74,8 @@ def simulation(
         outputs=dict(result.outputs),
         faults=dict(result.faults),
         timeouts=dict(result.timeouts),
-        actions=[
-            Action(action.name, common.place(action.span), model and title_of(model, action))
-            for action in actions
-        ],
-        handlers={action.name: coverage.taken[action.name] for action in actions},
+        actions=[Action(name, common.place(action.span)) for name, action in actions.items()],
+        handlers={name: coverage.taken[action.name] for name, action in actions.items()},
         never_ran=never,
         untaken=never,
         delayed=delayed,
@@ -224,7 +220,11 @@ def _transcript(
         )
         changes = (f"{one.place} = {one.after}" for one in step.changes if not one.implied)
         position = numbers[0] if numbers[0] > position else numbers[-1]
-        lines = [", ".join((text, *step.choices)), *changes, *step.records]
+        lines = [
+            ", ".join((text, *step.choices)) + " (duplicate)" * step.duplicate,
+            *changes,
+            *step.records,
+        ]
         rows.append((position, "+".join(map(str, numbers)), lines))
     if schedule.stable is not None:
         rows.append((end, "", ["the network becomes stable"]))

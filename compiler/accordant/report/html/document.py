@@ -13,7 +13,9 @@ from typing import Final, Literal, TypeAlias
 Tone: TypeAlias = Literal["good", "bad", "open", "plain"]
 """How a verdict is shown: it holds, it does not, nobody knows, or it is no verdict."""
 
-Kind: TypeAlias = Literal["message", "request", "timeout", "crash", "forge", "late", "other"]
+Kind: TypeAlias = Literal[
+    "message", "request", "timeout", "crash", "forge", "call", "late", "other"
+]
 """What makes a node take a step."""
 
 ABSENT: Final = "—"

@@ -118,7 +118,7 @@ def with_call(step: Step, call: common.Call) -> Step:
     return replace(
         step,
         node=call_node(call),
-        kind="late" if call.outcome == "late" else "other",
+        kind="late" if call.outcome == "late" else "call",
         event=call_text(call),
         name=f"{call.service}.{call.operation}",
         lines=lines_of(call.place),

@@ -43,7 +43,7 @@
 /**
  * @typedef {object} Step
  * @property {string} node
- * @property {"message" | "request" | "timeout" | "crash" | "forge" | "late" | "other"} kind
+ * @property {"message" | "request" | "timeout" | "crash" | "forge" | "call" | "late" | "other"} kind
  * @property {string} event
  * @property {string} name
  * @property {string | null} sender
