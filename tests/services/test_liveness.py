@@ -70,7 +70,9 @@ role W single:
         if held: await S.finish() until answered
 """
 BREAKS_LOCK = LOCKS + "        else: await S.release()\n"
-ANEW = "role W single:\n    every 10 to 20:\n        let t = fresh Token\n        await S.write(t)\n"
+ANEW = (
+    "role W single:\n    every 10 to 20:\n        let t = fresh Token\n        await S.write(t)\n"
+)
 HOARDS = """
 role W single never crashes:
     kept: set Token
@@ -136,7 +138,11 @@ CASES = {
         "eventually p when stable: forall v: V: true leads to v.rang",
         Reachable,
     ),
-    "timers are fair to a loop": (SPINS, "eventually p: forall v: V: true leads to v.rang", Possible),
+    "timers are fair to a loop": (
+        SPINS,
+        "eventually p: forall v: V: true leads to v.rang",
+        Possible,
+    ),
     "time passes for a halted service": (
         TICKS,
         "eventually p when stable without S: forall v: V: true leads to v.rang",

@@ -23,9 +23,16 @@ def assumed(model: Model, claim: Eventuality, *, proved: bool) -> Iterator[str]:
             yield f"assumes that a node which keeps accepting `{name}` gets that request"
         else:
             yield f"assumes that `{name}` gets each answer if it is asked again and again"
+    if model.calls and not proved:
+        yield (
+            "assumes that on a stable network calls take no time, and none is unknown or lands late"
+            if claim.stable
+            else "assumes that an awaited call ends, and that one repeated for ever gets answers"
+        )
     if not claim.stable:
         return
     from accordant.modelcheck.liveness.stable.phases import echoing
+    from accordant.modelcheck.scope import drawn_sorts
 
     yield "assumes a stable network: faults end, messages precede timeouts, timers keep delays"
     yield "a stable network hides livelocks in which two timers always fire together"
@@ -36,7 +43,9 @@ def assumed(model: Model, claim: Eventuality, *, proved: bool) -> Iterator[str]:
     fresh = (v.sort for action in model.actions for v in action.fresh)
     if raised := [sort.name for sort in fresh if sort != model.positions]:
         yield f"sizes bound {_listed(raised)} until it is stable; then steps take the next value"
-    if echoes := sorted(echoing(model)):
+    if drawn := [sort.name for sort in drawn_sorts(model)]:
+        yield f"sizes bound the values of {_listed(drawn)} that are in use when it becomes stable"
+    if echoes := sorted(echoing(model).difference(site.call for site in model.calls)):
         yield f"endless exchanges are sought from at most one older {' or '.join(echoes)}"
 
 
@@ -61,6 +70,9 @@ def why_stalled(model: Model, found: Reachable) -> str:
     if cycle and len(messages) == len(cycle):
         return f"nodes send each other {_listed(messages)} forever, so no time passes"
     (without,) = (claim.without for claim in model.eventualities if claim.name == found.name)
+    sites = [t.event.site for _, t in cycle if t.event and t.event.site.service not in without]
+    if sites and len(sites) + len(messages) == len(cycle):
+        return f"the call in line {sites[0].span.line} is repeated forever, so no time passes"
     reasons = [f"{role.name} need not respond" for role in model.roles if role.name in without]
     if lost := never_resent(model, found, without):
         reasons.append(f"nothing resends {_listed(f'`{name}`' for name in lost)}")

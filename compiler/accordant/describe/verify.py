@@ -445,7 +445,13 @@ def _lasso(model: Model, found: Reachable, endless: Endless) -> doc.Lasso:
     if values:
         what += f" for {', '.join(f'{name} = {value}' for name, value in values.items())}"
     again = f"step {first} repeats" if first == steps else f"steps {first} to {steps} repeat"
-    raised = f", each time with a greater {' and '.join(endless.raised)}" if endless.raised else ""
+    greater = [name for name in endless.raised if model.sort(name).sort in model.orders]
+    kinds = (
+        ("greater", greater),
+        ("new", [name for name in endless.raised if name not in greater]),
+    )
+    raised = " and ".join(f"a {word} {' and '.join(names)}" for word, names in kinds if names)
+    raised = raised and f", each time with {raised}"
     ending = f"{again} forever{raised}"
     if first > steps:
         ending = "the execution can stop here without violating fairness"

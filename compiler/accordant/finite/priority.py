@@ -133,9 +133,19 @@ def event_fields(action: Action) -> tuple[FieldParameters, ...]:
 
 
 def _earlier(model: Model, action: Action) -> tuple[Action, ...]:
-    """Return the earlier handlers of the same event that do not depend on an answer."""
-    earlier = model.actions[: model.actions.index(action)]
-    return tuple(other for other in earlier if same_event(other, action) and not asks(other))
+    """Return the earlier handlers of the same event that do not depend on an answer.
+
+    A fresh value is no answer here: there always is one.
+    """
+    earlier = (
+        one for one in model.actions[: model.actions.index(action)] if same_event(one, action)
+    )
+    if model.draws:
+        earlier = (
+            replace(one, choices=tuple(c for c in one.choices if c.name not in model.draws))
+            for one in earlier
+        )
+    return tuple(other for other in earlier if not asks(other))
 
 
 def event_key(action: Action) -> Hashable:

@@ -58,3 +58,8 @@ class CallSite(Placed, frozen=True):
     delayed: str | None
     lands: str | None
     span: Span
+
+    @property
+    def requests(self) -> tuple[str | None, ...]:
+        """The names of `runs`, `answered`, `unknown`, `delayed` and `lands`."""
+        return self.runs, self.answered, self.unknown, self.delayed, self.lands

@@ -17,7 +17,8 @@ correct and up, and:
   types or the values of the claim's variables. Other sends leave nothing pending.
 
 A lossy message is pending in this sense only within the tail. Nothing is assumed of messages on
-ordered links, of fair requests and answers, or of which timer is the faster one.
+ordered links, of fair requests and answers, or of which timer is the faster one. Nor is anything of
+calls to services: their steps may happen at any time, also on a stable network, or never.
 """
 
 from __future__ import annotations
@@ -144,6 +145,7 @@ class Fairness:
             if message.name not in ordered
         }
         self._timers = {timer.armed: timer for timer in model.timers}
+        self._calls = {name: site.call for site in model.calls for name in site.requests}
         self.symbols = (*self._timers, *self._messages)
         self.lossy = {
             s for s, (message, _) in self._messages.items() if message.name not in reliable
@@ -211,12 +213,15 @@ class Fairness:
         """Why an execution on a stable network could take infinitely many steps at one instant.
 
         If it cannot, time passes, and the network is empty again and again. A step sends finitely
-        many messages, so that is so if no message leads to another of its own kind.
+        many messages, so that is so if no message or call leads to another of its own kind.
         """
         model, causes = self._model, dict[str, set[str]]()
+        calls = {*self._calls.values()}
         for action in self._actions:
-            if isinstance(action.trigger, Received):
-                sent = (effect.name for effect in action.effects if effect.kind == "send")
+            sent = (e.name for e in action.effects if e.kind == "send" or e.name in calls)
+            if isinstance(action.trigger, Requested) and action.trigger.request in self._calls:
+                causes.setdefault(self._calls[action.trigger.request], set()).update(sent)
+            elif isinstance(action.trigger, Received):
                 causes.setdefault(action.trigger.message, set()).update(sent)
                 if _may_wait(action):
                     return f"a handler of `{action.trigger.message}` can wait for ever"
@@ -228,6 +233,8 @@ class Fairness:
         try:
             TopologicalSorter(causes).prepare()
         except CycleError as error:
+            for site in (site for site in model.calls if site.call == error.args[1][0]):
+                return f"the call in line {site.span.line} can be repeated without a delay"
             return f"`{error.args[1][0]}` can lead to another `{error.args[1][0]}`"
         return "Byzantine nodes can send without end" if model.byzantine else ""
 
@@ -357,7 +364,7 @@ class Fairness:
                 gone = conjunction((self._is_correct(sender), self._has_stopped(sender)))
                 guard.append(implication(condition, conjunction((event, negation(gone)))))
         timeout = isinstance(trigger, TimedOut) and trigger.timer not in self._claim.without
-        if timeout or isinstance(trigger, Requested):
+        if timeout or (isinstance(trigger, Requested) and trigger.request not in self._calls):
             guard.append(implication(self._is_correct(action.node), self._quiet))
         return Step(replace(action, guard=conjunction(guard)), step.taken)
 

@@ -179,9 +179,7 @@ def _consumed(model: Model, scenario: Scenario, sort: Sort, further: int) -> int
         )
     if sort not in (places := drawn_sorts(model)):
         return 0
-    hidden = {
-        name for s in model.calls for name in (s.runs, s.answered, s.unknown, s.delayed, s.lands)
-    }
+    hidden = {name for s in model.calls for name in s.requests}
 
     def values(action: Action) -> int:
         answers = (v for choice in action.choices if choice.kind == "ask" for v in choice.variables)

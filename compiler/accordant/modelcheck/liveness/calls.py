@@ -45,8 +45,7 @@ def call_step(model: Model, action: Action) -> CallStep | None:
     """Return what an action does to a call that a task awaits, if anything."""
     request = action.trigger.request if isinstance(action.trigger, Requested) else None
     for site in model.calls if request else ():
-        names = (site.runs, site.answered, site.unknown, site.delayed)
-        if request in names:
+        if request in (names := site.requests[:-1]):
             outcome = (*OUTCOMES, "delayed")[names.index(request)]
             parts = (part for term in action.unfolded(action.guard) for part in subterms(term))
             tests = (_tested(part, site.label) for part in parts)

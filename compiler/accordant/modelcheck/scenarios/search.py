@@ -37,6 +37,7 @@ from accordant.model.system import (
     GivenStep,
     Model,
     OpenSteps,
+    Requested,
     Scenario,
     Started,
     TimedOut,
@@ -60,6 +61,15 @@ The second number is that of counters. With them states grow fastest.
 """
 
 _LATE = "out of time"
+
+_NO_CALL = (
+    "no such call is awaited that has neither run nor been delayed",
+    "no such call is awaited that has run",
+    "no such call is awaited",
+    "no such call is awaited that has neither run nor been delayed",
+    "no such call is delayed",
+)
+"""Why one of the `CallSite.requests` is not enabled."""
 
 _AGAIN = 5_000
 """Stages that the evaluator visits in each instance but the first."""
@@ -423,6 +433,16 @@ def _condition(model: Model, action: Action, false: Term) -> str:
     if any(symbol.kind == "sent" for symbol in symbols_of(false)):
         return "no such message was sent"
     span = dict(action.conditions).get(false)
+    drawn = (v for choice in action.choices if choice.name in model.draws for v in choice.variables)
+    if span is None and not free_variables(false).isdisjoint(drawn):
+        return "the value is not fresh"
+    request = action.trigger.request if isinstance(action.trigger, Requested) else None
+    for site in model.calls if request and false not in conjuncts(action.above) else ():
+        if request in site.requests:  # nothing that the spec writes can refuse these
+            return _NO_CALL[site.requests.index(request)]
+    awaits = (s.result for s in symbols_of(false) if s.result in model.enums)
+    if any(site.label in model.enums[sort] for sort in awaits for site in model.calls):
+        return "the handler's task is still running"
     if (
         span is None
         and isinstance(action.trigger, TimedOut)
