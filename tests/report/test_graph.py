@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
-from accordant.document.proofs import Goal, Node
+from accordant.document.proofs import Node, Obligation
 from accordant.report.html.document import Document, GraphNode, NextStep, Part
 from accordant.report.html.proof import graph_of
 from accordant.report.html.write import html
@@ -68,7 +68,8 @@ def test_the_assertions_of_a_handler_share_a_node():
 
     data = SimpleNamespace(
         failure=None,
-        obligations=[Goal("assertion", name, "N.on_go", 0.0) for name in "ab"],
+        actions=[],
+        obligations=[Obligation("assertion", name, "N.on_go", 0.0, "proved") for name in "ab"],
         graph=[
             claim("safe", "safety", "blocked", ["a", "b"]),
             claim("a", "assertion", "proved", ["lemma"]),

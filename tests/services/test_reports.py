@@ -133,10 +133,11 @@ def test_an_unknown_outcome_says_what_became_of_the_call():
         (1, None),
         (0, 2, "→ unknown, and it may still run"),
     ]
-    assert calls("a delayed", "a lands", "a unknown") == [
+    assert calls("a delayed", "a lands", "a unknown") == [(0, 1, 2, "→ unknown, although it ran")]
+    assert calls("a delayed", "a crash", "a lands") == [
         (0, "is delayed"),
-        (1, ", called by a in line 19 (step 1)"),
-        (2, "→ unknown, although it ran in step 2"),
+        (1, None),
+        (2, ", called by a in line 19 (step 1)"),
     ]
 
 
@@ -154,7 +155,7 @@ scenario retried:
     )
     model = compile_file(path).model
     found = decide(model, model.scenarios[0], 60).verdict
-    assert not list(needed(model, replace(found, name="never_done"), {n: n for n in range(5)}))
+    assert not list(needed(model, replace(found, name="never_done")))
 
 
 def test_an_answer_with_an_output_keeps_its_place():

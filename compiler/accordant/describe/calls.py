@@ -51,7 +51,10 @@ class CallEvent:
 
 @dataclass(frozen=True, slots=True)
 class Moment:
-    """A step of a `node`, or of time if that is None. A `quiet` one changes nothing but a task."""
+    """A step of a `node`, or of time if that is None. A `quiet` one changes nothing but a task.
+
+    One that `crashes` ends the node's tasks, as an upgrade also does.
+    """
 
     node: str | None
     event: CallEvent | None = None
@@ -116,10 +119,10 @@ def folded(
 
     An outcome joins the step in which its call ran if it follows at once. If it is quiet, steps of
     other nodes may lie between: they commute with it, so the order shown is a real one too. A delay
-    joins the unknown outcome, unless the call lands before that. Calls refer to steps by their
+    joins the unknown outcome, or the effect if that comes first. Calls refer to steps by their
     numbers in the report, unless the numbers of the moments are `given`.
     """
-    entries: dict[int, Entry] = {}  # by their first steps, in the order of the report
+    entries: dict[int, Entry] = {}  # by a step of each, in the order of the report
     waiting: dict[object, tuple[int, Call]] = {}  # by task: the last step of its call
     flying: dict[object, tuple[object, int, Call]] = {}  # by delayed call: its task and step
     for index, moment in enumerate(moments):
@@ -136,6 +139,10 @@ def folded(
                 call = replace(first, outcome="late", effect="now", result=call.result, since=at)
                 if waiting.get(task) == (at, first):
                     waiting[task] = index, call
+                    if not any(at < cut <= index for cut in cuts):  # it is slow, but not late
+                        waiting[task] = index, (call := replace(call, outcome="runs", since=None))
+                        entries[index] = Entry((*entries.pop(at).steps, index), call)
+                        continue
         elif event.kind in ("runs", "delayed"):
             waiting[task] = index, call
             if event.kind == "delayed":
@@ -154,7 +161,9 @@ def folded(
                     entries[at] = Entry((at, index), call)
                     continue
             elif first.outcome == "runs" and together and (moves or next(reversed(entries)) == at):
-                entries[at] = Entry((at, index), replace(call, effect="now", since=None))
+                entries[at] = Entry(
+                    (*entries[at].steps, index), replace(call, effect="now", since=None)
+                )
                 continue
         elif event.kind == "unknown":
             call = replace(call, effect="never")

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from itertools import islice
 
 from accordant.describe.calls import part_of
+from accordant.describe.executions import shown_steps
 from accordant.finite.priority import event_fields
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
@@ -15,24 +16,25 @@ from accordant.modelcheck.replay import take, violations
 from accordant.verdict import Reachable, Step, Trace
 
 _NOTES = {
-    "lands": "this execution needs the late effect in step {}. A call that was given up can still "
+    "late": "this execution needs the late effect in step {}. A call that was given up can still "
     "run, even after later calls. Make the operation conditional, so that a late one does no harm.",
     "unknown": "this execution needs the unknown outcome in step {}. Such a call may have run, may "
     "run later, or may never run, and the code must be right in each case.",
 }
 
 
-def needed(model: Model, found: Reachable, numbers: Mapping[int, int]) -> Iterator[str]:
+def needed(model: Model, found: Reachable) -> Iterator[str]:
     """Yield a note on the outcome without which a counterexample to safety is none.
 
     The execution is replayed with calls that run at once, and that are also answered.
     """
     kinds = [(part_of(model, step.action) or (None, ""))[1] for step in found.trace.steps]
-    if not _NOTES.keys() & kinds or _violates(model, found, answer=True):
+    if {"lands", "unknown"}.isdisjoint(kinds) or _violates(model, found, answer=True):
         return
     late = "lands" in kinds and not _violates(model, found, answer=False)
-    kind = "lands" if late else "unknown"
-    if steps := [str(numbers[n]) for n, one in enumerate(kinds, 1) if one == kind]:
+    kind = "late" if late else "unknown"
+    shown = enumerate(shown_steps(model, found.trace, found), 1)
+    if steps := [str(number) for number, one in shown if one.call and one.call.outcome == kind]:
         yield _NOTES[kind].format(" or ".join(steps))
 
 

@@ -219,7 +219,7 @@ def _transcript(
             step.sender
         )
         changes = (f"{one.place} = {one.after}" for one in step.changes if not one.implied)
-        position = numbers[0] if numbers[0] > position else numbers[-1]
+        position = next((number for number in numbers if number > position), position)
         lines = [
             ", ".join((text, *step.choices)) + " (duplicate)" * step.duplicate,
             *changes,

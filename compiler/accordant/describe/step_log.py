@@ -17,6 +17,7 @@ from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Effects, Link, Message, Module, NodeId, Role, links
 from accordant_runtime.integers import show
 from accordant_runtime.membership import by_role, nodes
+from accordant_runtime.simulation.mixed import mixture_of
 from accordant_runtime.simulation.observer import Observer
 from accordant_runtime.step import (
     Crash,
@@ -72,6 +73,8 @@ class StepLog(Observer):
         self._roles = nodes(module, cluster)
         self._services = {self._members[name][0]: name for name in services(module)}
         self._hides, self._draws = Calls(module).hides, draws(module)
+        controls = mixture.controls if (mixture := mixture_of(module)) else {}
+        self._upgrades = {class_ for class_, (_, kind) in controls.items() if kind != "stop"}
         self._code = dict(code)
         self._now: dict[NodeId, dict[str, str]] = {}
         self._initial: dict[str, str] = {}
@@ -96,7 +99,8 @@ class StepLog(Observer):
             quiet = not own.records and all(change.implied for change in own.changes)
             quiet &= getattr(step, "now", None) is None  # ticks are not among the steps
             event = self._event(step, effects or ())
-            self._moments.append(calls.Moment(own.node, event, quiet, isinstance(step, Crash)))
+            ends = isinstance(step, Crash) or type(getattr(step, "request", None)) in self._upgrades
+            self._moments.append(calls.Moment(own.node, event, quiet, ends))
         self._index += 1
         return False
 

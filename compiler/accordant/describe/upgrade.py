@@ -13,6 +13,7 @@ from accordant.describe.common import place as _place
 from accordant.describe.executions import shown_steps, step_numbers, trace_data
 from accordant.describe.histories import history_lines
 from accordant.diagnostics import Span
+from accordant.document.common import Call
 from accordant.document.proofs import UpgradeExecution
 from accordant.model.system import Action, Model, Requested
 from accordant.report.text.calls import call_arrow
@@ -181,7 +182,9 @@ def _text(data: UpgradeExecution, where: list[str], history: Iterable[str]) -> s
     width = len(str(len(data.steps)))
     for number, step in enumerate(data.steps, 1):
         place, changed = step.place, step.changed
-        at = "" if place is None or step.call else f"  [{place.file}:{place.line}]"
+        at = (
+            "" if place is None or isinstance(step.call, Call) else f"  [{place.file}:{place.line}]"
+        )
         lines.append(f"  {number:>{width}}. {step_text(step)}{at}")
         effects = [
             f"{name} = {value}"
@@ -191,7 +194,7 @@ def _text(data: UpgradeExecution, where: list[str], history: Iterable[str]) -> s
         lines += [" " * (width + 6) + effect for effect in (*effects, *changed.records)]
         crash, text = step.event.startswith("crash"), step.event.removeprefix("on ")
         plain = Event("crash" if crash else "event", step.node, text, step.sender)
-        events.append(call_arrow(step.call) if step.call else plain)
+        events.append(call_arrow(step.call) if isinstance(step.call, Call) else plain)
     involved = {node for event in events for node in (event.node, event.sender)}
     nodes = [n for n in dict.fromkeys((*data.versions, *(e.node for e in events))) if n in involved]
     return "\n".join((*lines, *history, "", diagram(nodes, events)))

@@ -319,10 +319,9 @@ def _property(model: Model, result: PropertyResult) -> doc.Property:
 
 
 def _needs(model: Model, found: Reachable) -> Iterator[str]:
-    from accordant.describe.executions import step_numbers
     from accordant.describe.outcomes import needed
 
-    return needed(model, found, step_numbers(model, found))
+    return needed(model, found)
 
 
 def _alternative(model: Model, first: Reachable, other: Reachable) -> doc.Alternative:

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Final
 
-from accordant.document.common import Action, Diagnostic, Execution, Finding, Located
+from accordant.document.common import Action, Call, Diagnostic, Execution, Finding, Located
 from accordant.document.proofs import (
     Fact,
     Inference,
@@ -71,7 +71,10 @@ def steps_of(actions: list[Action], execution: Execution) -> tuple[Located, ...]
     """Return the steps of an execution, each with the place of its handler."""
     places = {action.name: action.place for action in actions}
     return tuple(
-        Located(event_text(step), step.call.place if step.call else places.get(step.action))
+        Located(
+            event_text(step),
+            step.call.place if isinstance(step.call, Call) else places.get(step.action),
+        )
         for step in execution.steps
     )
 

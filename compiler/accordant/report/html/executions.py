@@ -109,7 +109,7 @@ def _step(
         up=_up(data),
         duplicate=data.duplicate_of is not None,
     )
-    return with_call(step, data.call) if data.call else step
+    return with_call(step, data.call) if isinstance(data.call, common.Call) else step
 
 
 def with_call(step: Step, call: common.Call) -> Step:
