@@ -32,7 +32,7 @@ from accordant.model.calls import Task as Task
 from accordant.model.clocks import ClockLayout as ClockLayout
 from accordant.model.clocks import Ticked as Ticked
 from accordant.model.clocks import TimerLayout as TimerLayout
-from accordant.model.layout import Flat, RoleLayout, SignatureLayout
+from accordant.model.layout import Flat, RoleLayout, SignatureLayout, leaves
 from accordant.model.links import LinkLayout as LinkLayout
 from accordant.model.objects import Stage
 from accordant.model.scenarios import GivenField as GivenField
@@ -558,7 +558,7 @@ class Model(Struct, frozen=True):
     linearizabilities: tuple[Linearizability, ...] = ()
     on_demand: tuple[tuple[str, Span], ...] = ()  # the claims that are left out
     imports: Imports = Imports()
-    questions: tuple[tuple[str, Span], ...] = ()  # the declarations of `ask`
+    questions: tuple[tuple[str, Span], ...] = ()  # the declarations of `ask`, and the `draws`
     services: tuple[str, ...] = ()  # among the roles
     tasks: tuple[Task, ...] = ()
     calls: tuple[CallSite, ...] = ()
@@ -572,6 +572,25 @@ class Model(Struct, frozen=True):
             *(span for span in constants if span is not None),
             *(span for action in self.actions for span in action.assumed),
         )
+
+    @property
+    def call_sort(self) -> Sort | None:
+        """`Call`, whose values tell equal delayed calls apart; None if no call can be delayed."""
+        late = {site.lands for site in self.calls}
+        return next((leaves(r.fields[0].shape)[0] for r in self.requests if r.name in late), None)
+
+    def resumes(self, action: Action) -> Task | None:
+        """Return the task that an action continues after an `await`, if it does."""
+        for task in (task for task in self.tasks if task.role == action.role):
+            sites = (c for c in self.calls if (c.role, c.task) == (task.role, task.name))
+            match action.trigger:
+                case TimedOut(timer=name) if name in self.enums[Sort(f"{task.role}.{task.name}")]:
+                    return task
+                case Requested(request=name) if any(name in (c.answered, c.unknown) for c in sites):
+                    return task
+                case _:
+                    pass
+        return None
 
     @property
     def with_marks(self) -> Model:

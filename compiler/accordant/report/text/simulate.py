@@ -105,6 +105,9 @@ def _unchecked(run: Simulation | ModelBasedTest) -> Iterator[str]:
 def _numbered(listing: Listing | None) -> Iterator[str]:
     if listing is not None:
         yield from (f"       {line}" for line in listing.start)
+        if listing.transcript is not None:
+            yield from (f"    {line}" for line in listing.transcript)
+            return
         yield from (f"  {number:3}. {line}" for number, line in enumerate(listing.steps, 1))
     if listing is not None and listing.stable is not None:
         yield f"       the network becomes stable{'; the first steps:' * bool(listing.stable)}"
