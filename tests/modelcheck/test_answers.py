@@ -107,6 +107,12 @@ def test_a_fair_request_is_accepted_for_some_answer(clauses):
     assert status(one + one.replace("ask", "not ask"), f"{clauses} with fair Go") == "holds"
 
 
+@pytest.mark.parametrize("test", ["< limit + 100", "- 100 < limit", "< 3 * limit", "// 3 < limit"])
+def test_an_answer_beyond_every_literal_can_keep_the_goal_away(test):
+    poll = f"on timeout poll:\n    if ask amount() {test}: done := true\n    arm poll\n"
+    assert status(f"limit: int = 50\n{START}{poll}") == "refuted"
+
+
 def test_an_instance_that_is_too_small_to_become_stable_decides_nothing():
     handlers = """on start:
     view := view.next.next

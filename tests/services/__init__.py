@@ -1,0 +1,1 @@
+"""Services and tasks, through every engine."""

@@ -35,6 +35,7 @@ from accordant.model.term import (
     INT,
     Apply,
     Arithmetic,
+    AtMost,
     Equal,
     Number,
     Operation,
@@ -45,7 +46,9 @@ from accordant.model.term import (
     calculate,
     children,
     free_among,
+    free_variables,
     subterms,
+    symbols_of,
 )
 
 OTHER: Final = math.inf
@@ -199,14 +202,32 @@ def integer_range(
     """Return the integers within `radius` of zero and of the model's constants, ascending.
 
     The constants are its literals and parameters, since behaviour changes near them. The literal 1
-    is left out: it is mostly an increment. The constants of `further` terms count as well.
+    is left out: it is mostly an increment. The constants of `further` terms count as well, and so
+    do the values at which a test of an input such as `amount < limit + 100` can change.
     """
     centres = {0}
     for term in (*_terms(model), *further):
         centres.update(_constants(term, parameters))
+    literals = tuple(centres)
+    for operator, k in {*_applied_to_inputs(model)} if model.clocks is None else ():
+        moved = ((c + k, c - k) if operator in "+-" else (c * k,) for c in literals)
+        centres.update(*moved)
     if model.clocks is not None and model.clocks.within:  # ages are in the units of exact clocks
         centres = {c if c % model.clocks.units else c // model.clocks.units for c in centres}
     return tuple(sorted({c + d for c in centres for d in range(-radius, radius + 1)}))
+
+
+def _applied_to_inputs(model: Model) -> Iterator[tuple[str, int]]:
+    """Yield the operators and constants in the comparisons of an input with the state."""
+    for action in model.actions:
+        given = set(inputs(action))
+        terms = action.unfolded(action.guard, *(u.value for u in action.updates)) if given else ()
+        for test in (p for term in terms for p in subterms(term) if type(p) in (AtMost, Equal)):
+            if given & free_variables(test) and any(s.mutable for s in symbols_of(test)):
+                for part in (p for p in subterms(test) if type(p) is Arithmetic):
+                    k = _constant(part.right, {}) or _constant(part.left, {}) or 0
+                    if abs(k) > 1 and part.operator != "%":
+                        yield part.operator, k
 
 
 def thresholds(model: Model) -> set[int]:
