@@ -34,13 +34,15 @@ class Site:
     """An `await` of an operation: an entry of the table `CALLS`, with the classes of its events.
 
     Its `label` is `S.f`, or `S.f_2` for the role's second one. The task has so many `keys` after
-    `by`. `delayed` and `lands` are None if the operation has no effect.
+    `by`. `picks` is whether the operation has a `pick`. `delayed` and `lands` are None if it has no
+    effect.
     """
 
     role: str
     task: str
     label: str
     keys: int
+    picks: bool
     service: str
     operation: str
     call: Any
@@ -126,6 +128,11 @@ class Calls:
             return None
         values = fields(output)
         return Call(site, node, values[: site.keys], values[site.keys :])
+
+    def picks(self, class_: type) -> bool:
+        """Whether the requests of a class run an operation that has a `pick`."""
+        site, kind = self.requests.get(class_, (None, ""))
+        return site is not None and site.picks and kind in ("runs", "lands")
 
     def hides(self, class_: type) -> bool:
         """Whether the requests or outputs of a class are the driver's."""

@@ -15,6 +15,7 @@ from accordant_runtime.contract import (
     Role,
     Write,
 )
+from accordant_runtime.step import steerable
 from accordant_runtime.types import by_argument
 
 Store: TypeAlias = dict[tuple[str, tuple[object, ...]], Write]
@@ -79,7 +80,7 @@ class Node:
     ) -> None:
         self.id = id
         self.role = role
-        self._class = module.ROLES[role]
+        self._class = steerable(module.ROLES[role])
         self._cluster = cluster
         self._constants = by_argument(self._class, constants)
         self.store: Store = {}

@@ -162,7 +162,7 @@ def encode_step(codec: Codec, step: Entry) -> Json:
             }
         case Request(node=node, request=request):
             plain = {"step": "request", "node": node, "request": codec.encode_message(request)}
-            data = _encode_call(codec, step) or plain
+            data = (_encode_call(codec, step) or plain) | ({"pick": step.pick} if step.pick else {})
         case Timeout(node=node, timer=timer):
             data = {"step": "timeout", "node": node, "timer": codec.encode_message(timer)}
         case Start(node=node):
@@ -371,7 +371,9 @@ def decode_handled(
             return Deliver(node, data["from"], message, answers, now)
         case "request":
             request = codec.decode_message(module.REQUESTS, data.get("request"))
-            return Request(node, request, answers, now)
+            if type(pick := data.get("pick", 0)) is not int or pick < 0:
+                raise ScheduleError("`pick` is a number, 0 or more")
+            return Request(node, request, answers, now, pick)
         case "timeout":
             timers = {
                 timer: class_

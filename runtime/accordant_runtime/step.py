@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import re
 import traceback
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, Literal, TypeAlias, Union, assert_never
 
@@ -35,12 +36,13 @@ class Deliver:
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """A client asks `node`."""
+    """A client asks `node`, or a driver does. `pick` steers a service's picks; see `Picking`."""
 
     node: NodeId
     request: Message
     answers: AnswerPairs = ()
     now: int | None = field(default=None, repr=False)
+    pick: int = field(default=0, repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,6 +118,29 @@ Entry: TypeAlias = Union[Step, Tick]
 """What a schedule consists of: the steps of nodes, and in a module with clocks, ticks."""
 
 
+PICKS: Final = 12
+"""How many values of `Request.pick` are tried."""
+
+
+class Picking:
+    """A mixin for a service's class, whose `pick`s may take any candidate and not only the first.
+
+    A service stands for something real, such as a bank that pays or declines, so its choices are
+    part of a run. The step's number is read as one digit for each `pick`.
+    """
+
+    _number = 0  # no name of a spec begins with an underscore
+
+    def _pick(self, choices: Sequence[object]) -> object:
+        self._number, index = divmod(self._number, len(choices))
+        return choices[index]
+
+
+def steerable(role: Any) -> Any:
+    """Return the class of a role, with `Picking` if it is a service that picks."""
+    return type(role.__name__, (Picking, role), {}) if hasattr(role, "_pick") else role
+
+
 def call(code: Role, step: Handled, answers: Answers) -> Effects | None:
     """Have `code` take `step` with `answers`; return what it returns."""
     clock: dict[str, Any] = {} if step.now is None else {"now": step.now}
@@ -123,6 +148,8 @@ def call(code: Role, step: Handled, answers: Answers) -> Effects | None:
         case Deliver(sender=sender, message=message):
             return code.deliver(message, sender, answers, **clock)
         case Request(request=request):
+            if isinstance(code, Picking):
+                code._number = step.pick
             return code.request(request, answers, **clock)
         case Timeout(timer=timer):
             return code.timeout(timer, answers, **clock)

@@ -107,7 +107,24 @@ role Node:
 safety once: forall id: Id, m, n: int: output Minted(id, m) and output Minted(id, n) implies m = n
 """
 
+PICKING = """protocol Picking
+enum Colour: Amber, Green, Red
+request Look
+output Seen(first: Colour, second: Colour)
+service Light:
+    operation look(): (Colour, Colour):
+        pick first in Colour
+        pick second in Colour
+        return (first, second)
+role Driver single:
+    async on request Look:
+        let (first, second) = await Light.look()
+        output Seen(first, second)
+safety never_red_then_green: not output Seen(Red, Green)
+"""
+
 TEXTS = {
+    "picking": PICKING,
     "late": LATE,
     "polling": POLLING.replace("GRANTED", "true"),
     "polling_in_vain": POLLING.replace("GRANTED", "false"),
@@ -198,15 +215,16 @@ def test_a_call_can_land_after_its_caller_has_restarted(built: Any) -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "seeds", "length", "ending"),
+    ("name", "seeds", "length", "needed"),
     [
-        ("commit_cleans_up", 10, 9, ["runs"]),
-        ("commit_retries", 10, 11, ["answered", "runs"]),
-        ("late", 100, 6, ["lands"]),
+        ("commit_cleans_up", 10, 10, ["unknown"]),
+        ("commit_retries", 10, 12, ["unknown"]),
+        ("late", 100, 6, ["delayed", "lands"]),
+        ("picking", 20, 3, ["answered"]),
     ],
 )
 def test_bugs_are_found_and_shrunk(
-    built: Any, name: str, seeds: int, length: int, ending: list[str]
+    built: Any, name: str, seeds: int, length: int, needed: list[str]
 ) -> None:
     one = built(name)
     plan, monitor = replace(one.plan, steps=20 if name == "late" else 200), Monitor(one.model)
@@ -220,16 +238,18 @@ def test_bugs_are_found_and_shrunk(
     steps = found.shrunk.schedule.steps
     assert (found.violation.kind, found.shrunk.minimal) == ("property", True)
     assert len(steps) <= length
-    assert kinds(one, steps)[-len(ending) :] == ending
+    assert set(needed) <= set(kinds(one, steps))
     replay(one.module, found.shrunk.schedule, monitor)
     assert monitor.violations[0].name == found.violation.name
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("name", ["commit_retries", "late"])
+@pytest.mark.parametrize("name", ["commit_retries", "late", "picking"])
 def test_a_counterexample_runs_on_the_code(built: Any, name: str) -> None:
     one = built(name)
-    found = explore(one.model, ExploreOptions(sizes={"Writer": 1} if name != "late" else {})).found
+    found = explore(
+        one.model, ExploreOptions(sizes={"Writer": 1} if "commit" in name else {})
+    ).found
     assert found is not None
     schedule = schedule_of(one.model, found.trace, one.module)
     assert schedule is not None

@@ -11,6 +11,7 @@ from accordant.emit.scopes import Names, events
 from accordant.emit.text import WIDTH, literal
 from accordant.emit.wrap import wrap
 from accordant.typecheck import checked
+from accordant.typecheck.walk import all_statements
 
 _ORDERS = {
     "at most once": "each send is delivered at most once",
@@ -96,7 +97,7 @@ def tables(protocol: checked.Protocol, names: Names) -> list[str]:
         pairs = (f"{literal(s)}: [{', '.join(map(literal, called[s]))}]" for s in services)
         lines += table("SERVICES", "Mapping[str, list[str]]", f"{{{', '.join(pairs)}}}")
     if protocol.calls:
-        pairs = (f"{literal(call.call)}: {_site(call, names)}" for call in protocol.calls)
+        pairs = (f"{literal(call.call)}: {_site(protocol, call, names)}" for call in protocol.calls)
         lines += table("CALLS", "Mapping[str, Mapping[str, object]]", f"{{{', '.join(pairs)}}}")
     if draws := [question for question in protocol.questions if question.fresh]:
         pairs = (f"{literal(q.name)}: {literal(str(q.result))}" for q in draws)
@@ -106,10 +107,17 @@ def tables(protocol: checked.Protocol, names: Names) -> list[str]:
     return lines
 
 
-def _site(call: checked.CallSite, names: Names) -> str:
+def _site(protocol: checked.Protocol, call: checked.CallSite, names: Names) -> str:
     """Return an entry of the table `CALLS`."""
     texts = "role", "task", "label", "service", "operation"
     entry = {key: literal(getattr(call, key)) for key in texts}
-    entry["keys"] = str(call.keys)
+    handlers = (handler for role in protocol.roles for handler in role.handlers)
+    runs = (
+        h
+        for h in handlers
+        if isinstance(e := h.event, checked.RequestEvent) and e.request.name == call.runs
+    )
+    picks = any(isinstance(one, checked.PickFrom) for h in runs for one in all_statements(h.body))
+    entry |= {"keys": str(call.keys), "picks": str(picks)}
     entry |= {kind: names.module["signature", name] for kind, name in events(call).items()}
     return f"{{{', '.join(f'{literal(key)}: {value}' for key, value in entry.items())}}}"

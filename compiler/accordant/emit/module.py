@@ -51,7 +51,7 @@ _IMPORTS = {
     "warnings": (),
 }
 _PRIVATE_IMPORTS = {
-    "collections.abc": ("Callable",),
+    "collections.abc": ("Callable", "Sequence"),
     "dataclasses": ("field",),
     "typing": ("TypeVar", "no_type_check"),
     "warnings": ("warn",),
@@ -422,7 +422,7 @@ class ModuleWriter:
             for one in (declared[name] for name in names):
                 lines += self.signature(self.names.signature(one), one, "event")
         for kind, some in self.interface().items() if sections else ():
-            lines += _union(kind, [*map(self.names.signature, some)])[kind == "Output" :]
+            lines += _union(kind, [*map(self.names.signature, some)])
         return lines
 
     def signature(

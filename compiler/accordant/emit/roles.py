@@ -63,7 +63,12 @@ class RoleWriter:
             lines += ["", *method()]
         for handler in self.role.handlers:
             lines += ["", *self.handlers.write(handler)]
-        return lines + methods(self.handlers)
+        lines += methods(self.handlers)
+        if any("self._pick(" in line for line in lines):
+            lines += ["", "    def _pick(self, choices: _Sequence[_V]) -> _V:"]
+            lines += docstring("Return what a `pick` takes. The simulator tries others.", " " * 8)
+            lines += ["        return choices[0]"]
+        return lines
 
     # --- state ---
 

@@ -41,6 +41,7 @@ class Names:
     members of each enum; `fields` the fields of each message, record and so on, by its class;
     `nodes` the attributes and methods of each role class; `cases` the classes of unions' cases.
     `buffers` has, by role and name, the attributes of each list variable that code appends to.
+    `services` are the names of the roles that are services.
     """
 
     module: Scope
@@ -51,6 +52,7 @@ class Names:
     nodes: dict[str, Scope]
     cases: dict[RecordType, str] = dataclasses.field(default_factory=dict)
     buffers: dict[tuple[str, str], Buffer] = dataclasses.field(default_factory=dict)
+    services: frozenset[str] = frozenset()
 
     def buffer(self, variable: checked.Variable) -> Buffer | None:
         """Return the attributes of a list variable that code appends to; None for any other."""
@@ -247,7 +249,8 @@ def build_names(protocol: checked.Protocol) -> Names:
         # It becomes a property, which would hide a global name in the class's body.
         if (name := nodes[role.type.name]["variable", variable]) not in globals_
     }
-    return Names(module, identities, cluster, members, fields, nodes, cases, buffers)
+    services = frozenset(role.type.name for role in protocol.roles if role.service)
+    return Names(module, identities, cluster, members, fields, nodes, cases, buffers, services)
 
 
 def renamed(protocol: checked.Protocol) -> list[tuple[str, str, str]]:

@@ -554,7 +554,8 @@ class Body(Conditions):
         self.lines.add(f"{choices} = {domain}")
         self.lines.guard(f"not {choices}")
         if self.is_used_beyond(statement):
-            chosen = f"{choices}[0]"
+            varies = self.expressions.role.name in self.names.services
+            chosen = f"self._pick({choices})" if varies else f"{choices}[0]"
             if statement.parts is None:
                 self.lines.add(f"{name} = {chosen}")
             else:

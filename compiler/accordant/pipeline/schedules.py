@@ -21,6 +21,7 @@ from accordant_runtime.schedule import Schedule, encode_step, loads
 from accordant_runtime.shared import SHARED, shared_constants
 from accordant_runtime.simulation.record import steps_of
 from accordant_runtime.simulation.replay import ReplayError, replay
+from accordant_runtime.step import PICKS
 from msgspec.structs import replace
 
 from accordant.conformance.actions import field_shape, flat_shape
@@ -64,6 +65,9 @@ from accordant.verdict import Step, Trace
 
 Json = Any
 
+_TRIES = 200
+"""How many combinations of the picks of services are tried."""
+
 
 class _DifferentChoice(Exception):
     """The code chooses another value than the model, and this naming does not bridge that."""
@@ -73,13 +77,21 @@ def schedule_of(model: Model, trace: Trace, module: Module) -> Schedule | None:
     """Return `trace` as a schedule that `module` can run. It ends where an `assert` fails.
 
     None if the code never makes the choices of this execution: it picks the least value it
-    can make, the model any.
+    can make, the model any. The picks of services are found by backtracking.
     """
     for naming in _namings(model, trace.states[0]):
-        try:
-            return _Converter(model, trace, module, naming).convert()
-        except _DifferentChoice:
-            continue
+        picks: list[int] = []
+        for _ in range(_TRIES):
+            converter = _Converter(model, trace, module, naming)
+            try:
+                return converter.convert(picks)
+            except _DifferentChoice:
+                picks = converter.picks
+            while picks and picks[-1] == PICKS - 1:
+                picks.pop()
+            if not picks:
+                break
+            picks[-1] += 1
     return None
 
 
@@ -144,6 +156,7 @@ class _Converter:
         self.trace = trace
         self.module = module
         self.codec = Codec(module)
+        self.picks: list[int] = []  # of the steps so far in which a service picks
         self.ordered = [sort for sort in model.orders if sort != model.positions]
         self.sets = {d.sort: d for d in model.sorts_of(SetSort)}
         self.lists = {d.sort: d for d in model.sorts_of(ListSort)}
@@ -193,7 +206,7 @@ class _Converter:
             elif (entries := self.maps.get(sort)) is not None:
                 yield from self._inside((*leaves(entries.key), *entries.value_sorts))
 
-    def convert(self) -> Schedule:
+    def convert(self, picks: Sequence[int]) -> Schedule:
         steps: list[Json] = []
         skipped: set[int] = set()  # the code ignores these, and so does the model
         schedule = self._schedule(steps)
@@ -207,6 +220,12 @@ class _Converter:
                 schedule = self._schedule(steps)
                 continue
             steps.extend(self._step(self._with_earlier_answers(step, before)))
+            asked = (
+                self.module.REQUESTS[trigger.request] if isinstance(trigger, Requested) else None
+            )
+            if asked is not None and self.codec.types.calls.picks(asked):
+                self.picks.append(next(iter(picks[len(self.picks) :]), 0))
+                steps[-1]["pick"] = self.picks[-1]
             schedule = self._schedule(steps)
             try:
                 result = replay(self.module, schedule)

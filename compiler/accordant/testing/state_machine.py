@@ -40,6 +40,7 @@ from accordant_runtime.simulation.clocks import Thresholds
 from accordant_runtime.simulation.open_calls import Fresh
 from accordant_runtime.simulation.replay import Player, Unanswered
 from accordant_runtime.step import (
+    PICKS,
     Crash,
     Deliver,
     Entry,
@@ -302,7 +303,9 @@ class ProtocolMachine(RuleBasedStateMachine):
             steps = calls.possible(self.fresh("Call"))
             usual = [step for step in steps if calls.kind(step) in ("runs", "answered")]
             if steps := steps if choice % 2 else usual or steps:
-                self.take(steps[choice // 2 % len(steps)], data)
+                rest, index = divmod(choice // 2, len(steps))
+                pick = rest % PICKS if calls.tables.picks(type(steps[index].request)) else 0
+                self.take(replace(steps[index], pick=pick), data)
 
     @precondition(lambda self: bool(self.choices.mortal))
     @rule(choice=CHOICES)

@@ -20,7 +20,7 @@ from accordant_runtime.node import Node
 from accordant_runtime.simulation.faults import Faults
 from accordant_runtime.simulation.open_calls import Fresh
 from accordant_runtime.simulation.world import CALL, VirtualWorld
-from accordant_runtime.step import Request
+from accordant_runtime.step import PICKS, Request
 
 COUNTS: Final = ("unknown outcomes", "lost answers", "late effects", "calls never run")
 """The kinds of faults in `Run.faults` that only calls have."""
@@ -132,11 +132,12 @@ class Calling:
                 self._world.schedule(self._world.now + self._wait(), CALL, node, flight, stage)
                 return None
             coming, flight.coming = flight.coming, False
+            pick = self._random.randrange(PICKS) if call.site.picks else 0
             if coming and flight.identity is not None:
                 self._count("late effects")
-                return Request(node.id, call.lands(flight.identity))
+                return Request(node.id, call.lands(flight.identity), pick=pick)
             self._running = flight if coming else None
-            return Request(node.id, call.runs()) if coming else None
+            return Request(node.id, call.runs(), pick=pick) if coming else None
         if not self.awaits(flight):
             return None
         if stage == "answered":

@@ -106,9 +106,9 @@ class OpenCalls:
         state = {"lands": "is delayed", "unknown": "is awaited", "answered": "has this answer"}
         return f"no such call of {site.service}.{site.operation} {state.get(kind, 'is open')}"
 
-    def alike(self, step: Request) -> Request | None:
+    def alike(self, step: Entry) -> Request | None:
         """Return `step` for another call at its site, if one can take it."""
-        if self.kind(step) is not None:
+        if isinstance(step, Request) and self.kind(step) is not None:
             for other in self.possible(_identity(step)):
                 if (other.node, type(other.request)) == (step.node, type(step.request)):
                     return replace(step, request=other.request)

@@ -153,7 +153,7 @@ def replay(
         if not isinstance(step, Tick):
             step = player.stamped(adapted(step) if adapt else step, always=skip_impossible)
         reason = player.obstacle(step)
-        if reason is not None and adapt and (other := player.alike(step)) is not None:
+        if reason and adapt and (other := player.alike(step) or player.calls.alike(step)):
             step, reason = other, player.obstacle(other)
         if reason is None and not isinstance(step, Tick) and not admits(step):
             reason = "the spec does not allow this event here"
@@ -327,10 +327,8 @@ class Player:
             return f"{show(message)} from {sender} to {node} has to be delivered before that time"
         return None
 
-    def alike(self, step: Entry) -> Deliver | Request | None:
-        """Return `step` with the latest message of its kind that was sent, or for another call."""
-        if isinstance(step, Request):
-            return self.calls.alike(step)
+    def alike(self, step: Entry) -> Deliver | None:
+        """Return `step` with the latest message of its kind that was sent, if there is one."""
         if not isinstance(step, Deliver):
             return None
         return (self.in_flight if self.uses_up(step) else self.sent).alike(step)

@@ -43,6 +43,7 @@ from accordant_runtime.simulation.open_calls import Awaited, Fresh
 from accordant_runtime.simulation.replay import Player, Unanswered
 from accordant_runtime.simulation.workload import RandomApplication
 from accordant_runtime.step import (
+    PICKS,
     Crash,
     Deliver,
     Entry,
@@ -236,8 +237,8 @@ class StablePhase:
 
     def next(self) -> Entry | None:
         """Return the step to take next; None if nothing can happen unless time passes."""
-        step = self._startup() or self._delivery() or self._call() or self._request()
-        step = step or self._timeout()
+        at_once = self._startup() or self._delivery() or self._call() or self._request()
+        step = at_once or self._timeout()
         if step is not None:
             self._note(step)
         return step
@@ -314,7 +315,10 @@ class StablePhase:
         due = [one for one in self._awaited() if self._calls[one.call][1] <= self.now]
         while due:
             one = due.pop(self._random.randrange(len(due)))
-            if step := self._allowed(next(self._player.calls.steps(one, None))):
+            usual = next(self._player.calls.steps(one, None))
+            if not self._steady and self._types.calls.picks(type(usual.request)):
+                usual = replace(usual, pick=self._random.randrange(PICKS))
+            if step := self._allowed(usual):
                 return step
             self.blocked.add(self._calls[one.call][0])
         return None
