@@ -130,10 +130,17 @@ class Picking:
     """
 
     _number = 0  # no name of a spec begins with an underscore
+    _picked: tuple[object, ...] = ()
 
     def _pick(self, choices: Sequence[object]) -> object:
         self._number, index = divmod(self._number, len(choices))
+        self._picked += (choices[index],)
         return choices[index]
+
+
+def picked(code: object) -> tuple[object, ...]:
+    """Return what a service has picked in its last step."""
+    return code._picked if isinstance(code, Picking) else ()
 
 
 def steerable(role: Any) -> Any:
@@ -149,7 +156,7 @@ def call(code: Role, step: Handled, answers: Answers) -> Effects | None:
             return code.deliver(message, sender, answers, **clock)
         case Request(request=request):
             if isinstance(code, Picking):
-                code._number = step.pick
+                code._number, code._picked = step.pick, ()
             return code.request(request, answers, **clock)
         case Timeout(timer=timer):
             return code.timeout(timer, answers, **clock)

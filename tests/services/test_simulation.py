@@ -112,14 +112,13 @@ enum Colour: Amber, Green, Red
 request Look
 output Seen(first: Colour, second: Colour)
 service Light:
-    operation look(): (Colour, Colour):
+    operation look():
         pick first in Colour
         pick second in Colour
-        return (first, second)
+        output Seen(first, second)
 role Driver single:
     async on request Look:
-        let (first, second) = await Light.look()
-        output Seen(first, second)
+        await Light.look()
 safety never_red_then_green: not output Seen(Red, Green)
 """
 
@@ -220,7 +219,7 @@ def test_a_call_can_land_after_its_caller_has_restarted(built: Any) -> None:
         ("commit_cleans_up", 10, 10, ["unknown"]),
         ("commit_retries", 10, 12, ["unknown"]),
         ("late", 100, 6, ["delayed", "lands"]),
-        ("picking", 20, 3, ["answered"]),
+        ("picking", 20, 3, []),
     ],
 )
 def test_bugs_are_found_and_shrunk(

@@ -21,7 +21,7 @@ from accordant_runtime.schedule import Schedule, encode_step, loads
 from accordant_runtime.shared import SHARED, shared_constants
 from accordant_runtime.simulation.record import steps_of
 from accordant_runtime.simulation.replay import ReplayError, replay
-from accordant_runtime.step import PICKS
+from accordant_runtime.step import PICKS, picked
 from msgspec.structs import replace
 
 from accordant.conformance.actions import field_shape, flat_shape
@@ -244,6 +244,7 @@ class _Converter:
             code = result.nodes[node]
             if code is not None:
                 self._learn_from(step, code, after)
+                self._check_picks(step, code)
         return schedule
 
     # --- steps -----------------------------------------------------------------------------
@@ -490,6 +491,13 @@ class _Converter:
                 value = getattr(code, attributes[variable.name])
                 self._learn(variable.stored, prefix, value, after)
         self._check_order(after)
+
+    def _check_picks(self, step: Step, code: object) -> None:
+        """Compare a service's picks with the model's, which has those of other branches too."""
+        picks = [choice.variables for choice in step.action.choices if choice.kind == "pick"]
+        if picked(code) and all(len(v) == 1 and v[0].sort not in self.ordered for v in picks):
+            rest = (self._value(v.sort, step.arguments[v]) for (v,) in picks)
+            self._agree(True, all(self.codec.encode(value) in rest for value in picked(code)))
 
     def _learn(self, stored: Stored, row: Row, value: Any, state: Structure) -> None:
         match stored:
