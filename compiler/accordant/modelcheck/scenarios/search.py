@@ -24,6 +24,7 @@ from msgspec import structs
 from accordant.deadline import Deadline, OutOfTime
 from accordant.diagnostics import Span
 from accordant.finite.obstacles import false_conjuncts
+from accordant.finite.priority import with_earlier_answers
 from accordant.finite.quorums import evaluate_condition
 from accordant.finite.ranges import collection_sorts, computed_sorts
 from accordant.finite.rigid import constants
@@ -37,6 +38,7 @@ from accordant.model.system import (
     GivenStep,
     Model,
     OpenSteps,
+    Requested,
     Scenario,
     Started,
     TimedOut,
@@ -48,10 +50,10 @@ from accordant.modelcheck.initial_states import Keys, are_all, starts
 from accordant.modelcheck.instance import fixed_constants, has_all_sets, instance, owners
 from accordant.modelcheck.scenarios.native import seek
 from accordant.modelcheck.scenarios.stages import Stage, Stages
-from accordant.modelcheck.scope import Scope, quorum_sets
+from accordant.modelcheck.scope import Scope, drawn_sorts, quorum_sets
 from accordant.modelcheck.untimed import retimed, untimed
 from accordant.native.build import NoCompiler, compiler
-from accordant.verdict import Impossible, Reachable, ScenarioResult, Unknown
+from accordant.verdict import Impossible, Reachable, ScenarioResult, Step, Trace, Unknown
 
 _FURTHER = ((0, 0), (2, 0), (2, 2), (6, 6), (16, 16))
 """How many more values there are of each ordered sort than are likely to be needed, in turn.
@@ -60,6 +62,15 @@ The second number is that of counters. With them states grow fastest.
 """
 
 _LATE = "out of time"
+
+_NO_CALL = (
+    "no such call is awaited that has neither run nor been delayed",
+    "no such call is awaited that has run",
+    "no such call is awaited",
+    "no such call is awaited that has neither run nor been delayed",
+    "no such call is delayed",
+)
+"""Why one of the `CallSite.requests` is not enabled."""
 
 _AGAIN = 5_000
 """Stages that the evaluator visits in each instance but the first."""
@@ -80,10 +91,21 @@ _FURTHER_SECONDS = 10.0
 def decide(model: Model, scenario: Scenario, seconds: float) -> ScenarioResult:
     """Return whether there is an execution that fits the scenario, within about `seconds`."""
     plain = untimed(model, (_expected(model, scenario),))
-    verdict = _Search(plain or model, scenario, Deadline(seconds)).run()
-    if plain is not None and isinstance(verdict, Reachable):
-        verdict = retimed(model, verdict)
+    searched = plain or model
+    actions = tuple(with_earlier_answers(searched.actions, action) for action in searched.actions)
+    verdict = _Search(structs.replace(searched, actions=actions), scenario, Deadline(seconds)).run()
+    if isinstance(verdict, Reachable):
+        verdict = structs.replace(verdict, trace=_own_steps(searched, verdict.trace))
+        verdict = verdict if plain is None else retimed(model, verdict)
     return ScenarioResult(scenario, verdict)
+
+
+def _own_steps(model: Model, trace: Trace) -> Trace:
+    """Return an execution with the model's own actions, which lack the answers to earlier ones."""
+    own = {action.name: action for action in model.actions}
+    pairs = ((own[step.action.name], step.arguments) for step in trace.steps)
+    steps = (Step(action, {p: given[p] for p in action.parameters}) for action, given in pairs)
+    return structs.replace(trace, steps=tuple(steps))
 
 
 def is_late(result: ScenarioResult) -> bool:
@@ -137,6 +159,8 @@ class _Search:
         self.telling = tuple(action for action in model.actions if action.changed & told)
         self.formula = formula
         self.ordered = bool(model.orders)
+        free = any(isinstance(step, OpenSteps) for step in scenario.steps)
+        self.drawn = [sort.name for sort in drawn_sorts(model) if free]  # open steps may lack these
 
     def run(self) -> Reachable | Impossible | Unknown:
         """Search instances with more and more ordered values, as long as these may help."""
@@ -158,7 +182,7 @@ class _Search:
             if not isinstance(found, Unknown):
                 return found
             answer = found
-            if not self.cramped:
+            if not (self.cramped or self.drawn):
                 break
             self.left = _AGAIN
             self.stages.room = self.stages.room or Room(self.model, self._concerned(), self.formula)
@@ -221,8 +245,8 @@ class _Search:
     def _doubts(self, carriers: Mapping[Sort, Sequence[Value]]) -> Iterator[str]:
         """Yield what an execution may need that the instance just searched did not allow."""
         ordered = [sort.name for sort in self.model.orders if sort != self.model.positions]
-        if self.cramped and ordered:
-            yield f"more values of {' and '.join(ordered)}"
+        if lacking := [*ordered * self.cramped, *self.drawn]:
+            yield f"more values of {' and '.join(lacking)}"
         if self.cramped and self.model.positions is not None:
             yield "a greater link capacity"
         if has_ticks(self.model):
@@ -421,6 +445,16 @@ def _condition(model: Model, action: Action, false: Term) -> str:
     if any(symbol.kind == "sent" for symbol in symbols_of(false)):
         return "no such message was sent"
     span = dict(action.conditions).get(false)
+    drawn = (v for choice in action.choices if choice.name in model.draws for v in choice.variables)
+    if span is None and not free_variables(false).isdisjoint(drawn):
+        return "the value is not fresh"
+    request = action.trigger.request if isinstance(action.trigger, Requested) else None
+    for site in model.calls if request and false not in conjuncts(action.above) else ():
+        if request in site.requests:  # nothing that the spec writes can refuse these
+            return _NO_CALL[site.requests.index(request)]
+    awaits = (s.result for s in symbols_of(false) if s.result in model.enums)
+    if any(site.label in model.enums[sort] for sort in awaits for site in model.calls):
+        return "the handler's task is still running"
     if (
         span is None
         and isinstance(action.trigger, TimedOut)
