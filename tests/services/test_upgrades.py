@@ -103,7 +103,8 @@ def test_tasks_are_not_migrated() -> None:
     paused = [
         edited(one, ("role Writer", "role Writer never crashes")) for one in (FILES, REWRITTEN)
     ]
-    assert not composed("rollback", *paused).warnings
+    system = composed("rollback", *reversed(paused))
+    assert (system.warnings, system.notes) == ((), ())
     moves = migrations(*versions(*paused)).moves
     assert moves["upgrade"]["Writer"].kept == moves["rollback"]["Writer"].kept == ()
 

@@ -103,7 +103,8 @@ class Programs:
         return walk.mapped(old.block(role, self._embed.of(body)), rule)
 
     def _warn_of_losses(self, rollback: bool) -> None:
-        pairing, roles = self._pairing, {role.type.name for role in self._pairing.new.roles}
+        pairing = self._pairing
+        roles = {role.type.name for role in pairing.new.roles if not role.service}
         for place, pair in pairing.pairs.items():
             (role, name), before = place, self._before.get(place)
             if pair.old is None or before is None or role not in roles or pair.kept:
