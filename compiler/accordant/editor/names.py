@@ -51,7 +51,7 @@ def location(span: Span, uri: str, text: Text) -> types.Location:
         return types.Location(uri, text.span(span))
     path = Path(source.path).absolute()
     if source == parser.bucket_library().span.source:
-        path = Path(parser.__file__).with_name(source.path)
+        path = Path(parser.__file__).with_name(path.name)
     return types.Location(path.as_uri(), Text(source.path, source.text).span(span))
 
 

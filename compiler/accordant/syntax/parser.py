@@ -133,7 +133,7 @@ def read(source: Source, diagnostics: Diagnostics) -> tuple[tree.Protocol | None
 def bucket_library() -> tree.Protocol:
     """Return the library's declaration of `Bucket`."""
     text = files(__package__).joinpath("bucket.accord").read_text("utf-8")
-    protocol = parse(Source("bucket.accord", text), Diagnostics())
+    protocol = parse(Source("accordant/syntax/bucket.accord", text), Diagnostics())
     assert protocol is not None
     return protocol
 
