@@ -162,6 +162,14 @@ CASES = (
     Case(
         "raft_election_asks_once", "raft_election", {"Server": 3}, "who_stands_alone_leads", False
     ),
+    Case("table_commit_cleans_up", "table_commit", {"Writer": 2}, "head_exists"),
+    Case("job_queue_key_per_attempt", "job_queue", {"Front": 1, "Worker": 2}, "charged_once"),
+    Case(
+        "bucket_log_deletes_first",
+        "bucket_log",
+        {"Writer": 2, "Collector": 1},
+        "nothing_lost",
+    ),
     Case("raft_volatile_vote", "raft", {"Server": 3}, "election_safety"),
     Case("raft_no_up_to_date_check", "raft", {"Server": 3}, "state_machine_safety"),
     Case("raft_truncates_always", "raft", {"Server": 3}, "state_machine_safety"),

@@ -7,7 +7,7 @@ from accordant.frontend import compile_file
 from tests.compiling import ROOT
 
 NAMES = sorted(path.stem for path in (ROOT / "specs").glob("*.accord"))
-WITHOUT = ["fast_paxos", "reliable_broadcast"]
+WITHOUT = ["bucket_log", "fast_paxos", "reliable_broadcast", "table_commit"]
 """Their headers say why they claim no progress."""
 
 OPTIONS = {
