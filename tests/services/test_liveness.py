@@ -5,11 +5,14 @@ from __future__ import annotations
 from textwrap import dedent
 
 import pytest
-
+from accordant.diagnostics import SpecError
+from accordant.model.fairness import Fairness
 from accordant.model.system import Model
+from accordant.model.term import symbols_of
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.liveness import eventually, possible
 from accordant.verdict import Possible, Reachable, Unknown
+
 from tests.compiling import compile_spec, model_of
 
 STORE = """
@@ -28,6 +31,8 @@ service S:
     operation write(token: Token): done := true
     operation keep(token: Token): seen += token
     operation has(token: Token): bool = token in seen
+    operation note(token: option Token):
+        if token is some known: seen += known
     operation release(): owner := none
     operation lock(token: Token): bool:
         if owner is none: owner := some token
@@ -91,19 +96,12 @@ role W single never crashes:
             let there = await S.has(token) until answered
         await S.finish() until answered
 """
-FIRST = """
+KEYED = """
+request Put(token: option Token)
 role W single never crashes:
-    lost: bool
-    kept: set Token
-    timer t
-    on start: arm t
-    on timeout t when not lost:
-        let token = fresh Token
-        kept += token
-        arm t
-    on timeout t: lost := true
-    every 10 to 20: await S.finish()
+    async on request Put(token) by token: await S.note(token) until answered
 """
+PUT = "forall t: Token: requested Put(some t) leads to t in S.seen"
 DONE = "true leads to S.done"
 
 CASES = {
@@ -153,11 +151,8 @@ CASES = {
     "a lock is broken": (BREAKS_LOCK, f"eventually p when stable: {DONE}", Possible),
     "a new value makes a new call": (ANEW, f"eventually p: {DONE}", Reachable),
     "a stable new call is answered": (ANEW, f"eventually p when stable: {DONE}", Possible),
-    "a priority needs no value": (
-        FIRST,
-        "eventually p: forall w: W: true leads to always S.done and not w.lost",
-        Possible,
-    ),
+    "each key is served": (KEYED, f"eventually p: {PUT}", Possible),
+    "each stable key is served": (KEYED, f"eventually p when stable: {PUT}", Possible),
     "any outcome is possible": (EVERY, "possible p: S.done", Possible),
     "a lost call is stuck": (ONCE, "possible p: S.done", Reachable),
     "drawing does not help": (DRAWS, "possible p: S.done", Reachable),
@@ -183,7 +178,59 @@ def with_store(roles: str, claim: str) -> Model:
     return model_of(f"{STORE}{dedent(roles)}\n{claim}\n")
 
 
+HEAVY = [case for case in CASES if any(word in case for word in ("lock", "values", "key"))]
+
+
+@pytest.mark.default_cases(*(case for case in CASES if case not in HEAVY))
+@pytest.mark.ci_cases(*HEAVY)
 @pytest.mark.parametrize("case", CASES)
 def test_verdict(case: str) -> None:
     roles, claim, expected = CASES[case]
-    assert isinstance(decided(with_store(roles, claim)), expected)
+    sizes = {"Token": 1} if roles == KEYED else {}
+    assert isinstance(decided(with_store(roles, claim), **sizes), expected)
+
+
+def test_a_cycle_draws_values_that_were_never_used() -> None:
+    found = decided(with_store(LOCKS, f"eventually p: {DONE}"))
+    assert isinstance(found, Reachable)
+    assert found.endless is not None
+    assert found.endless.raised == ("Token",)
+
+
+def test_a_verdict_says_how_many_calls_are_delayed() -> None:
+    found = decided(with_store(EVERY, f"eventually p: {DONE}"))
+    assert isinstance(found, Possible)
+    assert found.instances[0].sizes == "1 W, 1 Token, up to 1 equal delayed call"
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name", ["casskop", "effect", "jobs_insists"])
+@pytest.mark.parametrize(("version", "expected"), [("broken", Reachable), ("fixed", Possible)])
+def test_reported_bug(name: str, version: str, expected: type) -> None:
+    model = compile_spec(f"tests/services/specs/{name}_{version}.accord").model
+    sizes = {"Worker": 1, "Job": 1, "Attempt": 3} if name == "jobs_insists" else {}
+    assert isinstance(decided(model, **sizes), expected)
+
+
+RINGS = """
+eventually p when stable:
+    forall v: V: true leads to v.rang
+    proof:
+        inductive v.rang or armed(v.every) or v is new
+        never armed(v.every)
+"""
+
+
+def test_a_proof_cannot_rely_on_timers_while_calls_repeat() -> None:
+    with pytest.raises(SpecError, match="needs an event that must happen"):
+        with_store(SPINS, RINGS)
+    with_store(TICKS.replace(" until answered", ""), RINGS)
+
+
+def test_a_proof_lets_calls_overtake_messages() -> None:
+    roles = "message Ping\nrole V single:\n    on Ping: send Ping to V\n" + ONCE
+    model = with_store(roles, f"eventually p when stable: {DONE}")
+    fairness = Fairness(model, model.eventualities[0], ())
+    own = [step.action for step in fairness.tail if step.action.role != "V"]
+    assert own
+    assert all(symbols_of(action.guard).isdisjoint(fairness.symbols) for action in own)
