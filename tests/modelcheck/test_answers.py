@@ -72,6 +72,8 @@ ENDING = {
     "a counter in one branch": f"""{START}on timeout poll:
     if ask ok(): view := view.next
     done := true""",
+    "a large integer": f"""{START}on timeout poll when ask amount() < 100: done := true
+on timeout poll: done := true""",
     "both answers": f"""{START}on timeout poll when ask ok(): done := true
 on timeout poll when not ask ok(): done := true""",
     "both answers at the start": """on start when ask ok(): done := true
@@ -103,6 +105,12 @@ def test_a_fair_request_is_accepted_for_some_answer(clauses):
     one = "on request Go when ask ok(): done := true\n"
     assert status(one, f"{clauses} with fair Go, ok") == "holds"
     assert status(one + one.replace("ask", "not ask"), f"{clauses} with fair Go") == "holds"
+
+
+@pytest.mark.parametrize("test", ["< limit + 100", "- 100 < limit", "< 3 * limit", "// 3 < limit"])
+def test_an_answer_beyond_every_literal_can_keep_the_goal_away(test):
+    poll = f"on timeout poll:\n    if ask amount() {test}: done := true\n    arm poll\n"
+    assert status(f"limit: int = 50\n{START}{poll}") == "refuted"
 
 
 def test_an_instance_that_is_too_small_to_become_stable_decides_nothing():
