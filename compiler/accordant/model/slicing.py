@@ -14,6 +14,7 @@ from typing import Any, TypeAlias, TypeVar
 
 from msgspec.structs import replace
 
+from accordant.model.clocks import rounded
 from accordant.model.forms import Names, rebuild, transform
 from accordant.model.layout import (
     Flat,
@@ -31,6 +32,7 @@ from accordant.model.sorts import ListSort, MapSort, RoleSort
 from accordant.model.substitute import bound_variables
 from accordant.model.system import (
     Action,
+    Content,
     Forged,
     Model,
     Received,
@@ -48,6 +50,7 @@ from accordant.model.term import (
     Equal,
     Iff,
     Not,
+    Quantified,
     Sort,
     Sum,
     Symbol,
@@ -71,7 +74,8 @@ def weakened(model: Model) -> Model:
     """Return the model with default links and without clocks, unless a claim needs their state."""
     for kinds in (("pending",), ("clock", "deadline")):
         gone = {symbol for symbol in model.symbols if symbol.kind in kinds}
-        actions = tuple(_forgetting(a, gone, model.positions) for a in model.actions if gone)
+        forget = _guessing if model.tasks and "clock" in kinds else _forgetting
+        actions = tuple(forget(a, gone, model.positions) for a in model.actions if gone)
         if gone and gone.isdisjoint(_cone(weaker := replace(model, actions=actions))):
             model = weaker
     return model
@@ -100,6 +104,47 @@ def _forgetting(action: Action, gone: Collection[Symbol], positions: Sort | None
     )
     parameters = (*action.parameters, *guesses.values())
     return replace(action, guard=guard, updates=updates, parameters=parameters)
+
+
+def _guessing(action: Action, gone: Collection[Symbol], positions: Sort | None) -> Action:
+    """Return an action that guesses clocks, and all tests of them, quantified ones included.
+
+    An operation may test its clock in a branch, or before a `pick`, so the guard keeps whatever
+    else it says. Assertions about time are left to the verification.
+    """
+    names, guesses = Names(p.name for p in action.parameters), dict[Term, Var]()
+
+    def reads(term: Term) -> bool:
+        return any(not symbols_of(one).isdisjoint(gone) for one in action.unfolded(term))
+
+    def guessed(term: Term) -> Term:
+        test = isinstance(term, Apply | AtMost | Equal | Quantified) and term.sort == BOOL
+        if (test or rounded(term)) and reads(term) and free_variables(term) <= {*action.parameters}:
+            return guesses.get(term) or guesses.setdefault(term, names.fresh("guess", term.sort))
+        return rebuild(term, guessed)
+
+    defined = {content.formula: content for content in action.contents if content.value is not None}
+    contents = {
+        formula: Content.defining(content.variables[0], guessed(value))
+        for formula, content in defined.items()
+        if (value := content.value) is not None
+    }
+    parts = (
+        contents[p].formula if p in contents else guessed(p)
+        for p in conjuncts(action.guard)
+        if p in contents or not (reads(p) and isinstance(p, Apply | AtMost | Equal))
+    )
+    guard = conjunction(part for part in parts if symbols_of(part).isdisjoint(gone))
+    kept = (update for update in action.updates if update.symbol not in gone)
+    updates = tuple(replace(update, value=guessed(update.value)) for update in kept)
+    return replace(
+        action,
+        guard=guard,
+        updates=updates,
+        contents=tuple(contents.get(content.formula, content) for content in action.contents),
+        assertions=tuple(one for one in action.assertions if not reads(one.formula)),
+        parameters=(*action.parameters, *guesses.values()),
+    )
 
 
 def _needed(action: Action, live: Collection[Symbol]) -> Action:

@@ -14,18 +14,24 @@
 #define CELLS (1 << 22)                         /* beyond 64 MiB changes share their rows */
 #define STEP 512                                /* words that take as long to compare as one step */
 #define SUCCESSOR 16                            /* and as one possible step */
+#define PARKING 64                              /* the weight of choosing other groups, over 2^10 */
+#define TURNS 16                                /* how often that may happen before one step */
+#define LONGER(r) (r->groups ? 3 : 1)           /* a call takes more steps than a message */
 #define ROUND 20000                             /* steps after which it is seen how much was new */
 
 /* A function of an action. `reads`: the bits of the state on which its steps depend. `unasked`: whether
    a node takes it of its own accord; those disturb. */
 typedef struct { Template take; const Int *constants; const u64 *reads; u64 unasked; } Function;
-typedef struct { const Function *function; u64 functions, words; } Instance;
+/* `group`: for each of `groups` the bits of a task, or of delayed calls. They are frozen together. */
+typedef struct { const Function *function; u64 functions, words; const u64 *group; u64 groups; } Instance;
 typedef struct { u64 ever, always; } Set;       /* a row of `met`: a sum, then one for each word */
 
 typedef struct {
     Walker walker;
     const Function *function;
-    u32 functions, words;
+    const u64 *group;
+    u32 functions, words, groups;
+    u64 parked[W];                              /* the bits of the groups that are frozen */
     u32 *weight, *live;                         /* live: the weight, or 0 while it is known to have no step */
     u64 sum;                                    /* of `live` */
     struct { u64 seed; u32 power; } habit;      /* one of 2^power bits is frozen, or none */
@@ -68,7 +74,7 @@ static void possible(Worker *w) {
         u64 bits = w->t[i] ^ w->s[i];
         w->dirty.bits[i >> 6] = 0, w->t[i] = w->s[i];
         c->word[count] = i, c->bits[count] = bits, count += bits != 0;
-        hindered |= bits & frozen(r, i);
+        hindered |= bits & (frozen(r, i) | r->parked[i]);
     }
     if (!count || hindered || below(r, ++w->seen)) return;
     c->count = count, r->spare = r->change, r->change = c;
@@ -78,6 +84,7 @@ static Run *open_run(const Instance *instance, u64 seed) {
     Run *r = calloc(1, sizeof *r + 2 * sizeof(u32) * instance->functions);
     if (!r) return 0;
     r->function = instance->function, r->functions = instance->functions, r->words = instance->words;
+    r->group = instance->group, r->groups = instance->groups;
     r->weight = (u32 *)(r + 1), r->live = r->weight + r->functions;
     r->change = r->changes, r->spare = r->changes + 1;
     r->walker.successor = possible, WORKER.random = scrambled(seed);
@@ -86,9 +93,34 @@ static Run *open_run(const Instance *instance, u64 seed) {
 
 static void close_run(Run *r) { free_pool(&WORKER.pool), free(r->met), free(r); }
 
+/* A race has one task wait while others run from start to end. So some groups are frozen for a while,
+   and in one execution the same ones are frozen most of the time. */
+static void park(Run *r) {
+    memset(r->parked, 0, r->words * 8);
+    for (u32 g = 0; g < r->groups; g++)
+        if (below(r, 2 << scrambled(r->habit.seed ^ g) % 3))
+            for (u32 i = 0; i < r->words; i++) r->parked[i] |= r->group[(u64)g * r->words + i];
+    r->sum = 0;
+    for (u32 i = 0; i < r->functions; i++) r->sum += r->live[i] = r->weight[i];
+}
+
+/* A task needs each of a long chain of steps, so none of those is rare, and faults are. */
+static void habits_of_tasks(Run *r, u32 calm) {
+    if (below(r, 8)) r->habit.power = 0;
+    for (u32 i = 0; i < r->functions; i++) {
+        u32 unasked = r->function[i].unasked, halved = unasked ? below(r, below(r, 4) ? 3 : 8) : 0;
+        r->weight[i] = 1 << 19 >> (halved + (unasked > 1) * (3 + calm));
+    }
+    park(r);
+}
+
 static void new_habits(Run *r) {
     u32 calm = below(r, 5);
     r->habit.seed = some_bits(r), r->habit.power = below(r, 4) ? 2 + below(r, 4) : 0;
+    if (r->groups) {
+        habits_of_tasks(r, calm);
+        return;
+    }
     r->sum = 0;
     for (u32 i = 0; i < r->functions; i++) {
         u64 x = some_bits(r);
@@ -110,7 +142,9 @@ static void begin_in(Run *r, const u64 *state) {
    again until something changes that it reads. */
 static int step(Run *r) {
     u32 *live = r->live;
+    u32 turns = r->groups ? TURNS : 0;
     for (WORKER.seen = 0;;) {
+        if (turns && below(r, (r->sum >> 10) + PARKING) < PARKING) park(r), turns--;
         if (!r->sum) return 0;
         u32 i = 0;
         for (Int at = (some_bits(r) >> 32) * r->sum >> 32; (at -= live[i]) >= 0;) i++;
@@ -187,7 +221,7 @@ u64 discover(const Instance *instance, u64 seed, u64 *states, u64 count, u64 roo
         if (spent[other] < spent[from]) from = other;
         u32 depth = spent[from];
         begin_in(r, states + from * words);
-        for (u32 left = 1 + below(r, far ? 64 : 12); left && step(r); left--, taken++, depth++) {
+        for (u32 left = 1 + below(r, (far ? 64 : 12) * LONGER(r)); left && step(r); left--, taken++, depth++) {
             if (!is_new(r)) continue;
             u64 to = count < room ? count++ : given + below(r, room - given);
             memcpy(states + to * words, WORKER.s, words * 8);
@@ -206,7 +240,7 @@ u64 roam(const Instance *instance, u64 seed, const u64 *starts, u64 count, u32 s
     u64 words = r->words, found = 0;
     for (u64 tries = 0; tries < room && found < room; tries++) {
         begin_in(r, starts + below(r, count) * words);
-        for (u32 left = 1 + below(r, steps); left && found < room && step(r); left--)
+        for (u32 left = 1 + below(r, steps * LONGER(r)); left && found < room && step(r); left--)
             if (!below(r, every)) memcpy(to + found++ * words, WORKER.s, words * 8);
     }
     close_run(r);

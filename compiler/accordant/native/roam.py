@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import ctypes
 from array import array
-from collections.abc import Iterable
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
 from functools import cache
 from importlib.resources import files
+from itertools import product
 
 from accordant.finite.structure import Structure
-from accordant.model.system import Action, Crashed, Model, Received, Recovered, Started
+from accordant.model.system import Action, Crashed, Model, Received, Recovered, Requested, Started
 from accordant.native.build import load
 from accordant.native.source import roaming_head, symbols_read, write_roaming
 from accordant.native.templates import load_actions
@@ -25,20 +27,41 @@ class Roamer:
         self.size = self.layout.words * 8
         self._loaded, self._library = load_actions(program), _library()
         self._reads = [array("Q", self._read_by(action)) for action in model.actions]
+        # Calls mostly run and are answered, as messages are delivered; faults are like crashes.
+        of_calls = {name: 0 for site in model.calls for name in (site.runs, site.answered)}
+        of_calls |= {name: 2 for s in model.calls for name in (s.unknown, s.delayed) if name}
         self._functions = array("Q")  # as roam.c lays out a `Function`, and an `Instance`
         for function, loaded in zip(program.functions, self._loaded, strict=True):
             trigger = model.actions[function.number].trigger
             unasked = not isinstance(trigger, Received | Started | Recovered)
+            request = trigger.request if isinstance(trigger, Requested) else ""
             self._functions.extend(
                 (
                     loaded.address,
                     loaded.constants.buffer_info()[0],
                     self._reads[function.number].buffer_info()[0],
-                    unasked + isinstance(trigger, Crashed),
+                    of_calls.get(request, unasked + isinstance(trigger, Crashed)),
                 )
             )
         instance = (self._functions.buffer_info()[0], len(self._loaded), self.layout.words)
-        self._instance = array("Q", instance).tobytes()
+        groups = [bits.to_bytes(self.size, "little") for bits in self._groups(model)]
+        self._grouped = array("Q", b"".join(groups))
+        parking = (self._grouped.buffer_info()[0], len(groups))
+        self._instance = array("Q", (*instance, *parking)).tobytes()
+
+    def _groups(self, model: Model) -> Iterator[int]:
+        """Yield the bits that say how far each task is, and those of each set of delayed calls."""
+        every = self.layout.cells.items()
+        for task in model.tasks:
+            names = {(task.role, task.variables[0]), *(("", name) for name in task.mailbox[:1])}
+            found: defaultdict[tuple[int, ...], int] = defaultdict(int)
+            for one in (cells for s, cells in every if (s.holder, s.declared) in names):
+                for row in product(*map(range, one.sizes)):
+                    found[row] |= (1 << one.width) - 1 << one.bit(row)
+            yield from found.values()
+        operations = {("", f"{site.service}.{site.operation}") for site in model.calls}
+        for one in (cells for s, cells in every if (s.holder, s.declared) in operations):
+            yield (1 << one.width * one.count) - 1 << one.start
 
     def _read_by(self, action: Action) -> bytes:
         """Return the bits that decide whether an action has a step that changes the state."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import product
-from typing import Literal, TypeAlias
+from typing import Final, Literal, TypeAlias
 
 from msgspec import Struct
 
@@ -32,12 +32,15 @@ from accordant.model.term import (
 
 Kind: TypeAlias = Literal[
     "equal", "order", "tie", "member", "rigid", "atom", "value", "below", "above", "whole",
-    "conclusion",
+    "conclusion", "task",
 ]  # fmt: skip
 """`equal` and `order` compare elements with each other, or with the least one. A `tie` says one
 is the next, or the owner; `member` what is in a set that messages carry. An `atom` says something
 of a row. What a node has is a `value`, or `below` or `above` one. A `conclusion` is printed after
-`implies`, and all other parts of its lemma before."""
+`implies`, and all other parts of its lemma before. What a `task` is at, or has, is never denied."""
+
+NEVER: Final = 128
+"""What a fact costs that is in no explanation; the same number as in explain.c."""
 
 FORMALS = 8
 """Elements that a word speaks of at most; the same number as in table.c."""

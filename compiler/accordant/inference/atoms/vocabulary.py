@@ -36,6 +36,7 @@ from accordant.inference.atoms.pending import of_pending
 from accordant.inference.atoms.quorum_reports import of_reports
 from accordant.inference.atoms.quorums import of_quorums
 from accordant.inference.atoms.set_quorums import of_set_quorums
+from accordant.inference.atoms.tasks import with_tasks
 from accordant.inference.atoms.variants import of_variants
 from accordant.inference.atoms.witnesses import of_witnesses, unguarded_liars
 from accordant.inference.keys import keys
@@ -116,7 +117,7 @@ def vocabulary(model: Model) -> tuple[Word, ...]:
     simple = [*_of_sorts(model), *_of_symbols(model), *of_records(model), *of_variants(model)]
     singles = {sort: Apply(the, ()) for sort, the in model.singles.items()}
     found: dict[Term, Word] = {}
-    for word in (
+    every = (
         *simple,
         *of_pending(model),
         *_of_values(model),
@@ -126,7 +127,8 @@ def vocabulary(model: Model) -> tuple[Word, ...]:
         *of_set_quorums(model, simple),
         *of_reports(model, simple),
         *of_witnesses(model),
-    ):
+    )
+    for word in with_tasks(model, every) if model.tasks else every:
         if has_position(model, word.formals) or unguarded_liars(model, word.term) - {*word.formals}:
             continue
         if any(variable.sort in alone for variable in bound_variables(word.term)):

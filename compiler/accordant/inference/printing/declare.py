@@ -29,6 +29,7 @@ from accordant.model.term import (
     Equal,
     Not,
     Or,
+    Quantified,
     Term,
     exists,
     free_variables,
@@ -196,9 +197,11 @@ def _with_calls_open(phrases: Phrases, meaning: Meaning) -> Meaning:
         times = Counter(v for term in terms for v in occurrences(term))
 
         def some(term: Term) -> Term:
-            if isinstance(term, Apply) and term.symbol in phrases.tasks.delayed:
-                loose = phrases.replaceable(term)
-                return exists([v for v in occurrences(term) if v in loose and times[v] == 1], term)
+            whole = term if isinstance(term, Quantified) and term.kind == "exists" else None
+            bound, atom = (whole.variables, whole.body) if whole else ((), term)
+            if isinstance(atom, Apply) and atom.symbol in phrases.tasks.delayed:
+                loose = {v for v in phrases.replaceable(term) if times[v] == 1}.union(bound)
+                return exists([v for v in occurrences(atom) if v in loose], atom)
             return term
 
         then = (Not(some(t.operand)) if isinstance(t, Not) else t for t in clause.then)

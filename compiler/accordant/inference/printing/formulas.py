@@ -538,8 +538,10 @@ class Phrases:
             bound = frozenset(term.variables)
             if body.symbol in self._histories:
                 return self._record(body, names, bound, yes)
-            if body.symbol in self.tasks.delayed and bound <= self.replaceable(body):
-                return self._formula(body, {**names, **dict.fromkeys(bound, ANY)}, yes)
+            once = all(body.arguments.count(variable) == 1 for variable in bound)
+            if body.symbol in self.tasks.delayed and once:
+                row = [ANY if x in bound else self._value(x, names) for x in body.arguments]
+                return self._atoms[body.symbol](row, yes), COMPARISON if yes else NOT
             some = self._some_content(body, bound, names, yes)
             if some is not None:
                 return some, COMPARISON

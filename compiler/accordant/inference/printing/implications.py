@@ -6,21 +6,25 @@ before. A variable that only names what a node has is replaced by that.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 
-from accordant.inference.atoms.atom import asks_for, occurrences
+from accordant.inference.atoms.atom import NEVER, Word, asks_for, occurrences
 from accordant.inference.lemma import Lemma, Part
 from accordant.model.forms import instantiate
 from accordant.model.term import (
     Apply,
     AtMost,
+    Element,
     Equal,
     Not,
+    Or,
     Quantified,
     Term,
     Var,
     children,
     conjunction,
+    conjuncts,
     disjunction,
     forall,
     free_variables,
@@ -45,7 +49,7 @@ class Implication:
 
 def plainly(lemma: Lemma) -> Implication:
     """Return an implication that says the same as a lemma."""
-    said = dict(zip(lemma.parts, lemma.literals, strict=True))
+    said = dict(_in_pieces(lemma))
     for part in [*said]:
         match said[part]:
             case Equal(left=value, right=Var() as name) if part.word.kind == "value":
@@ -63,11 +67,35 @@ def plainly(lemma: Lemma) -> Implication:
     then = [part for part in said if part.word.kind == "conclusion"] or then
     given = sorted((part for part in said if part not in then), key=_as_premise)
     variables = [*lemma.variables]
-    terms = {part: _opened(said[part], variables) for part in (*given, *then)}
+    terms = {
+        part: said[part] if part.word.denied >= NEVER else _opened(said[part], variables)
+        for part in (*given, *then)
+    }
     order = dict.fromkeys(v for term in terms.values() for v in occurrences(term) if v in variables)
     return Implication(
         tuple(order), tuple(terms[part] for part in given), tuple(negation(terms[p]) for p in then)
     )
+
+
+def _in_pieces(lemma: Lemma) -> Iterator[tuple[Part, Term]]:
+    """Yield the parts with their formulas; of tasks each conjunct that no other one implies."""
+    said = dict(zip(lemma.parts, lemma.literals, strict=True))
+    pieces = [x for part, term in said.items() if part.word.kind == "task" for x in conjuncts(term)]
+    for piece in pieces:
+        if not any(other != piece and _is_narrower(other, piece) for other in pieces):
+            named = isinstance(piece, Equal) and isinstance(piece.right, Var)
+            yield Part(Word((), piece, 0, "value" if named else "task"), (), True), piece
+    yield from ((part, term) for part, term in said.items() if part.word.kind != "task")
+
+
+def _is_narrower(one: Term, other: Term) -> bool:
+    """Whether one test of an enum implies another."""
+    cases = {*one.operands} if isinstance(one, Or) else {one}
+    if isinstance(other, Not) and isinstance(test := other.operand, Equal):
+        members = (isinstance(c, Equal) and isinstance(c.right, Element) for c in (test, *cases))
+        same = all(members) and {children(case)[0] for case in cases} == {test.left}
+        return same and test not in cases
+    return isinstance(other, Or) and cases < {*other.operands}
 
 
 def _only_in_rows(variable: Var, term: Term) -> bool:
@@ -82,7 +110,9 @@ _CAUSE = 6
 def _as_conclusion(part: Part) -> tuple[int, int]:
     """How well the opposite of a part says what follows: a cause, not that nothing was sent."""
     word = part.word
-    if isinstance(word.term, Equal) and word.kind in ("atom", "whole", "order"):
+    if word.kind == "task":
+        rank = int(isinstance(word.term, Not)) - 2 * isinstance(word.term, Or)
+    elif isinstance(word.term, Equal) and word.kind in ("atom", "whole", "order"):
         rank = 1 if part.truth else 2  # a state, or zero: mostly a condition
     elif word.kind in ("atom", "member", "rigid", "whole") and not _is_order(word.term):
         rank = 5 * asks_for(word.term, True) if part.truth else _CAUSE
@@ -101,6 +131,8 @@ def _as_premise(part: Part) -> int:
     """Where a part stands: who is meant, what was done, what is so, how these lie to each other."""
     if part.word.rigid:
         return 0 if part.word.kind == "rigid" else 3
+    if part.word.kind == "task":
+        return 1
     return 1 if part.word.kind == "atom" and part.truth else 2
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from msgspec.structs import replace
 
@@ -10,7 +10,25 @@ from accordant.inference.printing.values import ANY, Values, parts_of
 from accordant.model.forms import rebuild
 from accordant.model.layout import Flat, Product, StoredSet, symbols_in
 from accordant.model.system import Model
-from accordant.model.term import Apply, Element, Sort, Symbol, Term
+from accordant.model.term import (
+    Apply,
+    Element,
+    Equal,
+    Not,
+    Sort,
+    Symbol,
+    Term,
+    conjunction,
+    disjunction,
+)
+
+
+def waits_at(awaits: Term, labels: Collection[str], every: Sequence[str]) -> Term:
+    """Return that `awaits` is one of some labels, by the fewer of these and the others."""
+    tests = {label: Equal(awaits, Element(label, awaits.sort)) for label in every}
+    if 2 * len(labels) <= len(every):
+        return disjunction(test for label, test in tests.items() if label in labels)
+    return conjunction(Not(test) for label, test in tests.items() if label not in labels)
 
 
 class TaskWords:

@@ -52,6 +52,10 @@ _NEAR, _WAYS = 64, 16
 _ON, _HUNT = 16, 10
 """It goes on for so many steps, to a state for so many that are known."""
 
+_RACES, _APART = 8_000, 6
+"""States of a hunt in a spec with tasks, and the steps between those of a sample. Its races need
+long executions, and their steps cost a tenth of those that look for something new."""
+
 
 class Evidence:
     """One search's view of a `store`: the instances that it has sampled, as tables of its words."""
@@ -114,7 +118,10 @@ class Evidence:
         spend(len(scopes) * (_COMPILING + _STATE * self._limit))
 
     def _discover(self, limit: int, first: States, seed: int) -> Known:
-        return self._known(first.discover(limit * _STEPS, limit, seed))
+        if not self.model.tasks:
+            return self._known(first.discover(limit * _STEPS, limit, seed))
+        new = first.discover(limit * _STEPS // 4, limit // 2, seed)
+        return self._known(new.joined(new.roam(2 * _ON, _APART, _RACES + limit, seed)))
 
     def _beside(self, work: Callable[[_From, int], _To], items: Sequence[_From]) -> list[_To]:
         """Do something for each item, with a seed. Threads mostly wait for the compiler, and C."""
@@ -177,7 +184,7 @@ class Evidence:
                 for rest in nearly:
                     near = self._some(known.table.together(rest, _WAYS), _NEAR * effort)
                     starts = starts.joined(known.states.chosen(near))
-            count = effort * pool.common.states.count // _HUNT + 1
+            count = effort * (_RACES if self.model.tasks else pool.common.states.count // _HUNT) + 1
             if self._learn(pool, starts.roam(_ON, 3, count, self._seed), [lemma]):
                 self.store.batches.sort(key=partial(is_, pool))  # the next hunt begins there
                 return True
@@ -194,7 +201,10 @@ class Evidence:
         starts = pool.common.states.chosen(self._some(pool.common.table.all, 8 * _NEAR))
         if pool.rare is not None:
             starts = starts.joined(pool.rare.states)
-        self._learn(pool, starts.discover(count * _STEPS // 4, count, self._seed), lemmas)
+        if self.model.tasks:
+            self._learn(pool, starts.roam(2 * _ON, _APART, 4 * count, self._seed), lemmas)
+        else:
+            self._learn(pool, starts.discover(count * _STEPS // 4, count, self._seed), lemmas)
         return self.refuted(lemmas)
 
     def deepen(self, lemmas: Sequence[Lemma]) -> list[Lemma]:

@@ -54,6 +54,10 @@ ON_LINKS = 9
 """Values of an ordered sort in a sample with links and two nodes of each role. Its steps pick the
 least values that they can, since a protocol may need a new one for every delivery."""
 
+_RACES = ((0, 3), (1, 2), (2, 1))
+"""Further nodes and ordered values in the samples of a spec with tasks. A race takes several tasks,
+and they use up counters and `fresh` values."""
+
 _QUORUMS = 3
 """Quorums of each kind where only the facts are known of them; one more of sets."""
 
@@ -101,10 +105,21 @@ def samples(model: Model, scope: Scope) -> list[Scope]:
             1, sizes[declaration.sort.name] + Sizes(role=-1, opaque=0, ordered=1).of(declaration)
         )
 
-    others = (_scope(model, size) for size in (more_nodes, more_values, fewer_nodes))
-    found = dict.fromkeys(
-        (Scope(scope.sizes[: len(sized_sorts(model))], scope.parameters), *others)
-    )
+    def racing(nodes: int, values: int, declaration: DeclaredSort) -> int:
+        size = sizes[declaration.sort.name]
+        if isinstance(declaration, RoleSort):
+            return size + nodes
+        used_up = isinstance(declaration, OrderedSort) and declaration.sort != model.positions
+        return size + (values if used_up else max(2, nodes + 1) * (declaration.sort in drawn))
+
+    choices = (c for action in model.actions for c in action.choices if c.name in model.draws)
+    drawn = {variable.sort for choice in choices for variable in choice.variables}
+    own = Scope(scope.sizes[: len(sized_sorts(model))], scope.parameters)
+    if model.tasks and not model.quorums:
+        found = dict.fromkeys(_scope(model, partial(racing, *more)) for more in _RACES)
+    else:
+        others = (_scope(model, size) for size in (more_nodes, more_values, fewer_nodes))
+        found = dict.fromkeys((own, *others))
     return [as_proofs_see(model, s) if scope.free_quorums else s for s in found if s is not None]
 
 

@@ -87,7 +87,8 @@ class Prices:
 
     def _of_word(self, word: Word, focus: Focus) -> list[int]:
         row = word.kind == "atom" and not isinstance(word.term, Equal)
-        ghost = row and symbols_of(word.term) <= self._for_proofs and focus.beside < NEVER
+        ghost = row and symbols_of(word.term) <= self._for_proofs
+        ghost &= max(focus.beside, word.denied) < NEVER
         special = self._is_special(word, False), self._is_special(word, True)
         prices = []
         for look in range(LOOKS):

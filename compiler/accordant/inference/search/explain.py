@@ -16,11 +16,9 @@ from copy import copy
 from dataclasses import dataclass
 from typing import Final
 
+from accordant.inference.atoms.atom import NEVER as NEVER
 from accordant.inference.atoms.facts import Facts, idle
 from accordant.inference.sampling.table import CompiledTable, PlainTable, Table, library, packed
-
-NEVER: Final = 128
-"""What a fact costs that is in no explanation; the same number as in explain.c."""
 
 _ELEMENT = 2
 """What it costs to speak of one more element."""

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import product
 from typing import TypeAlias
 
-from accordant.inference.atoms.atom import Word, growing, liars
+from accordant.inference.atoms.atom import NEVER, Word, growing, liars
 from accordant.inference.atoms.entailment import entails
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.sampling.evidence import Evidence
@@ -42,7 +42,7 @@ def origins(evidence: Evidence) -> Iterator[Lemma]:
     ghosts = _symbols(model.ghosts.variables)
     lasting = growing(model) - outputs | ghosts
     causes = [word for word in words if any(a.symbol in lasting for a in _atoms(word.term))]
-    causes.sort(key=lambda word: len(word.formals))
+    causes = sorted((w for w in causes if w.denied < NEVER), key=lambda word: len(word.formals))
     variables = (v for role in model.roles for v in role.variables)
     control = _symbols(v for v in variables if v.kind == "control" and v.name != "phase")
     states = [w for w in words if w.kind == "atom" and control & symbols_of(w.term)]
@@ -53,7 +53,7 @@ def origins(evidence: Evidence) -> Iterator[Lemma]:
             for state in states:
                 if _holder(state) == _holder(word) and len(word.formals) > len(state.formals):
                     yield from _Effect(evidence, _whole(word), _whole(state)).lemmas(causes)
-            if symbols_of(word.term) <= ghosts:
+            if symbols_of(word.term) <= ghosts and word.denied < NEVER:
                 yield from filter(evidence.allows, _one_value(word, evidence.words))
         elif isinstance(word.term, Equal) and word.term.right in zeros:
             yield from _Effect(evidence, _whole(word, False)).lemmas(causes)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 
-from accordant.inference.atoms.atom import Word, in_turn
+from accordant.inference.atoms.atom import NEVER, Word, in_turn
 from accordant.inference.atoms.members import Members
 from accordant.inference.keys import keys
 from accordant.inference.lemma import Lemma, Part
@@ -28,7 +28,7 @@ class Looser:
         # Of what a node has is said together with it that it is correct, where some are not.
         self._alone = keys(model) | {byzantine.role for byzantine in model.byzantine}
         self._orders = model.orders
-        self._words = {word.term: word for word in words}
+        self._words = {word.term: word for word in words if word.denied < NEVER}
 
     def loosened(self, lemma: Lemma, holds: Callable[[Lemma], bool]) -> Lemma:
         """Return a lemma that says as much as `holds`."""
