@@ -155,6 +155,7 @@ CASES = {
     "each stable key is served": (KEYED, f"eventually p when stable: {PUT}", Possible),
     "any outcome is possible": (EVERY, "possible p: S.done", Possible),
     "a lost call is stuck": (ONCE, "possible p: S.done", Reachable),
+    "an orphaned lock is stuck": (LOCKS, "possible p: S.done", Reachable),
     "drawing does not help": (DRAWS, "possible p: S.done", Reachable),
     "more values help": (COUNTS, "possible p: S.done", Possible),
     "values are added": (COUNTS, f"eventually p: {DONE}", Possible),

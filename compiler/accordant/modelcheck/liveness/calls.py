@@ -54,12 +54,19 @@ def call_step(model: Model, action: Action) -> CallStep | None:
 
 
 def _tested(term: Term, label: str) -> Apply | None:
-    for one, other in (
-        ((term.left, term.right), (term.right, term.left)) if isinstance(term, Equal) else ()
-    ):
-        if isinstance(one, Apply) and other == Element(label, one.sort):
-            return one
-    return None
+    sides = (term.left, term.right) if isinstance(term, Equal) else ()
+    return next(
+        (s for s in sides if isinstance(s, Apply) and Element(label, s.sort) in sides), None
+    )
+
+
+def named(model: Model, action: Action) -> str:
+    """Return the name of an action; of a step of a call, as a scenario has it."""
+    request = action.trigger.request if isinstance(action.trigger, Requested) else ""
+    for site in (site for site in model.calls if request in site.requests):
+        outcome = (*OUTCOMES, "delayed", "lands")[site.requests.index(request)]
+        return f"{site.service}.{site.operation} {outcome}"
+    return action.name
 
 
 def is_late(model: Model, action: Action) -> bool:

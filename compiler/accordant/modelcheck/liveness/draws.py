@@ -25,7 +25,7 @@ from accordant.finite.successors import extend
 from accordant.model.forms import numbered, rename, transform
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
-from accordant.model.system import Action, Model
+from accordant.model.system import Action, Model, Update
 from accordant.model.term import (
     BOOL,
     Apply,
@@ -139,6 +139,41 @@ def recycled(model: Model, used: Collection[Symbol], kept: Collection[Symbol]) -
         for action in model.actions
     )
     return replace(model, actions=tuple(actions)) if used else model
+
+
+def with_any_late_values(model: Model, late: Collection[Symbol]) -> Model:
+    """Return a model in which the `late` calls can land again and again, with any fresh values.
+
+    It has all steps of the original unless a formula reads these calls, and they hold no value.
+    """
+    sorts = drawn_sorts(model)
+
+    def loose(atom: Apply) -> Term:
+        row = [
+            Var(f"late {n}", x.sort) if x.sort in sorts else x for n, x in enumerate(atom.arguments)
+        ]
+        free = [x for x in row if isinstance(x, Var) and x.sort in sorts]
+        return exists(free, Apply(atom.symbol, tuple(row))) if atom.symbol in late else atom
+
+    def growing(update: Update) -> Update:
+        new = exists([v for v in update.formals if v.sort in sorts], update.value)
+        grown = disjunction(
+            (Apply(update.symbol, update.formals), rename(new, numbered("late row "), {}))
+        )
+        return replace(update, value=grown) if update.symbol in late else update
+
+    actions = (
+        replace(
+            action,
+            guard=transform(action.guard, loose),
+            assumption=transform(action.assumption, loose),
+            updates=tuple(map(growing, action.updates)),
+        )
+        if not action.changed.isdisjoint(late)
+        else action
+        for action in model.actions
+    )
+    return replace(model, actions=tuple(actions))
 
 
 def renewed(model: Model, start: Structure, steps: Sequence[Step]) -> tuple[Structure, list[Step]]:

@@ -47,16 +47,18 @@ from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
 from accordant.model.substitute import bound_variables
 from accordant.model.system import Action, Crashed, Forged, Model, Possibility
-from accordant.model.term import INT, Sort, Term, Var, symbols_of
+from accordant.model.term import INT, Sort, Symbol, Term, Var, symbols_of
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.headroom import NOTHING, Room
 from accordant.modelcheck.initial_states import Keys
+from accordant.modelcheck.liveness.calls import delays, named
 from accordant.modelcheck.liveness.draws import (
     holders,
     occurs,
     recyclable,
     recycled,
     used_symbols,
+    with_any_late_values,
     with_draws,
 )
 from accordant.modelcheck.liveness.fairness import looked_at
@@ -134,11 +136,14 @@ class _Reachability(Survey):
         deadline: Deadline,
         states: int,
         sizes: Mapping[str, int],
+        loose: Collection[Symbol] = (),
     ) -> None:
+        """`loose`: the delayed calls that land with any fresh values."""
+        self._loose = loose
         lasts = [counts(action, claim) for action in model.actions]
         self._plain = self.shown = model  # of which counterexamples are executions
         used = recyclable(model, (claim.formula,), ())
-        kept = holders(model, symbols_of(claim.formula), used)
+        kept = holders(model, symbols_of(claim.formula), (*used, *loose))
         values = (Var("drawn", sort) for sort in used_symbols(model))
         self._in_use = {value: occurs(model, kept, value) for value in values}
         model = recycled(model, used, kept)
@@ -177,7 +182,11 @@ class _Reachability(Survey):
         if not needed:
             return lacks
         steps = self._steps(instance, self._doubted or 0)
-        where = f"after {', '.join(s.action.name for s in steps)}" if steps else "from the start"
+        where = (
+            f"after {', '.join(named(self.model, s.action) for s in steps)}"
+            if steps
+            else "from the start"
+        )
         return Unknown(
             f"the result depends on values outside the instance, {searched}: {where} the goal is "
             f"unreachable there, and it is not known whether another {' or '.join(sorted(lacks))} "
@@ -302,17 +311,23 @@ class _Reachability(Survey):
             free = sum(not evaluate(in_use, state, {value: x}) for x in state.carriers[value.sort])
             for action in self.helping:
                 count = sum(v.sort == value.sort for v in action.fresh)
-                if count and free < count + sum(v.sort == value.sort for v in event_inputs(action)):
+                given = sum(v.sort == value.sort for v in event_inputs(action))
+                if (count or not action.changed.isdisjoint(self._loose)) and free < count + given:
                     return False
         return True
 
     @cached_property
     def relaxed(self) -> _Reachability | None:
-        """The same question for links that are never full, since retransmission fills any other."""
-        if self.model.positions is None or observed(self.model, (self.possibility.formula,)):
+        """The same question without the backlog of links and delayed calls, which retries fill."""
+        model, claim = self._plain, self.possibility
+        drawn, read = {value.sort for value in self._in_use}, symbols_of(claim.formula)
+        late = {s for _, _, s in delays(model) if s not in read and drawn & {*s.arguments}}
+        if model.positions is not None and not observed(model, (claim.formula,)):
+            model = with_endless_copies(model)
+        elif not late:
             return None
-        model = with_endless_copies(self._plain)
-        return _Reachability(model, self.possibility, self.deadline, self.states, self.sizes)
+        model = with_any_late_values(model, late)
+        return _Reachability(model, claim, self.deadline, self.states, self.sizes, late)
 
     @cached_property
     def other_picks(self) -> dict[bool, dict[str, Term]]:
