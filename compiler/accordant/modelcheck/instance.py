@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import combinations, islice
+from itertools import combinations
 from math import comb
 from typing import assert_never
 
@@ -36,7 +36,7 @@ from accordant.model.system import (
     Started,
 )
 from accordant.model.term import BOOL, INT, Apply, Sort, Symbol, Term, Var, symbols_of
-from accordant.modelcheck.scope import call_sorts, drawn_sorts
+from accordant.modelcheck.scope import drawn_sorts
 
 _CAPACITY = 3
 """For how many steps the links have room at first."""
@@ -68,15 +68,10 @@ def instance(
                 names = tuple(
                     v.name for v in known_from_the_start(model, scenario) if v.sort == sort
                 )
-                count = int(not names or sort in constants)
-                other = element_names(model, sort, count)
+                other = element_names(model, sort, 1) if not names or sort in constants else ()
                 if more := _consumed(model, scenario, sort, further):
-                    unnamed = (
-                        x
-                        for x in element_names(model, sort, more + 1 + len(names))
-                        if x not in names
-                    )
-                    other = tuple(islice(unnamed, more + (sort in constants)))
+                    some = element_names(model, sort, more + 1 + len(names))
+                    other = tuple(x for x in some if x not in names)[: more + (sort in constants)]
                 found[sort] = tuple(dict.fromkeys((*other, *names)))
             case OrderedSort():
                 more = further if declaration.next is None else counted
@@ -171,7 +166,7 @@ def _consumed(model: Model, scenario: Scenario, sort: Sort, further: int) -> int
     """Return how many values of an opaque sort a scenario's draws or delayed calls can need."""
     actions = {action.name: action for action in model.actions}
     given = [[actions[a] for a in s.actions] for s in scenario.steps if isinstance(s, GivenStep)]
-    if sort in call_sorts(model):
+    if sort == model.call_sort:
         delays = {site.delayed for site in model.calls}
         triggers = ([action.trigger for action in own] for own in given)
         return sum(
@@ -190,9 +185,8 @@ def _consumed(model: Model, scenario: Scenario, sort: Sort, further: int) -> int
 
     given += ([*starting(model, node)] for node in scenario.nodes)
     free = any(isinstance(step, OpenSteps) for step in scenario.steps)
-    return sum(max(map(values, own), default=0) for own in given) + free * (
-        places[sort] + min(further, 2)
-    )
+    made = sum(max(map(values, own), default=0) for own in given)
+    return made + free * (places[sort] + min(further, 2))
 
 
 def _makes(action: Action, declaration: OrderedSort) -> bool:

@@ -51,10 +51,8 @@ def small_scope(model: Model, sizes: Mapping[str, int]) -> Scope:
     `sizes` are given, of sorts and of parameters. Raises `NoInstance` if the spec allows none.
     """
     counted = {q.of.name for q in model.quorums} | {b.role.name for b in model.byzantine}
-    usual = Sizes(role=2, opaque=2, ordered=4, integer=RADIUS, length=LENGTH, link=16).by_name(
-        model
-    )
-    usual |= {model.call_sort.name: 1} if model.call_sort else {}
+    kinds = Sizes(2, 2, ordered=4, integer=RADIUS, length=LENGTH, link=16, fresh=3, call=1)
+    usual = kinds.by_name(model)
     for more in range(_MOST_NODES - 2):
         growing = {name: more + 1 for name in counted & set(usual) if not is_single(model, name)}
         chosen = tuple(

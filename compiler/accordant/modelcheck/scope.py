@@ -91,7 +91,7 @@ class Scope:
         lists = {d.sort.name for d in model.sorts_of(ListSort)}
         ticks = (a.trigger for a in model.actions if isinstance(a.trigger, Ticked))
         fast = {nodes.sort.name for tick in ticks for _, nodes in tick.fast}
-        late = {sort.name for sort in call_sorts(model)}
+        late = [model.call_sort.name] if model.call_sort else []
         special = {*size_names(model).values(), *lists, *fast, *late, *model.services}
         names = [f"{size} {name}" for name, size in self.sizes if name not in special]
         names += [
@@ -110,11 +110,6 @@ class Scope:
         names += [f"up to {n} tick{'s' * (n != 1)}" for name, n in self.sizes if name == TICKS]
         names += [f"{name} = {value}" for name, value in self.parameters]
         return ", ".join(names)
-
-
-def call_sorts(model: Model) -> set[Sort]:
-    """Return `Call`, whose size bounds the equal calls that are delayed at once, if it is there."""
-    return set() if model.call_sort is None else {model.call_sort}
 
 
 def drawn_sorts(model: Model) -> Counter[Sort]:
@@ -179,8 +174,8 @@ class Sizes(NamedTuple):
     """A number of elements for each kind of sort whose size is not fixed by the spec.
 
     `link`: the capacity of links, if not `ordered`. `ticks`: see `TICKS`; 0 for no limit. `fresh`
-    and `call`: for `drawn_sorts` and `call_sorts`, if not `opaque`. The former get up to `_DRAWS`
-    more, one for each further place that draws them.
+    and `call`: for `drawn_sorts` and `Model.call_sort`, if not `opaque`. The former get up to
+    `_DRAWS` more, one for each further place that draws them.
     """
 
     role: int
@@ -228,8 +223,8 @@ class Sizes(NamedTuple):
             sizes[name] = given.get(name, self.link)
         for sort, places in drawn_sorts(model).items() if self.fresh else ():
             sizes[sort.name] = given.get(sort.name, self.fresh + min(places - 1, _DRAWS))
-        for sort in call_sorts(model) if self.call else ():
-            sizes[sort.name] = given.get(sort.name, self.call)
+        if self.call and (late := model.call_sort) is not None:
+            sizes[late.name] = given.get(late.name, self.call)
         if self.ticks and has_ticks(model):
             sizes[TICKS] = given.get(TICKS, self.ticks)
         return sizes

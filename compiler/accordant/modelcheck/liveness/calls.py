@@ -16,8 +16,19 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
+from accordant.finite.priority import event_inputs
 from accordant.model.system import Action, CallSite, Model, Requested
-from accordant.model.term import Apply, Element, Equal, Symbol, Term, Var, subterms
+from accordant.model.term import (
+    Apply,
+    Element,
+    Equal,
+    Symbol,
+    Term,
+    Var,
+    free_variables,
+    subterms,
+    symbols_of,
+)
 
 OUTCOMES: Final = ("runs", "answered", "unknown")
 """The steps by which an awaited call advances."""
@@ -79,6 +90,7 @@ def delays(model: Model) -> Iterator[tuple[CallSite, Symbol, Symbol]]:
     """Yield each site whose calls can be delayed, its task's flag for that, and the late calls."""
     for action in model.actions:
         if (step := call_step(model, action)) and step.outcome == "delayed" and not action.raises:
-            changed = (update.symbol for update in action.updates)
-            late, flag = sorted(changed, key=lambda s: s.arguments[0] == step.caller.sort)
+            call = event_inputs(action)[0]
+            (flag,) = action.changed & symbols_of(action.assumption)
+            late = next(u.symbol for u in action.updates if call in free_variables(u.value))
             yield step.site, flag, late

@@ -205,7 +205,7 @@ def labelled(model: Model, eventuality: Eventuality) -> Labelled:
     """Return the model whose steps say what fairness to them asks."""
     model = with_links(replace(model, actions=tuple(with_timers(model))), eventuality)
     model = with_refusals(model, eventuality.fair)
-    taken, enabled, given = {}, {}, {}
+    taken, enabled, given = (dict[str, tuple[Taking, ...]]() for _ in range(3))
     for action in model.actions:
         if (step := call_step(model, action)) is not None:
             shown, taken[action.name], given[action.name] = _of_call(
@@ -218,9 +218,8 @@ def labelled(model: Model, eventuality: Eventuality) -> Labelled:
         taken[action.name] = (
             own if any(one.event.finite for one in own) else (*own, *_copies(model, action))
         )
-    return with_recycling(
-        model, eventuality, with_labels(model, eventuality, taken, enabled, {}, given)
-    )
+    asked = with_labels(model, eventuality, taken, enabled, given=given)
+    return with_recycling(model, eventuality, asked)
 
 
 def with_recycling(model: Model, claim: Eventuality, asked: Labelled) -> Labelled:
@@ -299,10 +298,8 @@ def with_labels(
         step = after_questions(counted, action)
         can = tuple(one.says("can") for one in enabled[action.name])
         labels = [*can, *(one.says("took") for one in taken[action.name])]
-        labels += (
-            *_sent(action, events),
-            *(one.says("sent") for one in given.get(action.name, ())),
-        )
+        labels += _sent(action, events)
+        labels += (one.says("sent") for one in given.get(action.name, ()))
         for one in answers[action.name]:
             labels.append(Update(questions[one.name].symbol("took"), one.row, one.asked))
             labels.append(Update(questions[one.name].symbol("sent"), one.row, one.given))

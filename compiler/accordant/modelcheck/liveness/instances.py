@@ -34,7 +34,6 @@ from accordant.modelcheck.liveness.fairness import Labelled
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.scope import (
     Scope,
-    call_sorts,
     carriers,
     drawn_sorts,
     size_option,
@@ -132,10 +131,7 @@ class Survey:
         reason += f" with {self.explored[largest].sizes}, or in smaller instances"
         if any(one.states for one in self.skipped.values()):
             return Unknown(f"{reason}; larger ones were skipped", self._more_states())
-        larger, fixed = (
-            largest,
-            {*self.model.singles, self.model.positions, *call_sorts(self.model)},
-        )
+        larger, fixed = largest, {*self.model.singles, self.model.positions, self.model.call_sort}
         for declaration in self.model.sorts:
             sort = declaration.sort
             grows = isinstance(declaration, RoleSort | OpaqueSort | OrderedSort)

@@ -138,8 +138,7 @@ class _Reachability(Survey):
         sizes: Mapping[str, int],
         loose: Collection[Symbol] = (),
     ) -> None:
-        """`loose`: the delayed calls that land with any fresh values."""
-        self._loose = loose
+        self._loose = loose  # the delayed calls that land with any fresh values
         lasts = [counts(action, claim) for action in model.actions]
         self._plain = self.shown = model  # of which counterexamples are executions
         used = recyclable(model, (claim.formula,), ())
