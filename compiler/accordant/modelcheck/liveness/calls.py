@@ -16,8 +16,19 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
+from accordant.finite.priority import event_inputs
 from accordant.model.system import Action, CallSite, Model, Requested
-from accordant.model.term import Apply, Element, Equal, Symbol, Term, Var, subterms
+from accordant.model.term import (
+    Apply,
+    Element,
+    Equal,
+    Symbol,
+    Term,
+    Var,
+    free_variables,
+    subterms,
+    symbols_of,
+)
 
 OUTCOMES: Final = ("runs", "answered", "unknown")
 """The steps by which an awaited call advances."""
@@ -54,12 +65,19 @@ def call_step(model: Model, action: Action) -> CallStep | None:
 
 
 def _tested(term: Term, label: str) -> Apply | None:
-    for one, other in (
-        ((term.left, term.right), (term.right, term.left)) if isinstance(term, Equal) else ()
-    ):
-        if isinstance(one, Apply) and other == Element(label, one.sort):
-            return one
-    return None
+    sides = (term.left, term.right) if isinstance(term, Equal) else ()
+    return next(
+        (s for s in sides if isinstance(s, Apply) and Element(label, s.sort) in sides), None
+    )
+
+
+def named(model: Model, action: Action) -> str:
+    """Return the name of an action; of a step of a call, as a scenario has it."""
+    request = action.trigger.request if isinstance(action.trigger, Requested) else ""
+    for site in (site for site in model.calls if request in site.requests):
+        outcome = (*OUTCOMES, "delayed", "lands")[site.requests.index(request)]
+        return f"{site.service}.{site.operation} {outcome}"
+    return action.name
 
 
 def is_late(model: Model, action: Action) -> bool:
@@ -72,6 +90,7 @@ def delays(model: Model) -> Iterator[tuple[CallSite, Symbol, Symbol]]:
     """Yield each site whose calls can be delayed, its task's flag for that, and the late calls."""
     for action in model.actions:
         if (step := call_step(model, action)) and step.outcome == "delayed" and not action.raises:
-            changed = (update.symbol for update in action.updates)
-            late, flag = sorted(changed, key=lambda s: s.arguments[0] == step.caller.sort)
+            call = event_inputs(action)[0]
+            (flag,) = action.changed & symbols_of(action.assumption)
+            late = next(u.symbol for u in action.updates if call in free_variables(u.value))
             yield step.site, flag, late
