@@ -6,6 +6,7 @@ small instance has every value that an execution can compute.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -22,6 +23,8 @@ _DECLARED = {
 }
 _DEFAULTED = ("int", "Seq", "Pair", "option Key", "option int", "set Key", "set Color", "list int")
 _OTHERS = ("Key", "Id", "Color", "Order", "(int, bool)")
+_INITIAL = {"bool": "true", "int": "2", "Seq": "2", "option int": "some 1", "list int": "[1, 0]"}
+_INITIAL |= {"set Color": "{Red, Blue}", "Pair": "Pair(1, true)"}
 _KEYS = ("bool", "int", "Key", "Color", "Order", "option Key")
 
 
@@ -62,7 +65,7 @@ class ServiceSpec:
     def __init__(self, random: Random) -> None:
         self.random, self._numbers = random, count(1)
         self.types = ["bool", random.choice(_DEFAULTED), random.choice(_OTHERS + _DEFAULTED)]
-        self.types += random.sample(("int", "Key", "Id"), random.randint(0, 1))
+        self.types += random.sample(("int", "Key", "Id", "Id"), random.randint(0, 1))
         self.clocks = self.chance(0.15)
         self.signatures: list[str] = []
         self.outputs = {f"Out{n}": self.type() for n in range(2)}
@@ -80,7 +83,9 @@ class ServiceSpec:
         self.signatures += ["message Note(flag: bool)"] * self.messages
         body = "\n".join([*self.signatures, *parts])
         words = {"Color": ("Red", "Blue"), "Order": ("Put", "Drop"), "Key": ("",)}
-        declared = (d for n, d in _DECLARED.items() if any(w in body for w in (n, *words.get(n, ()))))
+        declared = (
+            d for n, d in _DECLARED.items() if any(w in body for w in (n, *words.get(n, ())))
+        )
         body = "\n".join([*declared, body])
         self.text = "protocol Fuzz\n" + "clocks drift 1 percent\n" * self.clocks + body + "\n"
 
@@ -157,8 +162,14 @@ class ServiceSpec:
             "Seq": [lambda: "({0}.next if {0} < 2 else {0})".format(known("Seq"))],
             "Order": [lambda: f"Put({of('Key')})"],
             "option": [lambda: f"(some {of(inner)})"],
-            "set": [lambda: f"({known(type_)} {pick('+-')} {{{of(inner)}}})", lambda: f"{{{of(inner)}}}"],
-            "list": [lambda: f"({known(type_)}[:1] + [{of('int')}])", lambda: f"{known(type_)}[1:]"],
+            "set": [
+                lambda: f"({known(type_)} {pick('+-')} {{{of(inner)}}})",
+                lambda: f"{{{of(inner)}}}",
+            ],
+            "list": [
+                lambda: f"({known(type_)}[:1] + [{of('int')}])",
+                lambda: f"{known(type_)}[1:]",
+            ],
         }
         kind = type_.partition(" ")[0]
         ways = [(4.0, lambda: known(type_))] + [(0.7, literals[kind]) for _ in {kind} & {*literals}]
@@ -219,7 +230,7 @@ class ServiceSpec:
             (self.messages * (place.kind != "operation"), lambda: self.send(place)),
             (4 * waits, lambda: self.wait(place)),
             (2.5 * waits * nests, lambda: self.attempt(place)),
-            (3 * waits * nests, lambda: self.loop(place)),
+            ((3 + 4 * place.looping) * waits * nests, lambda: self.loop(place)),
             (0.001, lambda: ["pass"]),
         )
         assert isinstance(found, list)
@@ -267,7 +278,9 @@ class ServiceSpec:
         subject, name = self.known("Order", place), self.local(place)
         put = self.ended(place.inner(**{name: "Key"}), 1)
         cases = _indented(f"case Put({name}):", put)
-        return _indented(f"match {subject}:", cases + _indented("case Drop:", self.block(place.inner(), 1)))
+        return _indented(
+            f"match {subject}:", cases + _indented("case Drop:", self.block(place.inner(), 1))
+        )
 
     def length(self) -> int:
         return self.random.choice((0, 1, 1, 2))
@@ -364,13 +377,23 @@ class ServiceSpec:
         types = [t for t in self.types if t in ("bool", *_DEFAULTED)]
         return {self.name(stem): t for t in self.random.sample(types, 2)}
 
-    def header(self, stem: str, variables: dict[str, str], kind: str) -> tuple[str, Signature, Place]:
+    def declared(self, name: str, type_: str) -> str:
+        initial = _INITIAL.get(type_) if self.chance(0.65) else None
+        return f"{name}: {type_}" + f" = {initial}" * bool(initial)
+
+    def header(
+        self, stem: str, variables: dict[str, str], kind: str
+    ) -> tuple[str, Signature, Place]:
         place = Place(variables, kind=kind, result=self.type() if self.chance(0.65) else None)
         for _ in range(self.random.choice((0, 1, 1, 2))):
             place.names[self.local(place)] = self.type()
         signature = Signature(self.name(stem), tuple(place.names.values()), place.result)
         fields = ", ".join(f"{name}: {type_}" for name, type_ in place.names.items())
-        return f"{signature.name}({fields}){f': {place.result}' * bool(place.result)}:", signature, place
+        return (
+            f"{signature.name}({fields}){f': {place.result}' * bool(place.result)}:",
+            signature,
+            place,
+        )
 
     def body(self, place: Place, first: list[str], length: int) -> list[str]:
         lines = self.block(place, length, first)
@@ -378,7 +401,7 @@ class ServiceSpec:
 
     def service(self, name: str) -> list[str]:
         variables = self.variables("s")
-        lines = [f"{variable}: {type_}" for variable, type_ in variables.items()]
+        lines = [self.declared(*variable) for variable in variables.items()]
         self.atoms += self.about(variables, f"{name}.")
         for _ in range(self.random.randint(1, 2)):
             head, signature, place = self.header("op", variables, "operation")
@@ -390,7 +413,9 @@ class ServiceSpec:
         return _indented(f"service {name}:", lines)
 
     def bucket(self) -> list[str]:
-        key, value = self.random.choice((("int", "Key"), ("Seq", "int"), ("Key", "int"), ("int", "int")))
+        key, value = self.random.choice(
+            (("int", "Key"), ("Seq", "int"), ("Key", "int"), ("int", "int"))
+        )
         self.types += [one for one in (key, value) if one not in self.types]
         calls = [
             Signature("B.get", (key,), f"option {value}"),
@@ -412,9 +437,9 @@ class ServiceSpec:
         variables, random = self.variables("v"), self.random
         failure = random.choice(("", "", "", "", " stops", " never crashes", " single"))
         kinds = ("", "durable ") if failure in ("", " single") else ("",)
-        lines = [f"{random.choice(kinds)}{name}: {type_}" for name, type_ in variables.items()]
+        lines = [random.choice(kinds) + self.declared(*variable) for variable in variables.items()]
         self.atoms += self.about(variables, "n.")
-        for _ in range(random.choice((0, 0, 0, 1, 1, 2))):
+        for _ in range(random.choice((0, 0, 0, 0, 1, 1, 2))):
             head, signature, place = self.header("p", variables, "task")
             self.sites = before = random.randint(1, 2)
             first = self.attempt(place) if self.chance(0.3) else self.wait(place)
@@ -439,7 +464,11 @@ class ServiceSpec:
     def event(self, event: str, place: Place) -> tuple[str, str, Place]:
         """Return an event with its patterns, its name, and the place after it."""
         if event == "Note":
-            return "Note(flag) from peer", event, replace(place, names={"flag": "bool", "peer": "N"})
+            return (
+                "Note(flag) from peer",
+                event,
+                replace(place, names={"flag": "bool", "peer": "N"}),
+            )
         if event != "request":
             return event, event, place
         name = self.name("Do")
@@ -463,18 +492,20 @@ class ServiceSpec:
     def task(self, event: str, place: Place) -> list[str]:
         head, name, place = self.event(event, place)
         keys = [key for key, type_ in place.names.items() if type_ in (*_KEYS, "N")]
-        keys = [key for key in keys if self.chance(0.4)]
+        keys = [key for key in keys if self.chance(0.55)]
         head = "every 10 to 20" if event == "every" else f"async on {head}"
         head += f" by {', '.join(keys)}" * bool(keys)
         key = f"[{', '.join(self.quantified(place.names[key]) for key in keys)}]" * bool(keys)
-        if event != "every" and self.chance(0.2):
+        if event != "every" and self.chance(0.12):
             condition, names = self.condition(place)
             head += f" when {condition}"
             place.names.update(names)
-        first = [f"require {self.value('bool', place)}"] * self.chance(0.15)
+        first = [f"require {self.value('bool', place)}"] * self.chance(0.08)
         first += self.pick(replace(place, kind="plain")) if self.chance(0.1) else []
         first += self.fresh(place) if "Id" in self.types and self.chance(0.6) else []
-        lines, before = self.block(place, self.random.randint(0, 1), first), self.sites
+        lines, before = self.block(place, int(self.chance(0.3)), first), self.sites
+        if self.chance(0.7):  # so that most tasks get to wait
+            lines += self.random.choice((self.wait, self.attempt, self.loop))(place)
         while self.sites > 0:
             lines += self.statement(place)
         lines = self.block(place, self.length(), lines)
@@ -488,17 +519,32 @@ class ServiceSpec:
 
     @staticmethod
     def quantified(type_: str) -> str:
-        return {"Key": "k", "N": "n", "bool": "true", "int": "1", "Color": "Red", "Order": "Drop"}.get(type_, "none")
+        return {
+            "Key": "k",
+            "N": "n",
+            "bool": "true",
+            "int": "1",
+            "Color": "Red",
+            "Order": "Drop",
+        }.get(type_, "none")
 
     def claims(self, code: str) -> Iterator[str]:
         """Yield clauses over random atoms, some of which happen to hold."""
-        atoms = self.atoms + [f"output {name}(_)" for name in self.outputs if f"output {name}" in code]
-        for one in (one for one in self.writing if f"await {one.name}(" in code):
+        atoms = self.atoms + [
+            f"output {name}(_)" for name in self.outputs if f"output {name}" in code
+        ]
+        tasks = "".join(re.findall(r"^    (?:async on|every)(?s:.*)", code, re.M))
+        for one in (one for one in self.writing if f"await {one.name}(" in tasks):
             atoms += [f"delayed({one.name}({', '.join('_' * len(one.parameters))}))"]
         for number in range(3):
-            first, second = (self.random.choice(("{}", "not ({})")).format(a) for a in self.random.sample(atoms, 2))
+            first, second = (
+                self.random.choice(("{}", "not ({})")).format(a)
+                for a in self.random.sample(atoms, 2)
+            )
             clause = f"{first} or {second}"
-            binders = ", ".join(["n: N"] * ("n." in clause) + ["k: Key"] * ("k]" in clause or "[k" in clause))
+            binders = ", ".join(
+                ["n: N"] * ("n." in clause) + ["k: Key"] * ("k]" in clause or "[k" in clause)
+            )
             yield f"safety claim{number}: {f'forall {binders}: ' * bool(binders)}{clause}"
         for name in (n for n, t in self.outputs.items() if t == "Id" and "fresh" in code):
             yield f"safety {name.lower()}: forall i: Id: output {name}(i) implies i in Id.used"

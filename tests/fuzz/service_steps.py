@@ -15,6 +15,7 @@ from typing import Any
 
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import carrier
+from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Structure
 from accordant.finite.successors import machine as evaluator
 from accordant.interpreter import Machine
@@ -28,6 +29,7 @@ from accordant.interpreter.values import NONE, Map, Type, Undecided, default, se
 from accordant.model import layout, system
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Model
+from accordant.model.term import Sort
 from accordant.modelcheck.initial_states import starts
 from accordant.modelcheck.instance import small_sets
 from accordant.modelcheck.scope import Sizes, carriers, with_parameters
@@ -37,8 +39,8 @@ from accordant.verdict import Step, Trace
 
 from tests.fuzz.lockstep import Disagreement
 
-_WEIGHTS = {"runs": 5, "answered": 7, "unknown": 1.5, "delayed": 0.7, "lands": 2, "crash": 0.3}
-_WEIGHTS |= {"request": 1.5, "timeout": 2, "message": 1.5, "start": 4, "recover": 4, "tick": 3}
+_WEIGHTS = {"runs": 5, "answered": 7, "unknown": 1.5, "delayed": 1, "lands": 2, "crash": 0.2}
+_WEIGHTS |= {"request": 2, "timeout": 2, "message": 1.5, "start": 4, "recover": 4, "tick": 3}
 
 
 class Values(Reader):
@@ -181,19 +183,27 @@ class Walk:
             trigger = action.trigger
             name = next((getattr(trigger, n) for n in _NAMES if hasattr(trigger, n)), "")
             self.others[type(trigger), name].append(action)
+        self._inputs: dict[Sort, list[Any]] = {}
+        self._computed = computed_sorts(model)
         self._events: dict[object, Event] = {}
         self.taken: list[Event] = []
 
-    def run(self, length: int) -> None:
-        """Take one execution. Raises `Disagreement`."""
+    def run(self, length: int) -> int:
+        """Take one execution, until no task has run for a while. Return its length.
+
+        Raises `Disagreement`.
+        """
         self.values.first, self.values.trace = self.start, Trace((self.start,), ())
         self.state = self.machine.initial(self.values.instance(truncated=False))
         self.nodes = [holder for holder in self.state.variables if holder != SHARED]
         self.states, self.steps, self.taken = [self.start], list[Step](), []
         self.weights = {kind: w * self.random.choice((0.5, 1, 2)) for kind, w in _WEIGHTS.items()}
-        for _ in range(length):
-            if not self._step():
-                return
+        idle = 0
+        for number in range(1, length):
+            idle = 0 if any(self.machine.tasks.possible(self.state)) else idle + 1
+            if idle > 7 + 7 * bool(self.model.clocks) or not self._step():
+                return number
+        return length
 
     # --- the model's side ---
 
@@ -226,20 +236,35 @@ class Walk:
             for one in action.trigger.fields:
                 yield from one.variables if one.present is None else (one.present, *one.variables)
 
-        chosen = [self.random.choice(tuple(carrier(now, v.sort))) for v in inputs(first)]
+        chosen = [self.random.choice(self._small(v.sort)) for v in inputs(first)]
         event = self._event(Step(first, dict(zip(inputs(first), chosen, strict=True))), now)
         # The columns of an absent case have fixed values, so the model may want other ones.
         for row in (chosen, *self._others(first, list(inputs(first)), event)):
-            found = self._enabled(actions, lambda a, row=row: dict(zip(inputs(a), row, strict=True)))
+            found = self._enabled(
+                actions, lambda a, row=row: dict(zip(inputs(a), row, strict=True))
+            )
             if found:
                 return event, found[event]
         return event, []
+
+    def _small(self, sort: Sort) -> list[Any]:
+        """Return the values of a sort, but no integers that durations add, nor the last counter."""
+
+        def is_small(value: Any) -> bool:
+            if isinstance(value, tuple):
+                return all(map(is_small, value))
+            return type(value) is not int or sort not in self._computed or abs(value) <= 2
+
+        if sort not in self._inputs:
+            values = list(filter(is_small, carrier(self.start, sort)))
+            self._inputs[sort] = values[:-1] if sort in self.model.orders else values
+        return self._inputs[sort]
 
     def _others(self, action: Action, inputs: Sequence[Any], event: Event) -> Iterator[Any]:
         types = self.machine.spec.event(action.role, event.kind, event.name).parts
         if any(one.kind == "union" and any(case.parts for case in one.parts) for one in types):
             now = self.start
-            for row in product(*(carrier(now, v.sort) for v in inputs)):
+            for row in product(*(self._small(v.sort) for v in inputs)):
                 if self._event(Step(action, dict(zip(inputs, row, strict=True))), now) == event:
                     yield row
 
@@ -269,7 +294,7 @@ class Walk:
         odd = [e for e in odd if e.kind != "timeout"]
         options: list[Any] = [*calls, *(e for e in ours if e.kind == "timeout"), *self.others]
         kinds = [one.kind if isinstance(one, Event) else _KINDS[one[0]] for one in options]
-        (chosen,) = self.random.choices(options, [self.weights[kind] for kind in kinds])
+        (chosen,) = self.random.choices(options, [self._weight(kind, bool(ours)) for kind in kinds])
         if odd and self.random.random() < 0.5:
             chosen = self.random.choice(odd)
         if isinstance(chosen, Event) and chosen.kind == "timeout":
@@ -290,6 +315,18 @@ class Walk:
             events = [Event(_KINDS[trigger], node) for node in nodes]
         events = list(dict.fromkeys((*found, *events)))
         return (event := self.random.choice(events), found[event]) if events else None
+
+    def _weight(self, kind: str, waiting: bool) -> float:
+        """Favour events that can happen, and crashes while a task is `waiting`."""
+        phases = {self.state.get(node, PHASE) for node in self.nodes}
+        factors = {
+            "start": 3 if "new" in phases else 0.02,
+            "recover": 3 if "down" in phases else 0.02,
+            "message": 1 if any(key[0] == "sent" for key in self.state.events) else 0.02,
+            "crash": 3 if waiting else 1,
+            "request": 0.5 if waiting else 1,
+        }
+        return self.weights[kind] * factors.get(kind, 1)
 
     def _successors(self, event: Event, identity: int | None) -> Iterator[State | Failed]:
         """Yield all that the interpreter makes of an event. Abandoned calls get the `identity`."""
@@ -329,6 +366,7 @@ class Walk:
             return True
         event, steps = chosen
         self.taken.append(event)
+        steps = [step for step in steps if not self._is_preempted(step)]
         identity = self._delay(event) if steps and event.node >= 0 else None
         ours = list(self._successors(event, identity))
         if any(isinstance(one, Failed) for one in ours) != any(map(self._fails, steps)):
@@ -370,7 +408,9 @@ class Walk:
         values.trace = Trace((now, now), (step,))
         fitting = [s for s, other in pairs if other is step]
         if any(not one.is_like(fitting[0]) for one in fitting):
-            fitting = [s for s in self._guided(event, step, identity) if any(map(s.is_like, fitting))]
+            fitting = [
+                s for s in self._guided(event, step, identity) if any(map(s.is_like, fitting))
+            ]
         if not fitting or any(not one.is_like(fitting[0]) for one in fitting):
             self.counts["walks that end in an ambiguous state"] += 1
             return False
@@ -379,6 +419,18 @@ class Walk:
         self.counts[f"steps compared: {event.kind}"] += 1
         self._claims()
         return True
+
+    def _is_preempted(self, step: Step) -> bool:
+        """Whether a step only schedules `every`, although an earlier handler takes its event.
+
+        A model lets any enabled handler take an event; its searches then see to their order.
+        """
+        if not isinstance(step.action.trigger, _SCHEDULING) or step.action.skips:
+            return False
+        self.values.trace = Trace((self.states[-1],) * 2, (step,))
+        (event,) = self.values.steps(0)
+        outcomes = _outcomes(self.machine, self.state, event, lambda *_: [])
+        return event.handler is None and all(isinstance(one, Impossible) for one in outcomes)
 
     def _guided(self, event: Event, step: Step, identity: int | None) -> Iterator[State]:
         def given(word: str, type_: Type) -> list[Any]:
@@ -393,7 +445,9 @@ class Walk:
         """Whether a step that changes no variable does nothing else either."""
         parts = ((node, part) for node in self.nodes for part in (TASKS, PHASE))
         timed = event.kind == "timeout" and self.model.clocks is not None
-        return not (timed or emitted(state)) and all(state.get(*p) == self.state.get(*p) for p in parts)
+        return not (timed or emitted(state)) and all(
+            state.get(*p) == self.state.get(*p) for p in parts
+        )
 
     def _claims(self) -> None:
         now = self.states[-1]
@@ -405,6 +459,7 @@ class Walk:
                 self.false[claim.name] = Trace(tuple(self.states), tuple(self.steps))
 
 
+_SCHEDULING = (system.Started, system.Recovered, system.TimedOut)
 _NAMES = ("request", "message", "timer")
 _KINDS = {
     system.Requested: "request",

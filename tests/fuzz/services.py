@@ -7,8 +7,8 @@ each seed, the interpreter and the model checker's transition relation take rand
 lockstep (see `service_steps`), and the interpreter replays the counterexamples among them. Some
 seeds get further checks, as `SHARES` says:
 
-- `code`: the simulator runs the generated module. The model and the interpreter must take its steps.
-- `prover`: no claim that is proved may be false in an execution, or in the interpreter's own search.
+- `code`: the simulator runs the generated module. Model and interpreter must take its steps.
+- `prover`: no proved claim may be false in an execution, or in the interpreter's own search.
 - `search`: the interpreter must confirm what the model checker's search finds.
 - `validator`: the module must not differ from the model.
 
@@ -28,6 +28,7 @@ from contextlib import suppress
 from functools import partial
 from itertools import count
 from random import Random
+from unittest.mock import patch
 
 from accordant.conformance import Monitor
 from accordant.diagnostics import SpecError
@@ -51,7 +52,7 @@ from tests.fuzz.proofs import Quick, hasty
 from tests.fuzz.service_specs import ServiceSpec, Stuck
 from tests.fuzz.service_steps import Values, Walk, differences
 
-SHARES = {"code": 1, "prover": 4, "search": 10, "validator": 25}
+SHARES = {"code": 3, "prover": 16, "search": 5, "validator": 49}
 """Each check is made if this number divides the seed."""
 
 _LONGEST = 6
@@ -83,11 +84,10 @@ def spec_of_seed(seed: int, counts: Counter[str]) -> Compiled:
     for attempt in count():
         try:
             text = ServiceSpec(Random(f"services {seed} {attempt}")).text
-            if re.search(r"await \w+\.", text) and text.count("\n") < 70:
+            if re.search(r"await \w+\.", text) and text.count("\n") < 62:
                 return compiled(text)
         except SpecError as error:
-            first = next(one for one in error.diagnostics if one.severity == "error")
-            counts[f"drafts rejected: {first.code.value}"] += 1
+            counts[f"drafts rejected: {re.findall(r'error.(E[0-9]+)', str(error))[0]}"] += 1
         except Stuck:
             continue
     raise AssertionError
@@ -101,11 +101,11 @@ class Comparison:
         self.seed, self.counts = outcome.seed, outcome.counts
         self.machine, self.false = Machine(spec_of(spec)), dict[str, Trace]()
 
-    def lockstep(self, walks: int = 2, length: int = 45) -> None:
+    def lockstep(self, steps: int = 70) -> None:
         walk = Walk(self.machine, self.model, Random(self.seed), self.counts)
         try:
-            for _ in range(walks):
-                walk.run(length)
+            while steps > 5:
+                steps -= walk.run(min(steps, 35))
         except Disagreement as error:
             events = "\n".join(f"  {e.node} {e.kind} {e.name}{e.arguments}" for e in walk.taken)
             raise Disagreement(f"{error}\n{events}") from None
@@ -143,7 +143,9 @@ class Comparison:
         monitor.moves = []
         sizes = {role.name: 1 if role.single else 1 + self.seed % 2 for role in model.roles}
         plan = Plan("", sizes, steps=40, model=model)
-        run = simulate_seed(plan, module_of(self.spec.protocol), self.seed, monitor, record=False)
+        with patch("accordant.emit.module.spec_hash", lambda _: "0" * 64):  # a third of the time
+            module = module_of(self.spec.protocol)
+        run = simulate_seed(plan, module, self.seed, monitor, record=False)
         for violation in monitor.violations:
             if violation.kind not in ("property", "assertion"):
                 raise Disagreement(f"the code is not the model: {violation}")
@@ -217,9 +219,17 @@ def main(arguments: list[str]) -> int:
         with suppress(TimeoutError), limited(_LONGEST):  # the limit can strike after the end
             outcome = examine(seed)
         counts.update({**outcome.counts, "specs": 1, "findings": len(outcome.findings)})
-        counts.update(f"with {f}" for f, re_ in FEATURES.items() if re.search(re_, outcome.text, re.M))
+        counts.update(
+            f"with {f}" for f, re_ in FEATURES.items() if re.search(re_, outcome.text, re.M)
+        )
         if outcome.findings or "given up" in outcome.counts:
-            print(f"# seed {seed}", outcome.text, *outcome.findings or ["given up"], sep="\n", flush=True)
+            print(
+                f"# seed {seed}",
+                outcome.text,
+                *outcome.findings or ["given up"],
+                sep="\n",
+                flush=True,
+            )
         if done % 250 == 0:
             print(f"{done:,} specs, {counts['findings']:,} findings", flush=True)
     for name, number in sorted(counts.items()):

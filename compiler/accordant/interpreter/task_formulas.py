@@ -6,7 +6,7 @@ A name that a task binds in several places is undecided while one of them is in 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 from accordant.interpreter.scope import Code, Scope, constant, packed, undecided
 from accordant.interpreter.spec import Async, Site, Spec, awaited, named, walk
@@ -109,11 +109,12 @@ def _members(spec: Spec, role: str, task: Async, name: str) -> Iterator[_Member]
     if not awaits.keys() <= spec.compiled.keys():  # the formula stands in the task, or before it
         return
     keys = {k: t for a in awaits for k, t in spec.compiled[a].items() if k.split()[0] == name}
+    if not keys:
+        return
     calls = [call.function.text for service, call in map(awaited, awaits.values()) if not service]
     code = [task.handler, *(p for p in spec.roles[role].procedures if p.name.text in calls)]
-    written = [
-        one.name.text for kind in (tree.NamePattern, tree.Parameter) for one in walk(code, kind)
-    ]
+    binders: Any = (tree.NamePattern, tree.Parameter)
+    written = [one.name.text for one in walk(code, binders)]
     written += [task.handler.event.sender.text] if task.handler.event.sender else []
     places = written.count(name) + sum(" of " in key for key in keys)
     types = {t for a in awaits for k, t in spec.compiled[a].items() if k in keys}

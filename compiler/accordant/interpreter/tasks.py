@@ -44,7 +44,14 @@ from accordant.syntax import tree
 
 Row: TypeAlias = tuple[Value, ...]
 
-_EFFECTS: Any = (tree.Assign, tree.Clear, tree.OutputStatement, tree.FreshExpression)
+_EFFECTS: Any = (
+    tree.Assign,
+    tree.Clear,
+    tree.OutputStatement,
+    tree.FreshExpression,
+    tree.Assert,
+    tree.Linearize,
+)
 
 
 @meaning.register
@@ -127,6 +134,12 @@ def _await(node: tree.AwaitExpression, scope: Scope, expected: Type) -> Code:
     return Code(spec.type(declared.result) if declared and declared.result else ANY, run)
 
 
+def _writes(service: tree.RoleDeclaration, code: tree.ProcedureDeclaration) -> bool:
+    """Whether code has an effect or an `assert`. A call that is no procedure's changes a list."""
+    called = (named(service.procedures, p.call.function.text) for p in walk(code, tree.Perform))
+    return any(walk(code, _EFFECTS)) or any(p is None or _writes(service, p) for p in called)
+
+
 class Tasks:
     """The steps of a spec's tasks and calls. `writing` are the operations that have effects."""
 
@@ -142,7 +155,9 @@ class Tasks:
             for name, role in spec.roles.items()
             for one in role.operations
         }
-        self.writing = {key for key, one in self.operations.items() if any(walk(one, _EFFECTS))}
+        self.writing = {
+            key for key, one in self.operations.items() if _writes(spec.roles[key[0]], one)
+        }
         for name, sites in spec.sites.items():
             timers = tuple(self._with_delay(one, sites) for one in spec.roles[name].timers)
             if sites:
@@ -305,13 +320,14 @@ class Tasks:
                 state.put(SHARED, name, (*rows, row))
 
     def land(self, state: State, service: str, name: str, row: Row, choose: Choose) -> None:
-        """Run an abandoned call."""
+        """Run an abandoned call, unless it only computes a result that nobody reads."""
         rows = list(state.get(SHARED, f"{service}.{name}"))
         if row not in rows:
             raise Impossible("there is no such abandoned call")
         rows.remove(row)
         state.put(SHARED, f"{service}.{name}", tuple(rows))
-        self.operate(state, service, name, row[1:], choose)
+        if (service, name) in self.writing:
+            self.operate(state, service, name, row[1:], choose)
 
     def operate(self, state: State, service: str, name: str, row: Row, choose: Choose) -> Value:
         """Run an operation, and return its result."""

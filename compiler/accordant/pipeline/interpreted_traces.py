@@ -9,6 +9,7 @@ from itertools import count, product
 from typing import cast
 
 from accordant import verdict
+from accordant.finite.evaluate import carrier
 from accordant.finite.integers import OTHER, lookup
 from accordant.interpreter.machine import Claim, Machine, Step
 from accordant.interpreter.proposals import constant_type
@@ -38,9 +39,9 @@ class Reader:
         nodes = count()
         for one in model.sorts:
             if isinstance(one, sorts.RoleSort | sorts.OpaqueSort | sorts.OrderedSort):
-                carrier = trace.states[-1].carriers[one.sort]
+                elements = trace.states[-1].carriers[one.sort]
                 numbers = nodes if isinstance(one, sorts.RoleSort) else count()
-                self.numbers[one.sort.name] = dict(zip(carrier, numbers, strict=False))
+                self.numbers[one.sort.name] = dict(zip(elements, numbers, strict=False))
 
     def instance(self, truncated: bool) -> Instance:
         """Return the instance; if `truncated`, ordered types have only the trace's values."""
@@ -153,12 +154,13 @@ class Reader:
         ]
         used = {r[len(row) : len(row) + len(key)] for table in tables for r in table}
         numbers = {part for one in used for part in one if type(part) is int}
-        keys = product(*(sorted(numbers) if s == INT else first.carriers[s] for s in key))
+        keys = product(*(sorted(numbers) if s == INT else carrier(first, s) for s in key))
         entries = [
             (self._row(k, key, type_.parts[0]), self._stored(value, row + k, type_.parts[1]))
             for k in keys
         ]
-        other = tuple(OTHER if s == INT else first.carriers[s][-1] for s in key)
+        entries.sort(key=lambda entry: entry[1] != default(type_.parts[1]))  # keys can have filler
+        other = tuple(OTHER if s == INT else carrier(first, s)[-1] for s in key)
         rest = None if INT in key else default(type_.parts[1])
         return Map(
             entries, self._stored(value, row + other, type_.parts[1]) if rest is None else rest
@@ -242,10 +244,26 @@ class Reader:
         arguments = tuple(self._field(step, *pair) for pair in pairs)
         handlers = self.machine.handlers.get((action.role, first.kind, first.name), [])
         line = None if action.skips or action.span is None else action.span.line
-        handler = next((one for one in handlers if one.span.line == line), None)
-        if line and first.name in self.machine.spec.sites.get(action.role, ()):  # a sleep ends
-            (handler,) = handlers
+        handler = self._handler(self.machine.spec, action, handlers, first, [line])
         return [event._replace(arguments=arguments, handler=handler) for event in events]
+
+    def _handler(
+        self,
+        spec: Spec,
+        action: system.Action,
+        handlers: Sequence[tree.Handler],
+        event: Step,
+        lines: Sequence[int | None],
+    ) -> tree.Handler | None:
+        """Return the handler in one of the `lines`, or that of the task which a timeout wakes."""
+        if event.kind == "timeout" and event.name in spec.sites.get(action.role, ()):
+            return handlers[0]
+        found = next((one for one in handlers if one.span.line in lines), None)
+        if found is not None and found.event.delay:  # a second action refuses to start `every`
+            own = (a for a in self.model.actions if a.span == action.span and not a.raises)
+            first = next(a for a in own if a.trigger == action.trigger)
+            return found if first.name == action.name else None
+        return found
 
     def _field(self, step: verdict.Step, field: system.FieldParameters, type_: Type) -> Value:
         if field.present is None:

@@ -33,7 +33,7 @@ from accordant.typecheck.handlers import finished
 from accordant.typecheck.suggestions import snake_case
 from accordant.typecheck.tasks import build, control
 from accordant.typecheck.tasks.names import ANSWERED, AWAITS, DELAYED, IDLE, numbered
-from accordant.typecheck.tasks.segments import Locals, Segments, Site, Stop, matched
+from accordant.typecheck.tasks.segments import Locals, Place, Segments, Site, Stop, matched
 from accordant.typecheck.tasks.services import Body, Services
 from accordant.typecheck.types import BOOL, EnumType, MapType, RoleType, Type
 
@@ -92,12 +92,11 @@ class TaskRewrite:
             sites += new
             self._resumed += (one for site in new for one in self._after(site))
         self._resumed.sort(key=lambda one: one.site.place)
-        self._labels: dict[Site, str] = {}
-        for site in sorted(sites, key=lambda site: site.place):
-            called = site.node.operation if isinstance(site.node, control.Call) else None
-            label = "sleep" if called is None else f"{called.service}.{called.name}"
-            self._labels[site] = numbered(label, labels)
-            labels.add(self._labels[site])
+        written: dict[Place, str] = {}
+        for place, label in sorted(set(_written(task.body))):  # also those that no path reaches
+            written[place] = numbered(label, labels)
+            labels.add(written[place])
+        self._labels = {site: written[site.place] for site in sorted(sites, key=lambda s: s.place)}
         self.enum = EnumType(f"{role}.{task.name}", (IDLE, *self._labels.values()), self._span)
         self._members: dict[str, checked.Variable] = {}
         self._awaits = self._variable(AWAITS, self.enum, self._label(None))
@@ -426,6 +425,19 @@ class TaskRewrite:
             lands=f"{called.service}.{called.name}.lands" if body.writes else None,
             span=span,
         )
+
+
+def _written(body: tuple[Statement, ...]) -> Iterator[tuple[Place, str]]:
+    """Yield the place of each site in a block, and what it awaits."""
+    for one in body:
+        here = (one.span.line, one.span.column)
+        if isinstance(one, control.Call):
+            yield (here,), f"{one.operation.service}.{one.operation.name}"
+        elif isinstance(one, control.Sleep):
+            yield (here,), "sleep"
+        outer = (here,) if isinstance(one, control.Inline) else ()
+        for inner in walk.inner_blocks(one):
+            yield from (((*outer, *place), label) for place, label in _written(inner))
 
 
 def _reads(code: object) -> set[int]:

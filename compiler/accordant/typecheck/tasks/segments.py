@@ -24,6 +24,8 @@ from accordant.typecheck.types import OpaqueType, SetType
 
 _T = TypeVar("_T")
 _Block: TypeAlias = tuple[checked.Statement, ...]
+Place: TypeAlias = tuple[tuple[int, int], ...]
+"""The lines and columns of the `await`s that lead to a site, through procedures."""
 Locals: TypeAlias = Mapping[int, checked.Binding]
 """For the number of each written binding that is in scope, the binding that has its value."""
 
@@ -76,7 +78,7 @@ class Site:
     arguments: tuple[checked.Expression, ...]
     scope: tuple[checked.Binding, ...]
     frames: tuple[_Frame, ...]
-    place: tuple[tuple[int, int], ...]
+    place: Place
 
 
 class Stop(checked.Control, frozen=True, kw_only=True):

@@ -6,7 +6,8 @@ the operation. A row need never land. If a call is delayed under a `Call` that a
 two merge, which is the case that one never runs. So every execution of the model is a real one for
 any number of `Call`s, and every real one is in the model once there are enough.
 
-An operation without effects is never delayed, since nobody could tell that it ran.
+An operation without effects or `assert`s is never delayed, since nobody could tell that it ran.
+So an index in it has to be in range only while a task waits for the result.
 """
 
 from __future__ import annotations
@@ -30,23 +31,29 @@ from accordant.typecheck.tasks.segments import Segments, Stop, report_no_return
 from accordant.typecheck.tasks.statements import Sequential, operation
 from accordant.typecheck.types import SetType, Type
 
-_EFFECTS = checked.Assign | checked.Clear | checked.Emit | checked.Linearize
+_EFFECTS = (
+    checked.Assign
+    | checked.Clear
+    | checked.Emit
+    | checked.Linearize
+    | checked.Assert
+    | control.Fresh
+)
 
 
 @dataclass(frozen=True, slots=True)
 class Body:
-    """An operation as one segment, which the `early` draws of fresh values precede."""
+    """An operation as one segment, which the `early` draws of fresh values precede.
+
+    It `writes` if a call can make a difference although nobody learns its result.
+    """
 
     operation: control.Operation
     parameters: tuple[checked.Binding, ...]
     early: tuple[checked.Let, ...]
     statements: tuple[Statement, ...]
     doc: str | None
-
-    @property
-    def writes(self) -> bool:
-        """Whether a call can make a difference if nobody learns its result."""
-        return any(isinstance(one, _EFFECTS) for one in walk.all_statements(self.statements))
+    writes: bool
 
 
 def body_of(symbols: Symbols, service: tree.RoleDeclaration, name: str) -> Body | None:
@@ -73,7 +80,9 @@ def body_of(symbols: Symbols, service: tree.RoleDeclaration, name: str) -> Body 
         return None
     own = build.expanded(statements, lambda one: () if id(one) in segments.made else (one,))
     statements = finished(code.scope, symbols, None, statements, own)
-    return Body(signature, parameters, tuple(segments.early.values()), statements, declared.doc)
+    writes = any(isinstance(one, _EFFECTS) for one in walk.all_statements(written))
+    early = tuple(segments.early.values())
+    return Body(signature, parameters, early, statements, declared.doc, writes)
 
 
 @dataclass(slots=True)

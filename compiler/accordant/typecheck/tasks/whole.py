@@ -131,10 +131,20 @@ class Rewrite:
             or event.request.name not in symbols.requests
         ):
             return handler
+        event = replace(event, patterns=tuple(self._named(p, handler.span) for p in event.patterns))
         named = [b for pattern in event.patterns for b in walk.bindings(pattern)]
         values = (checked.Local(binding, handler.span) for binding in named)
         noted = [statement for value in values for statement in self._using(value)]
-        return replace(handler, body=(*noted, *handler.body))
+        return replace(handler, event=event, body=(*noted, *handler.body)) if noted else handler
+
+    def _named(self, pattern: checked.Pattern, span: Span) -> checked.Pattern:
+        """Return a pattern with a name for each `_`."""
+        if isinstance(pattern, checked.TuplePattern):
+            return replace(pattern, parts=tuple(self._named(part, span) for part in pattern.parts))
+        if isinstance(pattern, checked.BindPattern):
+            return pattern
+        number = next(self._symbols.numbers)
+        return checked.BindPattern(checked.Binding("ignored", pattern.type, number, span))
 
     def _using(self, value: Expression) -> Iterator[Statement]:
         """Yield ghost code that adds the opaque values inside a value to those that are used."""
