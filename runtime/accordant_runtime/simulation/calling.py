@@ -20,13 +20,17 @@ from accordant_runtime.node import Node
 from accordant_runtime.simulation.faults import Faults
 from accordant_runtime.simulation.open_calls import Fresh
 from accordant_runtime.simulation.world import CALL, VirtualWorld
-from accordant_runtime.step import Request
+from accordant_runtime.step import PICKS, Request
 
 COUNTS: Final = ("unknown outcomes", "lost answers", "late effects", "calls never run")
 """The kinds of faults in `Run.faults` that only calls have."""
 
 _PATIENT: Final = 0.3
 """The share of the delays that the caller sits out."""
+
+_TARGETED: Final = 0.3
+"""How often a fault strikes the calls of one site, which each run chooses. Faults that are frequent
+at all sites would keep a task from getting far."""
 
 _LINGERING: Final = 0.8
 """The probability that a call of a node that is down waits again, so that it outlasts a restart."""
@@ -69,6 +73,7 @@ class Calling:
         self._random, self._take, self._fresh = random, take, Fresh()
         self._awaited: dict[Task, Flight] = {}
         self._running: Flight | None = None
+        self._target = random.choice([None, *(s for s in calls.sites.values() if s.lands)])
         world.counts |= dict.fromkeys(COUNTS, 0)
 
     def tell(self, node: Node, effect: Tell) -> None:
@@ -93,6 +98,8 @@ class Calling:
         """Send a call or its answer, with the faults of a message; return whether it arrives."""
         world, faults, random = self._world, self._faults, self._random
         caller, luck = world.nodes[flight.call.caller], random.random()
+        if flight.call.site is self._target and random.random() < _TARGETED:
+            luck *= faults.loss + faults.delay
         cut = caller.side != self._services[flight.call.site.service].side
         lost = luck < faults.loss or (cut and (stage == "answered" or random.random() < 0.5))
         time = world.now + world.latency()
@@ -125,11 +132,12 @@ class Calling:
                 self._world.schedule(self._world.now + self._wait(), CALL, node, flight, stage)
                 return None
             coming, flight.coming = flight.coming, False
+            pick = self._random.randrange(PICKS) if call.site.picks else 0
             if coming and flight.identity is not None:
                 self._count("late effects")
-                return Request(node.id, call.lands(flight.identity))
+                return Request(node.id, call.lands(flight.identity), pick=pick)
             self._running = flight if coming else None
-            return Request(node.id, call.runs()) if coming else None
+            return Request(node.id, call.runs(), pick=pick) if coming else None
         if not self.awaits(flight):
             return None
         if stage == "answered":
