@@ -337,7 +337,7 @@ class Machine:
 
     def _ignore(self, state: State, step: Step, choose: Choose) -> None:
         answers: dict[object, Value] = {}
-        if self._is_sleep(state, step):
+        if self._is_sleep(state, step) and step[:4] in self.tasks.possible(state):
             raise Impossible("the end of a sleep is not ignored")
         for handler in self.handlers_for(state, step):
             try:

@@ -257,7 +257,8 @@ class Tasks:
         elements = state.instance.elements
         for role, sites in self.spec.sites.items():
             for node in elements[role] if sites else ():
-                for (_, keys), task in state.get(node, TASKS).items():
+                running = state.variables[node][TASKS]  # unknown for a node of another version
+                for (_, keys), task in running.items() if isinstance(running, dict) else ():
                     site, row = sites[task.label], (*keys, *task.arguments)
                     if site.operation is None:
                         yield "timeout", node, task.label, keys

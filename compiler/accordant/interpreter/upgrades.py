@@ -3,6 +3,8 @@
 The state is kept twice, once in the terms of each version. A node's own version takes its step, and
 the other one sees the result converted. Where the language leaves open what a version sees, the
 variable holds an `Undecided`, so that no claim is refuted by it.
+
+A service has no version. A call runs in its caller's, and lands in one that has the operation.
 """
 
 from __future__ import annotations
@@ -15,12 +17,13 @@ from accordant.interpreter.conversion import Unconvertible, convert, converts
 from accordant.interpreter.machine import Claim, Machine, Step
 from accordant.interpreter.proposals import Proposer, constant_type
 from accordant.interpreter.scope import Run, Scope
-from accordant.interpreter.spec import Spec, named
+from accordant.interpreter.spec import Spec, named, walk
 from accordant.interpreter.state import (
     CLOCK,
     PHASE,
     SHARED,
     STATE,
+    TASKS,
     Activation,
     Choose,
     Frame,
@@ -61,6 +64,9 @@ class Upgrade(Machine):
                     before = (other.kind, constant_type(old, other))
                     if before != (variable.kind, constant_type(new, variable)):
                         raise Undecided(f"the constant `{variable.name.text}` changes its type")
+        for service, name in self.old.tasks.operations.keys() & self.tasks.operations.keys():
+            if old.event(service, "lands", name) != new.event(service, "lands", name):
+                raise Undecided(f"the parameters of `{service}.{name}` change their types")
         self._migrations: dict[tuple[str, str | None], Run] = {}
         self._assigned: dict[tuple[str, str | None], set[str]] = {}
         for one in new.tree.migrations:
@@ -109,7 +115,13 @@ class Upgrade(Machine):
         return state
 
     def _nodes(self, instance: Instance) -> list[int]:
-        return [node for role in self.spec.roles for node in instance.elements[role]]
+        roles = (name for name, role in self.spec.roles.items() if not role.service)
+        return [node for role in roles for node in instance.elements[role]]
+
+    def _taker(self, state: State, step: Step) -> tuple[Machine, State]:
+        if step.kind == "lands":
+            return (self.old, state.mixed.older) if step.old else (self.new, state)
+        return self._version(state, step.node)
 
     def _version(self, state: State, node: int) -> tuple[Machine, State]:
         is_new = node < 0 or node in state.mixed.upgraded
@@ -117,7 +129,7 @@ class Upgrade(Machine):
 
     def spec_of(self, state: State, step: Step) -> Spec:
         """Return the version that the node of a step runs."""
-        return self._version(state, step.node)[0].spec
+        return self._taker(state, step)[0].spec
 
     def handlers_for(self, state: State, step: Step) -> list[tree.Handler]:
         """Return the handlers of that version for the step's event."""
@@ -139,7 +151,7 @@ class Upgrade(Machine):
         step = proposer.step(machine, view)
         if step is None or step.node < 0:
             return step if machine is self.new or machine.spec.drift == self.spec.drift else None
-        is_its_own = self._version(state, step.node)[0] is machine
+        is_its_own = step.kind == "lands" or self._version(state, step.node)[0] is machine
         return step._replace(old=machine is self.old) if is_its_own else None
 
     # --- steps -------------------------------------------------------------------------
@@ -153,16 +165,20 @@ class Upgrade(Machine):
             if step.kind == "stop":
                 self._stop(after)
             else:
-                self._change(after, step.node, step.kind)
+                self._change(after, step.node, step.kind, choose)
             return after
         if step.kind == "tick":
             after = self.new.take(state, step, choose)
             after.mixed = Mixed(self.old.take(older, step, choose), upgraded, stop)
             return after
-        machine, view = self._version(state, step.node)
+        machine, view = self._taker(state, step)
         if step.old != (machine is self.old):
             raise Impossible("the node does not run that version")
-        if self.mode == "stop" and step.old != (stop is None) and step.kind != "forge":
+        if (
+            self.mode == "stop"
+            and step.old != (stop is None)
+            and step.kind not in ("forge", "lands")
+        ):
             raise Impossible("the node is stopped")
         if stop is not None and step.kind == "message" and step.name:
             row, sent = (
@@ -181,8 +197,30 @@ class Upgrade(Machine):
             self._forget_ghosts(step, older, after)
         self._share_ghosts(machine, source, other, target)
         _share_events(machine.spec, source, other.spec, target)
-        self._show(after, step.node)
+        _share_services(machine, source, other, target)
+        if step.kind in ("runs", "lands"):
+            self._forget_differences(step, machine.spec, older, after)
+        if step.kind != "lands":
+            self._show(after, step.node)
         return after
+
+    def _forget_differences(self, step: Step, spec: Spec, older: State, state: State) -> None:
+        """Two versions of an operation can differ in ghosts, and in the `keys` of a bucket."""
+        role = self.role_of(state.instance, step.node).name.text
+        service, name = role, step.name
+        if site := spec.sites[role].get(step.name):
+            service, name = site.service, site.operation.name.text if site.operation else ""
+        both = [machine.tasks.operations.get((service, name)) for machine in (self.old, self.new)]
+        texts = [[one.span.text for one in walk(code, tree.Assign)] for code in both]
+        if None in both or texts[0] == texts[1]:
+            return
+        (node,) = state.instance.elements[service]
+        for own, view in zip(self.specs, (older, state), strict=True):
+            for holder, role_ in ((SHARED, None), (node, service)):
+                for one in _variables(own, role_):
+                    lacking = role_ and not named(_variables(spec, role_), one.name.text)
+                    if one.kind == "ghost" or lacking:
+                        view.put(holder, one.name.text, _UNKNOWN)
 
     def _forget_ghosts(self, step: Step, older: State, state: State) -> None:
         """It is open whose ghost code an old node runs, unless the handlers read the same."""
@@ -231,7 +269,7 @@ class Upgrade(Machine):
             volatile += [PHASE] if role.durable_state else [PHASE, STATE]
             stored = self._stored(state, node, role) if self.mode != "stop" else {}
             seen |= {name: stored.get(name, _UNKNOWN) for name in volatile}
-        state.variables[node] = seen
+        state.variables[node] = seen | {TASKS: _UNKNOWN}
 
     def _stored(self, state: State, node: int, role: tree.RoleDeclaration) -> dict[str, Value]:
         """Return the values of an old node that the new version has under the same name."""
@@ -281,12 +319,12 @@ class Upgrade(Machine):
             result[STATE] = values[STATE] if named(role.states, values[STATE]) else _NO_VALUE
         for timer in role.timers if pauses else ():
             name = f"timer {timer.name.text}"
-            if name in values:
+            if name in values and not _of_task(other.spec, role.name.text, timer.name.text):
                 types = [
                     m.spec.event(role.name.text, "timeout", timer.name.text) for m in (mine, other)
                 ]
                 result[name] = values[name] if types[0] == types[1] else _UNKNOWN
-        restarts = not pauses and (role.name.text, "recover", "") in other.handlers
+        restarts = not pauses and other.has(role.name.text, "recover")
         result[PHASE] = values[PHASE] if pauses else "down" if restarts else "up"
         result[CLOCK] = values[CLOCK]
         if (migration := self._migrations.get((kind, role.name.text))) is None:
@@ -295,13 +333,17 @@ class Upgrade(Machine):
         _run(migration, work, node)
         return work.variables[node]
 
-    def _change(self, state: State, node: int, kind: str) -> None:
+    def _change(self, state: State, node: int, kind: str, choose: Choose) -> None:
         older, upgraded, stop = state.mixed
         if (node in upgraded) != (kind == "rollback") or (self.mode == "stop" and stop is None):
             raise Impossible("the node cannot change its version now")
         role, view = self.role_of(state.instance, node), self._version(state, node)[1]
         if view.get(node, PHASE) not in (("up",) if role.stops else ("up", "down")):
             raise Impossible("the node is not running")
+        pairs = [(self.old, older), (self.new, state)]
+        (mine, source), (other, target) = pairs if kind == "upgrade" else pairs[::-1]
+        mine.tasks.end_all(source, role.name.text, node, choose)
+        _share_services(mine, source, other, target)
         values = self._migrated(state, node, kind)
         if kind == "rollback":  # that the old version can represent what it keeps is a claim
             assigned = self._assigned.get((kind, role.name.text))
@@ -318,7 +360,9 @@ class Upgrade(Machine):
             for name, value in self._stored(state, node, role).items():
                 if name in durable and not isinstance(value, Undecided):
                     state.previous.put(node, name, value)
-        (state if kind == "upgrade" else older).variables[node] = values
+        target.variables[node] = values
+        if values[PHASE] == "up":
+            other.tasks.schedule(target, other.role_of(state.instance, node), node)
         state.mixed = Mixed(older, upgraded ^ {node}, stop)
         self._show(state, node)
 
@@ -365,6 +409,24 @@ def _carried(
         return convert(value, source, target, other) if converts(source, target) else _UNKNOWN
     except Unconvertible:
         return _NO_VALUE
+
+
+def _of_task(spec: Spec, role: str, timer: str) -> bool:
+    return timer in spec.sites[role] or any(one.timer == timer for one in spec.tasks[role].values())
+
+
+def _share_services(mine: Machine, source: State, other: Machine, target: State) -> None:
+    """Copy what both versions have of the services' variables, abandoned calls and used values."""
+    for name in mine.tasks.initial().keys() & other.tasks.initial().keys():
+        target.put(SHARED, name, source.variables[SHARED][name])
+    for name in (name for name, role in mine.spec.roles.items() if role.service):
+        (node,) = source.instance.elements[name]
+        for own in _variables(mine.spec, name):
+            if variable := named(_variables(other.spec, name), own.name.text):
+                value = source.variables[node][own.name.text]
+                target.put(
+                    node, own.name.text, _carried(value, own, mine.spec, variable, other.spec)
+                )
 
 
 def _share_events(mine: Spec, source: State, other: Spec, target: State) -> None:

@@ -225,15 +225,28 @@ class Reader:
         self, index: int, kind: str, call: system.CallSite, fields: Sequence[system.FieldParameters]
     ) -> Step:
         """Return a step of a call. In the model, the service's steps begin with their caller."""
-        step, spec = self.trace.steps[index], self.machine.spec
+        step = self.trace.steps[index]
         role, name = (call.service, call.operation) if kind == "lands" else (call.role, call.label)
         node, skipped = step.action.node, {"runs": 1, "delayed": 2}.get(kind, 0)
         if skipped:
             (node,) = fields[skipped - 1].variables
+        event = Step(kind, self._node(step, node), name)
+        spec = self._spec_of(index, role, event)
         pairs = zip(fields[skipped:], spec.event(role, kind, name).parts, strict=True)
-        arguments = tuple(self._field(step, *pair) for pair in pairs)
-        handler = None if kind == "lands" else spec.sites[role][name].task.handler
-        return Step(kind, self._node(step, node), name, arguments, handler=handler)
+        return event._replace(
+            arguments=tuple(self._argument(spec, step, *pair) for pair in pairs),
+            handler=None if kind == "lands" else spec.sites[role][name].task.handler,
+            old=spec is not self.machine.spec,
+        )
+
+    def _spec_of(self, index: int, role: str, event: Step) -> Spec:
+        """Return the version in which a step of a call happens."""
+        return self.machine.spec
+
+    def _argument(
+        self, spec: Spec, step: verdict.Step, field: system.FieldParameters, type_: Type
+    ) -> Value:
+        return self._field(step, field, type_)
 
     def _events(self, index: int, events: list[Step]) -> list[Step]:
         """Return the events of a step of the model with their arguments and handler."""
@@ -257,7 +270,7 @@ class Reader:
     ) -> tree.Handler | None:
         """Return the handler in one of the `lines`, or that of the task which a timeout wakes."""
         if event.kind == "timeout" and event.name in spec.sites.get(action.role, ()):
-            return handlers[0]
+            return None if action.skips else handlers[0]
         found = next((one for one in handlers if one.span.line in lines), None)
         if found is not None and found.event.delay:  # a second action refuses to start `every`
             own = (a for a in self.model.actions if a.span == action.span and not a.raises)

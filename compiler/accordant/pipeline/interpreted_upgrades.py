@@ -8,9 +8,11 @@ from dataclasses import replace
 from accordant import verdict
 from accordant.interpreter.conversion import Unconvertible, convert
 from accordant.interpreter.machine import Claim, Step
+from accordant.interpreter.spec import Spec
 from accordant.interpreter.state import Instance
 from accordant.interpreter.upgrades import Upgrade
 from accordant.interpreter.values import Type, Undecided, Value
+from accordant.model import system
 from accordant.pipeline.interpreted_traces import Reader
 from accordant.typecheck import checked, types
 from accordant.upgrade import Composed
@@ -53,6 +55,20 @@ class UpgradeReader(Reader):
             for (node,) in relations[symbol_of(role, flag)]
         )
 
+    def _spec_of(self, index: int, role: str, event: Step) -> Spec:
+        if event.kind == "lands":
+            return self._machines[(role, event.name) in self.machine.tasks.operations].spec
+        return self._machines[event.node in self._upgraded(index)].spec
+
+    def _argument(
+        self, spec: Spec, step: verdict.Step, field: system.FieldParameters, type_: Type
+    ) -> Value:
+        image = type_ if spec is self.machine.spec else self._image(type_)
+        try:
+            return convert(self._field(step, field, image), image, type_, spec)
+        except Unconvertible:
+            raise Undecided("a call has a value that its version does not have") from None
+
     def _events(self, index: int, events: list[Step]) -> list[Step]:
         step, first, change = self.trace.steps[index], events[0], self._composed.steps[0]
         words = {change.upgrade: "upgrade", change.rollback: "rollback", change.stop: "stop"}
@@ -76,10 +92,13 @@ class UpgradeReader(Reader):
             for handler in (own.handlers if own.type.name == role else ())
             if f"{role}.{version.name('handler', handler.name, role)}" == step.action.name
         ]
-        handlers = self._machines[side].handlers.get((role, first.kind, name), [])
-        if first.kind in ("start", "recover") and not handlers:
+        machine = self._machines[side]
+        handlers = machine.handlers.get((role, first.kind, name), [])
+        if first.kind in ("start", "recover") and not machine.has(role, first.kind):
             return []  # only the other version has this event
-        handler = next((one for one in handlers if one.span.line in lines), None)
+        handler = self._handler(
+            machine.spec, step.action, handlers, first._replace(name=name), lines
+        )
         return [
             event._replace(name=name, arguments=arguments, handler=handler, old=not side)
             for event in events
