@@ -37,6 +37,7 @@ from accordant.frontend import Compiled
 from accordant.interpreter import Machine, search
 from accordant.interpreter.state import State
 from accordant.interpreter.statements import Failed
+from accordant.interpreter.values import Undecided
 from accordant.modelcheck.search import Search
 from accordant.pipeline.interpreted import _outcomes, replay, spec_of
 from accordant.pipeline.modules import module_of
@@ -153,7 +154,8 @@ class Comparison:
             raise Disagreement(f"the code fails: {run.failed}")
         self.counts["steps of code"] += len(monitor.moves)
         if model.clocks is None and run.failed is None:  # the monitor takes no steps for ticks
-            self._interpreted(monitor)
+            with suppress(Undecided):  # a client can ask for a loop over a huge range
+                self._interpreted(monitor)
 
     def _interpreted(self, monitor: Monitor) -> None:
         """Take the steps of the code in the interpreter, and compare the last states."""

@@ -337,8 +337,10 @@ class Machine:
 
     def _ignore(self, state: State, step: Step, choose: Choose) -> None:
         answers: dict[object, Value] = {}
-        if self._is_sleep(state, step) and step[:4] in self.tasks.possible(state):
-            raise Impossible("the end of a sleep is not ignored")
+        if self._is_sleep(state, step):
+            if step[:4] in self.tasks.possible(state):
+                raise Impossible("the end of a sleep is not ignored")
+            return
         for handler in self.handlers_for(state, step):
             try:
                 enabled = self._handle(state.successor(), step, handler, choose, answers)

@@ -1,0 +1,81 @@
+"""The engines agree on random specs with services, and a faulty rewrite makes them disagree."""
+
+from __future__ import annotations
+
+import inspect
+import textwrap
+
+import pytest
+from accordant.typecheck.tasks import services
+from accordant.typecheck.tasks.rewrite import TaskRewrite
+from accordant.typecheck.tasks.segments import Segments
+
+from tests.fuzz.services import SHARES, examine
+
+MUTANTS = {
+    "late effects are forgotten": (services.body_of, "writes = any(", "writes = False and any("),
+    "a late call can run twice": (services.Services.delayed, "*early, gone,", "*early,"),
+    "a delayed call can also be answered": (
+        TaskRewrite._serve,
+        "for flag in self._flags(site))",
+        "for flag in (ANSWERED,))",
+    ),
+    "an answer reaches a later task": (
+        TaskRewrite._received,
+        "    flags = (",
+        "    if one.outcome == 'unknown':\n        return\n    flags = (",
+    ),
+    "a crash leaves the mailbox": (TaskRewrite.on_crash, "if not v.role", "if False"),
+    "a local is not saved": (
+        TaskRewrite._stopped,
+        "if stop.locals[number] is not restored.get(number):",
+        "if origin is None:",
+    ),
+    "an argument is read again": (Segments._wait, "if not all(", "if False and not all("),
+    "a call is not repeated until answered": (Segments.unknown, "node.repeated", "False"),
+    "the except block is skipped": (Segments.unknown, "(block, *rest)", "rest"),
+    "keys share a mailbox": (TaskRewrite._received, "(ghost, own, keys)", "(ghost, own, ())"),
+    "fresh values can repeat": (
+        Segments._fresh,
+        "checked.Assume(unused,",
+        "checked.Assume(checked.BoolValue(True, span),",
+    ),
+    "continue leaves the loop": (Segments._run, 'word == "continue"', "False"),
+    "a running task starts again": (
+        TaskRewrite.handlers,
+        "[handler.guard]), idle]",
+        "[handler.guard]), build.equal(own, own)]",
+    ),
+}
+"""A function of the rewrite, a part of its source, and what replaces that."""
+
+SEEDS = (0, 3, 18, 39, 45)
+
+
+def mutate(monkeypatch, function, before, after):
+    source = textwrap.dedent(inspect.getsource(function))
+    assert source.count(before) == 1
+    names = dict(function.__globals__)
+    exec("from __future__ import annotations\n" + source.replace(before, after), names)
+    monkeypatch.setattr(function, "__code__", names[function.__name__].__code__)
+
+
+def test_the_engines_agree():
+    outcomes = [examine(seed, ["code"] * (seed == 0)) for seed in range(3)]
+    assert [outcome.findings for outcome in outcomes] == [[], [], []]
+    assert sum(outcome.counts["steps compared: answered"] for outcome in outcomes) > 5
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("seed", SEEDS)
+def test_all_checks_pass_on_the_seeds_that_catch_mutants(seed):
+    outcome = examine(seed, SHARES)
+    assert not outcome.findings, "\n".join([outcome.text, *outcome.findings])
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name", MUTANTS)
+def test_a_mutant_of_the_rewrite_is_caught(name, monkeypatch):
+    mutate(monkeypatch, *MUTANTS[name])
+    findings = (finding for seed in SEEDS for finding in examine(seed, ()).findings)
+    assert next(findings, "none").startswith(("the model lacks", "the interpreter lacks"))
