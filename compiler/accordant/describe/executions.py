@@ -108,6 +108,7 @@ def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> l
     again, read = endless is not None, {None, *(_read(model, found.name) if found else ())}
     texts, single, moments = describe_steps(model, trace, again), list[Shown](), []
     before = painter.picture(trace.states[0])
+    mailboxes = {name for task in model.tasks for name in task.mailbox}
     for index, (step, text) in enumerate(zip(trace.steps, texts, strict=True)):
         if again or _counts_events(model):
             before = painter.picture(_unsent(model, trace.states[index], step))
@@ -115,9 +116,12 @@ def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> l
         changed, records = changes(before, after), added(before, after)
         told = [change for change in changed if painter.of_task(change.place) in read]
         single.append(Shown((index,), text, None, changed, told, records))
-        quiet = not records and all(painter.of_task(change.place) for change in changed)
+        quiet = text.event is not None and all(painter.of_task(one.place) for one in changed)
+        quiet = quiet and not _is_heard(model, step, trace.states[index])
         trigger, node = step.action.trigger, painter.node(step)
         timed, crashes = isinstance(trigger, Ticked), isinstance(trigger, Crashed)
+        # An upgrade empties the mailboxes of tasks, as a crash does.
+        crashes |= text.event is None and any(s.declared in mailboxes for s in step.action.changed)
         moments.append(calls.Moment(None if timed else node, text.event, quiet, crashes))
         before = after
     entries = calls.folded(moments, () if endless is None else (endless.since, endless.again))
@@ -135,6 +139,17 @@ def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> l
         records = [record for part in parts for record in part.records]
         steps.append(Shown(entry.steps, text, entry.call, changed, told, records))
     return steps
+
+
+def _is_heard(model: Model, step: Step, before: Structure) -> bool:
+    """Whether a step sends or outputs something, even if the model keeps no record of it."""
+    hidden = {name for site in model.calls for name in (site.call, site.returns)}
+    given = tuple(step.arguments[parameter] for parameter in step.action.parameters)
+    return any(
+        any(compiled(before, given))
+        for compiled in machine(model).effects(step.action)
+        if compiled.effect.kind in ("send", "output") and compiled.effect.name not in hidden
+    )
 
 
 def _read(model: Model, name: str) -> set[str]:

@@ -45,7 +45,8 @@ _EFFECTS = (
 class Body:
     """An operation as one segment, which the `early` draws of fresh values precede.
 
-    It `writes` if a call can make a difference although nobody learns its result.
+    `name` is the place of its name. It `writes` if a call can make a difference although nobody
+    learns its result.
     """
 
     operation: control.Operation
@@ -53,6 +54,7 @@ class Body:
     early: tuple[checked.Let, ...]
     statements: tuple[Statement, ...]
     doc: str | None
+    name: Span
     writes: bool
 
 
@@ -82,7 +84,7 @@ def body_of(symbols: Symbols, service: tree.RoleDeclaration, name: str) -> Body 
     statements = finished(code.scope, symbols, None, statements, own)
     writes = any(isinstance(one, _EFFECTS) for one in walk.all_statements(written))
     early = tuple(segments.early.values())
-    return Body(signature, parameters, early, statements, declared.doc, writes)
+    return Body(signature, parameters, early, statements, declared.doc, declared.name.span, writes)
 
 
 @dataclass(slots=True)
