@@ -23,7 +23,7 @@ _DECLARED = {
 }
 _DEFAULTED = ("int", "Seq", "Pair", "option Key", "option int", "set Key", "set Color", "list int")
 _OTHERS = ("Key", "Id", "Color", "Order", "(int, bool)")
-_INITIAL = {"bool": "true", "int": "2", "Seq": "2", "option int": "some 1", "list int": "[1, 0]"}
+_INITIAL = {"bool": "true", "int": "2", "option int": "some 1", "list int": "[1, 0]"}
 _INITIAL |= {"set Color": "{Red, Blue}", "Pair": "Pair(1, true)"}
 _KEYS = ("bool", "int", "Key", "Color", "Order", "option Key")
 
