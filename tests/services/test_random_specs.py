@@ -6,10 +6,13 @@ import inspect
 import textwrap
 
 import pytest
+from accordant.emit import emit
 from accordant.typecheck.tasks import services
 from accordant.typecheck.tasks.rewrite import TaskRewrite
 from accordant.typecheck.tasks.segments import Segments
+from accordant.validation.validator import validate
 
+from tests.fuzz.cases import compiled
 from tests.fuzz.services import SHARES, examine
 
 MUTANTS = {
@@ -79,3 +82,20 @@ def test_a_mutant_of_the_rewrite_is_caught(name, monkeypatch):
     mutate(monkeypatch, *MUTANTS[name])
     findings = (finding for seed in SEEDS for finding in examine(seed, ()).findings)
     assert next(findings, "none").startswith(("the model lacks", "the interpreter lacks"))
+
+
+def test_an_output_keeps_the_value_of_a_local_that_the_next_pass_binds_again():
+    text = """protocol P
+request Go
+output Done(n: int)
+service S:
+    operation get(): int = 0
+role N:
+    async on request Go:
+        for i in range(3):
+            await S.get()
+            output Done(i)
+"""
+    spec = compiled(text)
+    module = emit(spec.protocol, spec_path="p.accord", proved=False)
+    assert validate(module, spec.protocol, spec.model).status == "validated"

@@ -27,7 +27,11 @@ _Block: TypeAlias = tuple[checked.Statement, ...]
 Place: TypeAlias = tuple[tuple[int, int], ...]
 """The lines and columns of the `await`s that lead to a site, through procedures."""
 Locals: TypeAlias = Mapping[int, checked.Binding]
-"""For the number of each written binding that is in scope, the binding that has its value."""
+"""For the number of each written binding that is in scope, the binding that has its value.
+
+Those whose scope has ended on this path are there under negative numbers. A segment has no block
+that ends with them, so their names stay taken.
+"""
 
 LARGEST: Final = 5_000
 """Statements in all segments of one task or operation."""
@@ -139,7 +143,9 @@ class Segments:
         found = dict(locals_)
         for binding in bindings:
             self._written.setdefault(binding.number, binding)
-            taken = {other.name for number, other in found.items() if number != binding.number}
+            if (earlier := found.pop(binding.number, None)) is not None:
+                found[~earlier.number] = earlier
+            taken = {other.name for other in found.values()}
             name, number = numbered(binding.name, taken), next(self.symbols.numbers)
             found[binding.number] = checked.Binding(name, binding.type, number, binding.span)
         return found
@@ -199,7 +205,7 @@ class Segments:
     def _left(self, path: Path) -> tuple[_Block, Path]:
         """Leave the innermost block; return what follows it."""
         *outer, frame = path.frames
-        own = {number: b for number, b in path.locals.items() if number in frame.scope}
+        own = {n if n in frame.scope else ~b.number: b for n, b in path.locals.items()}
         return frame.rest, replace(path, locals=own, frames=tuple(outer))
 
     def _ended(self, path: Path) -> tuple[_Block, Path]:
@@ -267,7 +273,8 @@ class Segments:
         calls = [*(f.owner for f in path.frames if isinstance(f.owner, control.Inline)), node]
         key, out = tuple(map(id, calls)), list[checked.Statement]()
         if key not in self.sites:
-            scope, arguments = [self._written[number] for number in path.locals], [*node.arguments]
+            scope = [self._written[number] for number in path.locals if number >= 0]
+            arguments = [*node.arguments]
             for index, argument in enumerate(arguments):
                 if not all(isinstance(part, _OF_LOCALS) for part in walk.everything(argument)):
                     assert isinstance(node, control.Call)
