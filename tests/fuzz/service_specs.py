@@ -68,7 +68,7 @@ class ServiceSpec:
         self.types += random.sample(("int", "Key", "Id", "Id"), random.randint(0, 1))
         self.clocks = self.chance(0.15)
         self.signatures: list[str] = []
-        self.outputs = {f"Out{n}": self.type() for n in range(2)}
+        self.outputs = {f"Out{n}": t for n, t in enumerate(dict.fromkeys([*self.types, "int"]))}
         self.calls: list[Signature] = []
         self.procedures: list[Signature] = []
         self.atoms: list[str] = []
@@ -207,6 +207,7 @@ class ServiceSpec:
     def ended(self, place: Place, length: int) -> list[str]:
         """Return a block that often ends with a jump."""
         lines = self.block(place, length)
+        lines += self.observed(place) if place.kind == "task" and not lines else []
         with suppress(Stuck):
             lines += [self.jump(place)] if place.kind != "plain" and self.chance(0.45) else []
         return lines
@@ -245,6 +246,12 @@ class ServiceSpec:
     def output(self, place: Place) -> list[str]:
         name, type_ = self.random.choice(list(self.outputs.items()))
         return [f"output {name}({self.value(type_, place)})"]
+
+    def observed(self, place: Place) -> list[str]:
+        """Return, more often than not, an output of one of the latest locals."""
+        latest = list(place.names.items())[-2:]
+        lines = [f"output {o}({n})" for n, t in latest for o, u in self.outputs.items() if t == u]
+        return [self.random.choice(lines)] if lines and self.chance(0.6) else []
 
     def parallel(self, place: Place) -> list[str]:
         name, (output, type_) = self.name(), self.random.choice(list(self.outputs.items()))
@@ -369,7 +376,7 @@ class ServiceSpec:
         inner = replace(place.inner(**found[1]), looping=True)
         first = [f"if {self.value('bool', inner)}: break"] * self.chance(0.1)
         first += self.attempt(inner) if self.chance(0.4) else self.wait(inner)
-        return _indented(found[0], self.block(inner, self.random.randint(0, 2), first))
+        return _indented(found[0], self.block(inner, self.length(), first) + self.observed(inner))
 
     # --- declarations ---
 
@@ -397,6 +404,7 @@ class ServiceSpec:
 
     def body(self, place: Place, first: list[str], length: int) -> list[str]:
         lines = self.block(place, length, first)
+        lines += self.observed(place) if place.kind == "task" else []
         return lines + ([f"return {self.value(place.result, place)}"] if place.result else [])
 
     def service(self, name: str) -> list[str]:
@@ -509,7 +517,7 @@ class ServiceSpec:
         while self.sites > 0:
             lines += self.statement(place)
         lines = self.block(place, self.length(), lines)
-        for output, type_ in self.outputs.items():
+        for output, type_ in self.random.sample(list(self.outputs.items()), 2):
             if names := [n for n, t in place.names.items() if t == type_]:
                 lines.append(f"output {output}({self.random.choice(names)})")
         self.atoms += [f"n.{name}.awaits{key} = none"] * 2 * (before > 0)

@@ -53,7 +53,7 @@ from tests.fuzz.proofs import Quick, hasty
 from tests.fuzz.service_specs import ServiceSpec, Stuck
 from tests.fuzz.service_steps import Values, Walk, differences
 
-SHARES = {"code": 3, "prover": 16, "search": 5, "validator": 49}
+SHARES = {"code": 3, "prover": 16, "search": 5, "validator": 31}
 """Each check is made if this number divides the seed."""
 
 _LONGEST = 6
@@ -143,7 +143,7 @@ class Comparison:
         model, monitor = self.model, Monitor(self.model, check="end")
         monitor.moves = []
         sizes = {role.name: 1 if role.single else 1 + self.seed % 2 for role in model.roles}
-        plan = Plan("", sizes, steps=40, model=model)
+        plan = Plan("", sizes, steps=90, model=model)
         with patch("accordant.emit.module.spec_hash", lambda _: "0" * 64):  # a third of the time
             module = module_of(self.spec.protocol)
         run = simulate_seed(plan, module, self.seed, monitor, record=False)
