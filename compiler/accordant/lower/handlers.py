@@ -101,8 +101,8 @@ class HandlerScope(StepScope):
                 self._branch(branches, otherwise, path)
             case checked.Let():
                 self._let(statement)
-            case checked.Perform(body=body, span=span):
-                with self._called(span):
+            case checked.Perform(body=body):
+                with self._called(statement):
                     self.run(body, path)
             case checked.For():
                 effects: list[Assigned | Recorded] = []
@@ -394,7 +394,7 @@ class HandlerScope(StepScope):
                     self._let(statement)
                     loop = self._widened(loop)
                 case checked.Perform():
-                    with self._called(statement.span):
+                    with self._called(statement):
                         self._round_body(statement.body, loop, condition, path, effects)
                 case checked.For():
                     self._round(statement, loop, condition, path, effects)

@@ -272,8 +272,10 @@ class StepScope(Scope):
         self.decide(self.bound_condition(guard, always=True), guard.span)
 
     @contextmanager
-    def _called(self, span: Span) -> Iterator[None]:
-        outer, self._calls = self._calls, f", called at line {span.line}{self._calls}"
+    def _called(self, call: checked.Perform) -> Iterator[None]:
+        late = call.span == call.procedure.span  # the call of an operation that has no task
+        where = "late" if late else f"at line {call.span.line}"
+        outer, self._calls = self._calls, f", called {where}{self._calls}"
         yield
         self._calls = outer
 

@@ -14,31 +14,6 @@ from accordant.typecheck.tasks.names import numbered
 from accordant.typecheck.types import Type
 
 
-def default(type_: Type, span: Span) -> Expression:
-    """Return the default of a type that has one."""
-    match type_:
-        case types.BoolType():
-            return checked.BoolValue(False, span)
-        case types.IntType():
-            return checked.IntValue(0, span)
-        case types.OrderedType():
-            return checked.Zero(type_, span)
-        case types.OptionType():
-            return checked.NoneValue(type_, span)
-        case types.SetType():
-            return checked.SetValue(type_, (), span)
-        case types.ListType():
-            return checked.ListValue(type_, (), span)
-        case types.MapType():
-            return checked.EmptyMap(type_, span)
-        case types.RecordType(fields=fields):
-            return checked.RecordValue(type_, tuple(default(t, span) for _, t in fields), span)
-        case types.TupleType(parts=parts):
-            return checked.TupleValue(type_, tuple(default(t, span) for t in parts), span)
-        case _:
-            raise AssertionError(f"{type_} has no default")
-
-
 def holder(type_: Type) -> Type:
     """Return the type of a variable that holds a value of a type at times."""
     return type_ if types.has_default(type_) else types.OptionType(type_)
@@ -57,19 +32,6 @@ def joined(values: Sequence[Expression]) -> Expression:
     return (
         values[0] if len(values) == 1 else checked.TupleValue(type_, tuple(values), values[0].span)
     )
-
-
-def entry(whole: Expression, keys: Iterable[Expression]) -> Expression:
-    """Return an entry of nested maps."""
-    for key in keys:
-        assert isinstance(whole.type, types.MapType)
-        whole = checked.Lookup(whole.type.value, whole, key, key.span)
-    return whole
-
-
-def equal(left: Expression, right: Expression) -> Expression:
-    """Return an equation."""
-    return checked.Compare("=", left, right, right.span)
 
 
 def fields(named: Iterable[tuple[str, Type]], span: Span) -> tuple[checked.Field, ...]:

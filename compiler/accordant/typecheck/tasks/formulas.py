@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
-from accordant.typecheck import checked, events
+from accordant.typecheck import checked, events, terms
 from accordant.typecheck.context import Context
 from accordant.typecheck.declarations import is_service
 from accordant.typecheck.error_type import ERROR, broken, failure
@@ -108,7 +108,7 @@ def _member(
     declarations.uses.unknown(node.field, own)
     help_ = f"{name} has {listing(own)}; a local is there only if the task uses it after an `await`"
     found = _ghost(place, f"{role}.{whole}", node.span, help_)
-    return found if broken(found.type) else build.entry(found, [subject])
+    return found if broken(found.type) else terms.looked_up(found, [subject])
 
 
 def _delayed(place: Context, node: tree.CallExpression) -> checked.Expression:

@@ -26,7 +26,7 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from accordant.diagnostics import Span
-from accordant.typecheck import checked, walk
+from accordant.typecheck import checked, terms, walk
 from accordant.typecheck.checked import Expression, Statement
 from accordant.typecheck.context import all_of
 from accordant.typecheck.handlers import finished
@@ -214,7 +214,7 @@ class TaskRewrite:
     ) -> Expression:
         """Return a variable or ghost of the task of some node, for some values of its keys."""
         whole = checked.Read(node if variable.role else None, variable, node.span)
-        return build.entry(whole, self._place(variable, node, keys))
+        return terms.looked_up(whole, self._place(variable, node, keys))
 
     @staticmethod
     def _place(
@@ -230,7 +230,7 @@ class TaskRewrite:
         value: Expression | None = None,
     ) -> checked.Assign:
         """Return an assignment to what `_read` reads; of the default if there is no value."""
-        value = value or build.default(self._read(variable, node, keys).type, node.span)
+        value = value or terms.default_of(self._read(variable, node, keys).type, node.span)
         return checked.Assign(variable, self._place(variable, node, keys), "set", value, node.span)
 
     # --- the handlers of the caller ---
@@ -239,7 +239,7 @@ class TaskRewrite:
         """Yield the handlers of the role, and give the services theirs."""
         handler, keys = self._handler, self._task.arguments
         own = checked.SelfNode(self._role, self._span)
-        idle = build.equal(self._read(self._awaits, own, keys), self._label(None))
+        idle = terms.equals(self._read(self._awaits, own, keys), self._label(None))
         body = build.expanded(self._first, lambda one: self._stopped(one, keys, None, {}))
         if isinstance(handler.event, checked.StartEvent | checked.RecoverEvent):
             yield replace(handler, body=body)  # no task runs yet
@@ -316,7 +316,7 @@ class TaskRewrite:
     def _resume(self, one: _Resumed) -> checked.Handler:
         site, keys, span = one.site, one.keys, one.site.node.span
         own = checked.SelfNode(self._role, span)
-        guard = [build.equal(self._read(self._awaits, own, keys), self._label(site))]
+        guard = [terms.equals(self._read(self._awaits, own, keys), self._label(site))]
         before: list[Statement] = []
         for number, variable in self._saved[site].items():
             read, pattern = (
@@ -352,7 +352,7 @@ class TaskRewrite:
         if one.outcome == "answered":
             true.append(self._read(self._members[ANSWERED], own, keys))
             if answer is not None:
-                true.append(build.equal(self._read(answer, own, keys), build.held(one.values[-1])))
+                true.append(terms.equals(self._read(answer, own, keys), build.held(one.values[-1])))
         if true:
             yield checked.Assume(all_of(true), own.span, implied=True)
         flags = (self._members[name] for name in self._flags(site))
@@ -368,7 +368,7 @@ class TaskRewrite:
         kept = {n: self._read(variable, node, keys) for n, variable in self._saved[site].items()}
         for argument, value in zip(site.arguments, values, strict=False):
             if isinstance(argument, checked.Local) and argument.binding.number in kept:
-                yield build.equal(kept[argument.binding.number], build.held(value))
+                yield terms.equals(kept[argument.binding.number], build.held(value))
                 continue
             given = {key.number: one for key, one in zip(self._task.keys, keys, strict=True)}
             for binding in (b for b in site.scope if b.number in _reads(argument) & kept.keys()):
@@ -376,7 +376,7 @@ class TaskRewrite:
                 if read.type != binding.type:
                     yield checked.IsSome(read, node.span)
                     given[binding.number] = checked.Content(binding.type, read, node.span)
-            yield build.equal(walk.substituted(argument, given, node), value)
+            yield terms.equals(walk.substituted(argument, given, node), value)
 
     # --- the handlers of the service ---
 
@@ -392,7 +392,7 @@ class TaskRewrite:
             keys, values = rest[: len(self._keys)], rest[len(self._keys) :]
             flags = (self._read(self._members[flag], node, keys) for flag in self._flags(site))
             waits = [
-                build.equal(self._read(self._awaits, node, keys), self._label(site)),
+                terms.equals(self._read(self._awaits, node, keys), self._label(site)),
                 *(checked.Not(flag, span) for flag in flags),
                 *self._has_arguments(site, node, keys, values),
             ]
@@ -403,7 +403,9 @@ class TaskRewrite:
                 effects.append(checked.Assign(services.delayed(body), (), "add", row, span))
             else:
                 answer = self._answers.get(site)
-                effects[:0] = services.run(body, values, answer and self._set(answer, node, keys))
+                effects[:0] = services.run(
+                    body, values, span, answer and self._set(answer, node, keys)
+                )
             doc = self._doc(site, "is held up" if late else "takes effect")
             request = checked.Request(f"{name}.{outcome}", fields, (called.service,), doc, span)
             assumed = checked.Assume(all_of(waits), span, implied=True)

@@ -107,9 +107,16 @@ class Services:
         return self.outputs.setdefault(name, output)
 
     def run(
-        self, body: Body, arguments: Sequence[Expression], answer: checked.Assign | None = None
+        self,
+        body: Body,
+        arguments: Sequence[Expression],
+        at: Span | None = None,
+        answer: checked.Assign | None = None,
     ) -> tuple[Statement, ...]:
-        """Return statements that run an operation. `answer` assigns a ghost, to get its result."""
+        """Return statements that run an operation for the call `at` some place, or for a late one.
+
+        `answer` assigns a ghost, which gets the result instead.
+        """
         called, span = body.operation, body.operation.span
 
         def returned(stop: Statement, answer: checked.Assign | None) -> Iterable[Statement]:
@@ -131,7 +138,7 @@ class Services:
         meaning = build.expanded(body.statements, lambda one: returned(one, answer))
         given = {p.number: value for p, value in zip(body.parameters, arguments, strict=True)}
         values = (*arguments, *(checked.Local(binding, span) for binding in drawn))
-        perform = checked.Perform(procedure, values, walk.substituted(meaning, given), span)
+        perform = checked.Perform(procedure, values, walk.substituted(meaning, given), at or span)
         return (*body.early, perform)
 
     def add(
