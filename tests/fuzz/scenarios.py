@@ -5,6 +5,7 @@ The interpreter follows every way to take the steps, so it also knows what canno
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from itertools import count, islice, product
 from random import Random
 
@@ -25,8 +26,15 @@ class _Code(Machine):
 
     def _ignore(self, state: State, step: Step, choose: Choose) -> None:
         before, answers = state.successor(), dict[object, Value]()
+
+        def once(word: str, type_: Type, options: Sequence[Value]) -> Value:
+            """Code asks an equal question once per step."""
+            return (
+                options[0] if word.startswith("ask") and options else choose(word, type_, options)
+            )
+
         for handler in self.handlers_for(state, step):
-            if self._handle(state, step, handler, choose, answers):
+            if self._handle(state, step, handler, once, answers):
                 # The code skips `assume`. In these specs none depends on a choice.
                 if self._handle(before, step, handler, choose):
                     return
