@@ -1,5 +1,6 @@
 """The front end of services and tasks. Its errors have goldens in tests/typecheck/errors."""
 
+import textwrap
 from pathlib import Path
 
 import pytest
@@ -100,3 +101,32 @@ def test_too_many_paths_are_refused():
     body = "        if mine > n:\n            if n > zero: return\n" * 14
     with pytest.raises(SpecError, match="too many paths"):
         variables(body)
+
+
+@pytest.mark.parametrize(
+    ("short", "long"),
+    [
+        (
+            "if not await S.get() > n: output Got(n)",
+            "let a = await S.get()\nif not a > n: output Got(n)",
+        ),
+        (
+            "if n > mine: return\nelif await S.get() > n: output Got(n)\nelse: mine := n",
+            "if n > mine: return\nelse:\n    let a = await S.get()\n    if a > n: output Got(n)\n"
+            "    else: mine := n",
+        ),
+        (
+            "while await S.get() < n: await S.put(n)",
+            "while true:\n    let a = await S.get()\n    if a < n: await S.put(n)\n    else: break",
+        ),
+        ("mine := await S.get() + 1", "let a = await S.get()\nmine := a + 1"),
+    ],
+    ids=["if", "elif", "while", "assignment"],
+)
+def test_an_await_that_comes_first_means_a_let(short, long):
+    bodies = (
+        textwrap.indent(f"async on request Go(n):\n{textwrap.indent(b, '    ')}\n", "    ")
+        for b in (short, long)
+    )
+    first, second = (spec_hash(compiled(STORE + body).protocol) for body in bodies)
+    assert first == second

@@ -21,6 +21,7 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Source, Span
 from accordant.syntax import tree
+from accordant.syntax.awaits import with_plain_awaits
 from accordant.syntax.upgrades import Upgrading, with_upgrades
 
 Node = TypeVar("Node")
@@ -726,6 +727,8 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         statements = tuple(
             part for part in parts if part is not None and not isinstance(part, str | Mistaken)
         )
+        if "await" in self.source.text:
+            statements = tuple(plain for one in statements for plain in with_plain_awaits(one))
         return doc, statements
 
     def assign(

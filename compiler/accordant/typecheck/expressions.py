@@ -182,7 +182,7 @@ class Expressions(Context):
     def _misplaced(self, node: tree.AwaitExpression | tree.FreshExpression) -> checked.Expression:
         word = "await" if isinstance(node, tree.AwaitExpression) else "fresh"
         help_ = f"first write `let value = {node.span.text}`"
-        help_ += " in an `async on` handler" if word == "await" else " in a handler"
+        help_ += "; only async handlers and procedures can await" if word == "await" else ""
         return self.error(Code.BAD_TASK, f"`{word}` is not allowed here", node.span, help_)
 
     def condition(self, node: tree.Expression) -> checked.Expression:
