@@ -244,6 +244,12 @@ class Segments:
         return checked.Branch(renamed(condition, path.locals), self._run(body, path, span), span)
 
     def _if(self, node: checked.If, path: Path) -> checked.If:
+        """Return an `if` with what follows in its branches, but in none that may test a ghost."""
+        for index in range(1, len(node.branches)):
+            rest = checked.If(node.branches[index:], node.otherwise, node.span)
+            if not self._branches(rest, path):
+                node = checked.If(node.branches[:index], (rest,), node.span)
+                break
         branches = tuple(self._branch(one.condition, one.body, path) for one in node.branches)
         return checked.If(branches, self._run(node.otherwise, path, node.span), node.span)
 
