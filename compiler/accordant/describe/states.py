@@ -219,11 +219,12 @@ class Painter:
                     if constant is not None and (variable.kind == "const") != constant:
                         continue
                     place, brackets = owner + variable.name, "()" if variable.arity else "[]"
-                    if place in self.hidden:
+                    # A service's variable can have the name of an operation, so of its calls.
+                    if not owner and place in self.hidden:
                         continue
                     if place in self._mailboxes:
                         yield from self._mailbox(variable.stored, place, structure)
-                    elif place in self._delayed:
+                    elif not owner and place in self._delayed:
                         yield from self._calls(variable.stored, place, structure)
                     else:
                         yield from self._stored(variable.stored, place, node, structure, brackets)
