@@ -21,6 +21,7 @@ from accordant.validation.source import Unsupported
 from accordant.validation.values import (
     NOTHING,
     UNSORTED,
+    Atom,
     Constant,
     Items,
     Loop,
@@ -148,7 +149,13 @@ class Obligations:
 
 def _has_key(fields: list[Value], key: str) -> Term:
     """Return that an `Ask` with these fields after its question has a key; "" stands for none."""
-    found = cases(fields[0] if fields else Constant(""))
+    found = cases(fields[0] if fields else Atom(logic.NO_NODE))
+    if not key:  # the value of the literal ""
+        return any_of(
+            both(c, logic.equal(case.term, logic.NO_NODE))
+            for c, case in found
+            if isinstance(case, Atom) and case.term.sort == logic.NODE
+        )
     return any_of(c for c, case in found if isinstance(case, Constant) and case.value == key)
 
 
