@@ -33,7 +33,11 @@ def answer_keys(role: checked.Role) -> dict[str, dict[str, str]]:
                 groups[_event(handler.event), node.question.name].append((handler, node))
     keys = defaultdict[str, dict[str, str]](dict)
     for group in (group for group in groups.values() if len(group) > 1):
-        numbers = list(_numbered(group))
+        # A task can have copies of one question. If their arguments differ, it shares no answer.
+        copies = defaultdict[str, set[int]](set)
+        for (handler, _), own in zip(group, _numbered(group), strict=True):
+            copies[handler.name].add(own)
+        numbers = [min(copies[h.name]) if len(copies[h.name]) == 1 else h.name for h, _ in group]
         differ = any(
             first != second and (None in (one.state, other.state) or one.state == other.state)
             for ((one, _), first), ((other, _), second) in combinations(
