@@ -8,6 +8,9 @@ driver's, and no client or application may make or see them. A driver promises t
 - a call runs at most once,
 - a call has at most one outcome, and none once its node has crashed or changed its version.
 
+An operation without an effect is proved not to raise only while its task waits. A driver that may
+run such a call later must treat an exception from it as a call that never ran.
+
 Only a driver whose steps are checked against the model needs `delayed` and `lands`. If a call is to
 run after its task has stopped waiting, it requests `delayed` before that, and `lands` for `runs`.
 """
