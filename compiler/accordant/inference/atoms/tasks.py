@@ -13,12 +13,14 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from accordant.inference.atoms.atom import NEVER, PART, Word, rows, variables
+from accordant.inference.atoms.atom import NEVER, PART, SENDER, Word, rows, variables
 from accordant.inference.printing.tasks import TaskWords, waits_at
 from accordant.model.layout import symbols_in
+from accordant.model.sorts import OpaqueSort
 from accordant.model.system import Model, Task
 from accordant.model.term import (
     Apply,
+    Quantified,
     Symbol,
     Term,
     Var,
@@ -26,7 +28,6 @@ from accordant.model.term import (
     free_variables,
     negation,
     subterms,
-    symbols_of,
 )
 
 _SITE, _IDLE = 6, 10
@@ -34,6 +35,10 @@ _SITE, _IDLE = 6, 10
 
 _LESS = 3
 """What it costs less to speak of a local than of another variable: it mostly comes with a site."""
+
+_DETOUR = 14
+"""What it costs more to speak of the next value, or of a node that is new or down. In the long
+executions of tasks, much is true of these by accident."""
 
 _IDENTITY = 6
 """What it costs more to say which of several equal calls is meant."""
@@ -60,17 +65,35 @@ def with_tasks(model: Model, words: Iterable[Word]) -> Iterator[Word]:
     tasks = [one for task in model.tasks if (one := _symbols(model, task))]
     owners = {s: task for task in tasks for s in (task.awaits, *task.flags, *task.scopes)}
     delayed = TaskWords(model).delayed
+    opaque = frozenset(declaration.sort for declaration in model.sorts_of(OpaqueSort))
     for word in words:
         atoms = [a for a in subterms(word.term) if isinstance(a, Apply) and a.symbol.mutable]
-        if calls := [atom for atom in atoms if atom.symbol in delayed]:
-            more = _IDENTITY * (calls[0].arguments[0] in word.formals)
-            yield replace(word, cost=word.cost + more, denied=NEVER)
-        elif owners.keys().isdisjoint(symbols_of(word.term)):
+        if any(atom.symbol in owners for atom in atoms):
+            task = owners.get(atoms[0].symbol)
+            if task and atoms[0].symbol in task.scopes and word.kind in ("atom", "value"):
+                yield from _of_local(task, word, atoms[0])
+        elif calls := [atom for atom in atoms if atom.symbol in delayed]:
+            if word.kind == "atom":
+                more = _IDENTITY * (calls[0].arguments[0] in word.formals)
+                yield replace(word, cost=word.cost + more, denied=NEVER)
+        elif word.kind == "tie" or any(atom.symbol.kind == "phase" for atom in atoms):
+            yield replace(word, cost=word.cost + _DETOUR)
+        elif word.kind != "atom":
             yield word
-        elif word.kind in ("atom", "value") and (task := owners.get(atoms[0].symbol)):
-            yield from _of_local(task, word, atoms[0]) if atoms[0].symbol in task.scopes else ()
+        elif _is_entry(word):
+            yield replace(word, denied=min(word.denied, SENDER), loose=opaque)
+        else:  # only in a sample can all values of such a type be used
+            yield replace(word, loose=word.loose | opaque)
     for task in tasks:
         yield from _of_sites(model, task)
+
+
+def _is_entry(word: Word) -> bool:
+    """Whether an atom leaves only the content of an option open. That one exists costs little."""
+    term = word.term
+    if not isinstance(term, Quantified) or not isinstance(atom := term.body, Apply):
+        return False
+    return {*term.variables}.isdisjoint(atom.arguments[: len(atom.arguments) - atom.symbol.unique])
 
 
 def _symbols(model: Model, task: Task) -> _Task | None:

@@ -80,7 +80,8 @@ def plainly(lemma: Lemma) -> Implication:
 def _in_pieces(lemma: Lemma) -> Iterator[tuple[Part, Term]]:
     """Yield the parts with their formulas; of tasks each conjunct that no other one implies."""
     said = dict(zip(lemma.parts, lemma.literals, strict=True))
-    pieces = [x for part, term in said.items() if part.word.kind == "task" for x in conjuncts(term)]
+    tasks = (term for part, term in said.items() if part.word.kind == "task")
+    pieces = [*dict.fromkeys(piece for term in tasks for piece in conjuncts(term))]
     for piece in pieces:
         if not any(other != piece and _is_narrower(other, piece) for other in pieces):
             named = isinstance(piece, Equal) and isinstance(piece.right, Var)
@@ -111,7 +112,9 @@ def _as_conclusion(part: Part) -> tuple[int, int]:
     """How well the opposite of a part says what follows: a cause, not that nothing was sent."""
     word = part.word
     if word.kind == "task":
-        rank = int(isinstance(word.term, Not)) - 2 * isinstance(word.term, Or)
+        tested = word.term.operand if isinstance(word.term, Not) else word.term
+        is_site = isinstance(tested, Equal | Or)  # where a task is makes the worst conclusion
+        rank = -1 if is_site else int(tested is not word.term)
     elif isinstance(word.term, Equal) and word.kind in ("atom", "whole", "order"):
         rank = 1 if part.truth else 2  # a state, or zero: mostly a condition
     elif word.kind in ("atom", "member", "rigid", "whole") and not _is_order(word.term):
@@ -132,7 +135,7 @@ def _as_premise(part: Part) -> int:
     if part.word.rigid:
         return 0 if part.word.kind == "rigid" else 3
     if part.word.kind == "task":
-        return 1
+        return 0
     return 1 if part.word.kind == "atom" and part.truth else 2
 
 

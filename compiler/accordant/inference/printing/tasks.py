@@ -72,6 +72,11 @@ class TaskWords:
     def for_titles(self, term: Term) -> Term:
         """Return a formula whose symbols and sites are called as in the name of an invariant."""
         term = rebuild(term, self.for_titles)
+        match term:
+            case Not(operand=Equal(left=left, right=Element(name="idle", sort=sort))):
+                return Equal(left, Element("running", sort)) if sort in self.sites else term
+            case _:
+                pass
         if isinstance(term, Element) and term.sort in self.sites:
             site = term.name.rpartition(".")[2]
             return Element("idle" if term.name == "none" else f"awaiting_{site}", term.sort)

@@ -52,7 +52,7 @@ _NEAR, _WAYS = 64, 16
 _ON, _HUNT = 16, 10
 """It goes on for so many steps, to a state for so many that are known."""
 
-_RACES, _APART = 8_000, 6
+_RACES, _APART = 4_000, 4
 """States of a hunt in a spec with tasks, and the steps between those of a sample. Its races need
 long executions, and their steps cost a tenth of those that look for something new."""
 
@@ -121,7 +121,7 @@ class Evidence:
         if not self.model.tasks:
             return self._known(first.discover(limit * _STEPS, limit, seed))
         new = first.discover(limit * _STEPS // 4, limit // 2, seed)
-        return self._known(new.joined(new.roam(2 * _ON, _APART, _RACES + limit, seed)))
+        return self._known(new.joined(new.roam(2 * _ON, _APART, 2 * _RACES + limit, seed)))
 
     def _beside(self, work: Callable[[_From, int], _To], items: Sequence[_From]) -> list[_To]:
         """Do something for each item, with a seed. Threads mostly wait for the compiler, and C."""
@@ -202,7 +202,7 @@ class Evidence:
         if pool.rare is not None:
             starts = starts.joined(pool.rare.states)
         if self.model.tasks:
-            self._learn(pool, starts.roam(2 * _ON, _APART, 4 * count, self._seed), lemmas)
+            self._learn(pool, starts.roam(2 * _ON, _APART, 2 * count, self._seed), lemmas)
         else:
             self._learn(pool, starts.discover(count * _STEPS // 4, count, self._seed), lemmas)
         return self.refuted(lemmas)

@@ -4,23 +4,34 @@ from __future__ import annotations
 
 import random
 from array import array
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import lru_cache
+from itertools import compress, islice
 from operator import add
 from typing import Protocol
 
 from accordant.deadline import Deadline, spend
+from accordant.inference.atoms.atom import Word
 from accordant.inference.atoms.facts import Facts
 from accordant.inference.lemma import Lemma
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.sampling.samples import sample_of
 from accordant.inference.sampling.table import ALIKE, HOLDS
-from accordant.inference.search.costs import FOCUSES, FOLLOWS, LOOKS, TWICE, WIDER, Focus, Prices
+from accordant.inference.search.costs import (
+    ANNOTATION,
+    FOCUSES,
+    FOLLOWS,
+    LOOKS,
+    TWICE,
+    WIDER,
+    Focus,
+    Prices,
+)
 from accordant.inference.search.cti import Break
 from accordant.inference.search.explain import NEVER, Finder, finder
 from accordant.inference.search.generalize import generalised
 from accordant.inference.search.strengthen import Looser
-from accordant.model.term import Sort
+from accordant.model.term import Apply, Sort, subterms
 
 _TRIES, _SLACK = 4, 10
 """So many explanations are looked for, which cost so much more than the cheapest at most."""
@@ -49,6 +60,8 @@ class Guesses:
         self._chance = random.Random(seed)
         self._looser = Looser(evidence.model, evidence.words)
         self._prices = Prices(evidence.model, evidence.words)
+        self._kinds = [*map(_kind, evidence.words)]
+        self._tasks = {_kind(word) for word in evidence.words if word.kind == "task"}
         self._avoided: set[Lemma] = set()
         self._finder = lru_cache(16)(self._new_finder)
         self.gave_up = False
@@ -78,21 +91,44 @@ class Guesses:
                 i for i, fact in enumerate(by.facts.facts) if asking[fact.word] and not truth[i]
             ]
 
-        def ask(whom: Finder, focus: Focus) -> Finder:
+        def ask(whom: Finder, focus: Focus, left_out: Iterable[int] = ()) -> Finder:
             cost = array("i", map(self._prices.of(focus).__getitem__, places))
-            for fact in (*by.facts.empty, *banned):
+            for fact in (*by.facts.empty, *banned, *left_out):
                 cost[fact] = NEVER
             whom.ask(truth, cost)
             return whom
 
+        seen, annotations = {*known, *self._avoided}, list[Lemma]()
+        for left_out in self._all_but_one_kind(by.facts, looks) if model.tasks else ():
+            one = self._guesses(ask(by, ANNOTATION, left_out), None, truth, ANNOTATION, seen)
+            annotations += islice(one, 1)
+        if annotations:
+            self.gave_up = False
+            yield from sorted(annotations, key=lambda lemma: lemma.price)
+            return
         for focus in FOCUSES:
             wider = ask(by.another(), WIDER) if focus.beside == NEVER else None
-            guesses = self._guesses(ask(by, focus), wider, truth, focus, {*known, *self._avoided})
+            guesses = self._guesses(ask(by, focus), wider, truth, focus, seen)
             first, self.gave_up = next(guesses, None), by.gave_up
             if first is not None:
                 yield first
                 yield from guesses
                 return
+
+    def _all_but_one_kind(self, facts: Facts, looks: bytes) -> Iterator[list[int]]:
+        """Yield for each task, and each kind of row that the step reads, all other true rows.
+
+        What is left says what one task, delayed call or output implies of the services. A lemma
+        that sets two kinds against each other is often shorter, but follows from two such
+        annotations, and needs one more for each site that either has come from.
+        """
+        kinds: dict[object, list[int]] = {}
+        for number in compress(range(len(looks)), looks.translate(_TRUTH)):
+            kinds.setdefault(self._kinds[facts.facts[number].word], []).append(number)
+        kinds.pop(None, None)
+        for kind, own in kinds.items():
+            if kind in self._tasks or (kind != "tie" and any(looks[n] & ALIKE for n in own)):
+                yield [number for other in kinds if other != kind for number in kinds[other]]
 
     def _guesses(
         self, by: Finder, wider: Finder | None, truth: bytes, focus: Focus, seen: set[object]
@@ -125,3 +161,11 @@ class Guesses:
         facts = Facts.of(self._evidence.model, self._evidence.words, dict(sizes))
         firsts = [LOOKS * word + TWICE * (len({*row}) < len(row)) for word, row in facts.facts]
         return finder(facts, self._chance.getrandbits(30)), firsts
+
+
+def _kind(word: Word) -> object:
+    """Return what a word says that there is a row of, or a task; None if it only compares."""
+    if word.kind in ("atom", "task", "whole"):
+        symbols = (part.symbol for part in subterms(word.term) if isinstance(part, Apply))
+        return next((symbol for symbol in symbols if symbol.mutable), None)
+    return "tie" if word.kind == "tie" else None

@@ -47,6 +47,9 @@ class Focus(NamedTuple):
 WIDER: Final = Focus(most=90, effect=2, cause=0, beside=12, exists=NEVER, special=8, patience=1)
 """An explanation that has nothing beside the point is made cheaper with this focus."""
 
+ANNOTATION: Final = Focus(most=56, effect=0, cause=0, beside=2, exists=30, special=0, patience=1)
+"""A spec with tasks is first explained with this focus, and rows of one kind."""
+
 FOCUSES: Final = (
     Focus(most=38, effect=2, cause=0, beside=5, exists=6, special=0, patience=1),
     WIDER,

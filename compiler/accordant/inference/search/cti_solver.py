@@ -20,6 +20,7 @@ from accordant.finite.structure import Structure
 from accordant.inference.atoms.atom import Word
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.pending import scoped
+from accordant.inference.printing.tasks import TaskWords
 from accordant.inference.search.cti import Break, Claim
 from accordant.inference.search.transition import Transition, counted
 from accordant.model.sorts import OpaqueSort, RoleSort, SetSort
@@ -73,6 +74,11 @@ class Steps:
             for literal in self.ground.relations[symbol].values()
             if literal in self.transition.state
         ]
+        sites = TaskWords(model).sites  # a task that runs counts as a row; place 0 is idle
+        awaits = {symbol for symbol in model.symbols if symbol.result in sites}
+        for table in (one for s, one in self.ground.functions.items() if s in awaits):
+            choices = (choice for choice in table.values() if not isinstance(choice, int))
+            self._rows += (literal for choice in choices for place, literal in choice if place)
         self._solver.prefer([-literal for literal in self._rows])
 
     def _add(self, clauses: Sequence[Clause]) -> None:

@@ -42,6 +42,9 @@ _LARGE = 100
 _FIRST = 270
 """Steps after whose exclusion it is better to begin again: early lemmas are special cases."""
 
+_SITE = 30
+"""Further such steps for each call in a task: what is true at one has to be found for the next."""
+
 _DOUBT, _HUNT = 3, 8
 """A lemma is doubted anew each time that it has asked for so many others; with more effort each
 time, up to so many times the first."""
@@ -95,7 +98,7 @@ class Search:
         self._origins: dict[Lemma, None] = {}
         self._necessary: dict[Lemma, tuple[Claim, frozenset[Claim]]] = {}
         self._sampled: set[Scope] = set()
-        self._enough, self._unproved = _FIRST, 0
+        self._enough, self._unproved = _FIRST + _SITE * len(steps.model.calls), 0
         self._slow = False  # whether the prover is sooner done than the instance
         self._bearable, self._excluded, self._tidy = _TROUBLE, 0, False
 
