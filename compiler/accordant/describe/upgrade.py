@@ -8,12 +8,15 @@ from typing import TYPE_CHECKING, Any, cast
 
 from msgspec import convert, structs
 
+from accordant.describe.calls import part_of
 from accordant.describe.common import place as _place
-from accordant.describe.executions import trace_data
+from accordant.describe.executions import shown_steps, step_numbers, trace_data
 from accordant.describe.histories import history_lines
 from accordant.diagnostics import Span
+from accordant.document.common import Call
 from accordant.document.proofs import UpgradeExecution
 from accordant.model.system import Action, Model, Requested
+from accordant.report.text.calls import call_arrow
 from accordant.report.text.sequence_diagram import Event, diagram
 from accordant.report.text.upgrade import STOP, step_text
 from accordant.verdict import Reachable
@@ -30,11 +33,12 @@ def labels(count: int) -> list[str]:
 def upgrade_execution(model: Model, execution: Reachable, of: Composed | str) -> UpgradeExecution:
     """Return a counterexample of a composition, or of the one version with a label."""
     data = cast(dict[str, Any], trace_data(model, execution.trace))
-    actions = [step.action for step in execution.trace.steps]
+    trace = execution.trace
+    actions = [trace.steps[one.steps[-1]].action for one in shown_steps(model, trace)]
     roles = {node: role.name for role in model.roles for node in data["elements"][role.name]}
     where = data["text"].partition("\nsteps")[0].splitlines()
     if isinstance(of, str):
-        data["versions"] = dict.fromkeys(roles, of)
+        data["versions"] = {node: of for node, role in roles.items() if role not in model.services}
         for step, action in zip(data["steps"], actions, strict=True):
             step |= {"version": of, "place": _place(action.span) if _is_handler(action) else None}
     else:
@@ -45,7 +49,8 @@ def upgrade_execution(model: Model, execution: Reachable, of: Composed | str) ->
     span = spans[execution.name]
     about = {"violates": execution.name, "place": _place(span), "searched": execution.bound}
     found = convert(data | about, UpgradeExecution)
-    return structs.replace(found, text=_text(found, where, history_lines(model, execution.trace)))
+    history = history_lines(model, trace, step_numbers(model, execution))
+    return structs.replace(found, text=_text(found, where, history))
 
 
 class _Translation:
@@ -65,7 +70,8 @@ class _Translation:
     def apply(self, actions: list[Action], where: list[str]) -> list[str]:
         """Translate everything; return the lines on the instance, without the composition's."""
         data = self._data
-        data["versions"] = {node: self._labels[self._index(node)] for node in self._roles}
+        nodes = (n for n, role in self._roles.items() if role not in self._composed.model.services)
+        data["versions"] = {node: self._labels[self._index(node)] for node in nodes}
         data["initial"] = self._variables(data["initial"])
         born = {f"{node}.{step.born}" for step in self._composed.steps for node in self._roles}
         data["constants"] = {p: value for p, value in data["constants"].items() if p not in born}
@@ -88,6 +94,7 @@ class _Translation:
         self._now |= changed["variables"]
         step["version"], step["event"] = self._labels[index], self._words(step["event"])
         step["place"] = _place(_own_span(self._composed.versions[index], action))
+        self._own_line(step, action, self._composed.versions[index])
         request = action.trigger.request if isinstance(action.trigger, Requested) else ""
         for one in self._composed.steps:
             if request in (one.upgrade, one.rollback):
@@ -97,7 +104,25 @@ class _Translation:
             elif request == one.stop:
                 step["event"] = STOP
         changed["variables"] = self._variables(changed["variables"])
+        changed["implied"] = [*self._variables(dict.fromkeys(changed.get("implied", ()), ""))]
         changed["records"] = [self._words(record) for record in changed["records"]]
+
+    def _own_line(self, step: dict[str, Any], action: Action, version: Version) -> None:
+        """Give a call or a sleep its line in the version that awaits it; a late effect too."""
+        call, model = step.get("call"), self._composed.model
+        place = step["place"] if model.resumes(action) else None
+        if call and call["outcome"] == "late" and call["since"] is not None:
+            first = self._data["steps"][call["since"] - 1]
+            step["version"], place = first["version"], first["call"]["place"]
+        elif found := part_of(model, action):
+            sites = version.compiled.model.calls
+            own = (s.span for s in sites if version.name("output", s.call) == found[0].call)
+            place = _place(next(own, None))
+        if place is not None:
+            step["event"] = re.sub(r"\bline \d+", f"line {place.line}", step["event"], count=1)
+            step["place"] = place
+            if call:
+                call["place"] = place
 
     def _overwritten(self, node: str, before: int) -> dict[str, str]:
         """Return the variables that a change of version leaves with other values than they had."""
@@ -120,7 +145,8 @@ class _Translation:
             name, role = re.split(r"\W", rest)[0], self._roles.get(node, "")
             versions = self._composed.versions
             owners = [_variables_of(version, role) for version in versions]
-            for own in (owners[self._index(node)],) if node else reversed(owners):
+            versioned = node and role not in self._composed.model.services
+            for own in (owners[self._index(node)],) if versioned else reversed(owners):
                 if name in own:
                     prefix = f"{node}." if node else ""
                     shown[prefix + own[name] + rest[len(name) :]] = self._words(value)
@@ -156,12 +182,19 @@ def _text(data: UpgradeExecution, where: list[str], history: Iterable[str]) -> s
     width = len(str(len(data.steps)))
     for number, step in enumerate(data.steps, 1):
         place, changed = step.place, step.changed
-        at = "" if place is None else f"  [{place.file}:{place.line}]"
+        at = (
+            "" if place is None or isinstance(step.call, Call) else f"  [{place.file}:{place.line}]"
+        )
         lines.append(f"  {number:>{width}}. {step_text(step)}{at}")
-        effects = [f"{name} = {value}" for name, value in changed.variables.items()]
+        effects = [
+            f"{name} = {value}"
+            for name, value in changed.variables.items()
+            if name not in changed.implied
+        ]
         lines += [" " * (width + 6) + effect for effect in (*effects, *changed.records)]
         crash, text = step.event.startswith("crash"), step.event.removeprefix("on ")
-        events.append(Event("crash" if crash else "event", step.node, text, step.sender))
+        plain = Event("crash" if crash else "event", step.node, text, step.sender)
+        events.append(call_arrow(step.call) if isinstance(step.call, Call) else plain)
     involved = {node for event in events for node in (event.node, event.sender)}
     nodes = [n for n in dict.fromkeys((*data.versions, *(e.node for e in events))) if n in involved]
     return "\n".join((*lines, *history, "", diagram(nodes, events)))

@@ -10,11 +10,12 @@ from typing import Final
 from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Span
+from accordant.emit.effects import durability
 from accordant.syntax import tree
 from accordant.typecheck import checked, terms, types, walk
 from accordant.typecheck.checked import Expression, Statement
 from accordant.upgrade import texts
-from accordant.upgrade.pairing import Pair, Pairing, Place, is_stored, variables_of
+from accordant.upgrade.pairing import Pair, Pairing, Place, is_stored, periodic, variables_of
 from accordant.upgrade.renaming import OTHER, Translation, owner_of
 from accordant.upgrade.result import Direction, Move, incompatible
 from accordant.upgrade.texts import Block, Spec
@@ -102,7 +103,8 @@ class Programs:
         return walk.mapped(old.block(role, self._embed.of(body)), rule)
 
     def _warn_of_losses(self, rollback: bool) -> None:
-        pairing, roles = self._pairing, {role.type.name for role in self._pairing.new.roles}
+        pairing = self._pairing
+        roles = {role.type.name for role in pairing.new.roles if not role.service}
         for place, pair in pairing.pairs.items():
             (role, name), before = place, self._before.get(place)
             if pair.old is None or before is None or role not in roles or pair.kept:
@@ -137,11 +139,11 @@ class Programs:
                 continue
             if pair.shared:
                 if crashed and not is_stored(self._pairing.new, new):
-                    found.append(_reset(new, self._pairing.from_new))
+                    found.append(reset(new, self._pairing.from_new))
             elif pair.old and (pair.kept or (observed and pair.alike and not assigned)):
                 found += self._copy(pair.old, new, "upgrade")
             elif new.kind != "ghost" or assigned or pair.old or self._pairing.stop:
-                found.append(_reset(new, self._pairing.from_new))
+                found.append(reset(new, self._pairing.from_new))
         return (*found, *self.written.get(("upgrade", role), ()))
 
     def stored(self, role: str) -> Block:
@@ -164,7 +166,7 @@ class Programs:
             elif not pair.shared and (
                 old.kind != "ghost" or (role, name) in self.assigned["rollback"]
             ):
-                found.append(_reset(old, self._pairing.from_old))
+                found.append(reset(old, self._pairing.from_old))
         return (*found, *self.written.get(("rollback", role), ()))
 
     def _goes_back(self, place: Place, pair: Pair) -> bool:
@@ -239,7 +241,7 @@ class Programs:
             for state in source.type.members
             if state in target.type.members
         )
-        return _reset(target, writing), *((checked.If(branches, (), span),) if branches else ())
+        return reset(target, writing), *((checked.If(branches, (), span),) if branches else ())
 
     def move(self, direction: Direction, role: str, request: str) -> Move:
         """Return how a deployment converts the stored state of a role."""
@@ -261,7 +263,9 @@ class Programs:
             found = ((name, pair.old if old else pair.new) for name, pair in pairs.items())
             return {n: v.name for n, v in found if v and v.kind != "ghost" and (role, n) in places}
 
-        move = Move(kept)
+        target = self._pairing.new if forward else self._pairing.last
+        pauses = any(r.type.name == role and durability(target, r).whole for r in target.roles)
+        move = Move(kept, arms={t.name: t.delay for t in periodic(target, role) if pauses})
         if (direction, role) not in self.written:
             return move
         direct = {(role, name) for name in kept}  # the migration can read these without `old`
@@ -320,7 +324,8 @@ def _read_of(variable: checked.Variable) -> Expression:
     return checked.Read(None if variable.role is None else _self(variable), variable, variable.span)
 
 
-def _reset(variable: checked.Variable, translation: Translation) -> Statement:
+def reset(variable: checked.Variable, translation: Translation) -> Statement:
+    """Return the statement that gives a variable its initial value."""
     span: Span = variable.span
     if isinstance(variable.type, types.MapType):
         always = checked.BoolValue(True, span)

@@ -33,7 +33,7 @@ from accordant.typecheck.handlers import finished
 from accordant.typecheck.suggestions import snake_case
 from accordant.typecheck.tasks import build, control
 from accordant.typecheck.tasks.names import ANSWERED, AWAITS, DELAYED, IDLE, numbered
-from accordant.typecheck.tasks.segments import Locals, Segments, Site, Stop, matched
+from accordant.typecheck.tasks.segments import Locals, Place, Segments, Site, Stop, matched
 from accordant.typecheck.tasks.services import Body, Services
 from accordant.typecheck.types import BOOL, EnumType, MapType, RoleType, Type
 
@@ -92,15 +92,14 @@ class TaskRewrite:
             sites += new
             self._resumed += (one for site in new for one in self._after(site))
         self._resumed.sort(key=lambda one: one.site.place)
-        self._labels: dict[Site, str] = {}
-        for site in sorted(sites, key=lambda site: site.place):
-            called = site.node.operation if isinstance(site.node, control.Call) else None
-            label = "sleep" if called is None else f"{called.service}.{called.name}"
-            self._labels[site] = numbered(label, labels)
-            labels.add(self._labels[site])
+        written: dict[Place, str] = {}
+        for place, label in sorted(set(_written(task.body))):  # also those that no path reaches
+            written[place] = numbered(label, labels)
+            labels.add(written[place])
+        self._labels = {site: written[site.place] for site in sorted(sites, key=lambda s: s.place)}
         self.enum = EnumType(f"{role}.{task.name}", (IDLE, *self._labels.values()), self._span)
         self._members: dict[str, checked.Variable] = {}
-        self._awaits = self._variable(AWAITS, self.enum, self._label(None))
+        self._awaits = self._variable(AWAITS, self.enum, self._label(None), self._span)
         self._mailbox()
         self._saved = self._locals()
         self.calls: list[checked.CallSite] = []
@@ -139,20 +138,20 @@ class TaskRewrite:
         keys = self._task.arguments
         return MapType(build.joined(keys).type, type_) if keys else type_
 
-    def _variable(self, name: str, type_: Type, initial: Expression | None) -> checked.Variable:
+    def _variable(
+        self, name: str, type_: Type, initial: Expression | None, span: Span
+    ) -> checked.Variable:
         name = numbered(name, self._members)
         whole, type_ = f"{self._task.name}.{name}", self._keyed(type_)
-        found = checked.Variable(self._role, whole, type_, "volatile", initial, None, self._span)
+        found = checked.Variable(self._role, whole, type_, "volatile", initial, None, span)
         self._members[name] = self._symbols.variables[self._role.name][whole] = found
         return found
 
-    def _ghost(self, name: str, type_: Type) -> checked.Variable:
+    def _ghost(self, name: str, type_: Type, span: Span) -> checked.Variable:
         """Return a part of the mailbox. It is not the role's, since a service writes it."""
         name = numbered(name, self._members)
         whole, type_ = f"{self._role}.{self._task.name}.{name}", self._keyed(type_)
-        found = checked.Variable(
-            None, whole, MapType(self._role, type_), "ghost", None, None, self._span
-        )
+        found = checked.Variable(None, whole, MapType(self._role, type_), "ghost", None, None, span)
         self._members[name] = self._symbols.ghosts[whole] = found
         return found
 
@@ -165,11 +164,13 @@ class TaskRewrite:
                 assert body is not None
                 self._bodies[site] = body
         if self._bodies:
-            self._ghost(ANSWERED, BOOL)
+            self._ghost(ANSWERED, BOOL, self._span)
         if any(body.writes for body in self._bodies.values()):
-            self._ghost(DELAYED, BOOL)
+            self._ghost(DELAYED, BOOL, self._span)
         self._answers = {
-            site: self._ghost(f"{self._short(site)}_answer", build.holder(body.operation.result))
+            site: self._ghost(
+                f"{self._short(site)}_answer", build.holder(body.operation.result), body.name
+            )
             for site, body in self._bodies.items()
             if body.operation.result is not None
         }
@@ -192,7 +193,8 @@ class TaskRewrite:
                 )
                 name, type_ = snake_case(binding.name.replace(" ", "_")), build.holder(binding.type)
                 name = binding.name if binding.name.isidentifier() else name
-                variables[binding.number] = next(free, None) or self._variable(name, type_, None)
+                found = next(free, None) or self._variable(name, type_, None, binding.span)
+                variables[binding.number] = found
                 sharing.setdefault(variables[binding.number], []).append(binding)
         kept = {
             site: {b.number: variables[b.number] for b in site.scope if b.number in needed}
@@ -426,6 +428,19 @@ class TaskRewrite:
             lands=f"{called.service}.{called.name}.lands" if body.writes else None,
             span=span,
         )
+
+
+def _written(body: tuple[Statement, ...]) -> Iterator[tuple[Place, str]]:
+    """Yield the place of each site in a block, and what it awaits."""
+    for one in body:
+        here = (one.span.line, one.span.column)
+        if isinstance(one, control.Call):
+            yield (here,), f"{one.operation.service}.{one.operation.name}"
+        elif isinstance(one, control.Sleep):
+            yield (here,), "sleep"
+        outer = (here,) if isinstance(one, control.Inline) else ()
+        for inner in walk.inner_blocks(one):
+            yield from (((*outer, *place), label) for place, label in _written(inner))
 
 
 def _reads(code: object) -> set[int]:
