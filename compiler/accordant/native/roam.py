@@ -11,9 +11,9 @@ from importlib.resources import files
 from itertools import product
 
 from accordant.finite.structure import Structure
-from accordant.model.system import Action, Crashed, Model, Received, Recovered, Requested, Started
+from accordant.model.system import Action, Model
 from accordant.native.build import load
-from accordant.native.source import roaming_head, symbols_read, write_roaming
+from accordant.native.source import rarity, roaming_head, symbols_read, write_roaming
 from accordant.native.templates import load_actions
 
 
@@ -27,20 +27,14 @@ class Roamer:
         self.size = self.layout.words * 8
         self._loaded, self._library = load_actions(program), _library()
         self._reads = [array("Q", self._read_by(action)) for action in model.actions]
-        # Calls mostly run and are answered, as messages are delivered; faults are like crashes.
-        of_calls = {name: 0 for site in model.calls for name in (site.runs, site.answered)}
-        of_calls |= {name: 2 for s in model.calls for name in (s.unknown, s.delayed) if name}
         self._functions = array("Q")  # as roam.c lays out a `Function`, and an `Instance`
         for function, loaded in zip(program.functions, self._loaded, strict=True):
-            trigger = model.actions[function.number].trigger
-            unasked = not isinstance(trigger, Received | Started | Recovered)
-            request = trigger.request if isinstance(trigger, Requested) else ""
             self._functions.extend(
                 (
                     loaded.address,
                     loaded.constants.buffer_info()[0],
                     self._reads[function.number].buffer_info()[0],
-                    of_calls.get(request, unasked + isinstance(trigger, Crashed)),
+                    rarity(model, model.actions[function.number]),
                 )
             )
         instance = (self._functions.buffer_info()[0], len(self._loaded), self.layout.words)

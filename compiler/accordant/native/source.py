@@ -134,15 +134,14 @@ def write_novelty(
 
     def kind(action: Action) -> str:
         """Return the symbols that it reads, the messages among them, and how rarely to take it."""
-        trigger = action.trigger
-        messages = (s for s in symbols_of(action.guard) if s.kind in ("sent", "pending"))
+        rare, read = rarity(model, action), symbols_of(action.guard)
+        continues = isinstance(action.trigger, Requested) and not rare  # a task, as a reply does
+        messages = (s for s in read if continues or s.kind in ("sent", "pending"))
         masks = (
             reduce(or_, (bits.get(symbol, 0) for symbol in symbols), 0)
             for symbols in (symbols_read(action), messages)
         )
-        rarity = 0 if isinstance(trigger, Received | Started | Recovered) else 1
-        rarity += isinstance(trigger, Crashed)
-        return "{{{:#x}ull,{:#x}ull,{}}}".format(*masks, rarity)
+        return "{{{:#x}ull,{:#x}ull,{}}}".format(*masks, rare)
 
     main = (
         _cell_table(layout, lambda sort: about.get(sort, 0))
@@ -156,6 +155,18 @@ def write_novelty(
     sizes = {"SYMMETRIC": 0, "ELEMENTS": 0, "FEW": 0, "LISTED": 1, "NODES": nodes}
     sizes["OPAQUE"] = _OPAQUE
     return _checking(layout, claims, True, _is_sparse(layout), sizes, lambda writer: main)
+
+
+def rarity(model: Model, action: Action) -> int:
+    """Return 0 for a step that continues something, 1 for one that begins it, and 2 for a fault."""
+    trigger = action.trigger
+    if isinstance(trigger, Requested):
+        if any(trigger.request in (site.runs, site.answered) for site in model.calls):
+            return 0
+        return 1 + any(trigger.request in (site.unknown, site.delayed) for site in model.calls)
+    if isinstance(trigger, Received | Started | Recovered):
+        return 0
+    return 1 + isinstance(trigger, Crashed)
 
 
 def symbols_read(action: Action) -> frozenset[Symbol]:
