@@ -184,7 +184,8 @@ class Evidence:
                 for rest in nearly:
                     near = self._some(known.table.together(rest, _WAYS), _NEAR * effort)
                     starts = starts.joined(known.states.chosen(near))
-            count = effort * (_RACES if self.model.tasks else pool.common.states.count // _HUNT) + 1
+            count = effort * pool.common.states.count // _HUNT + 1
+            count = effort * _RACES if self.model.tasks else count
             if self._learn(pool, starts.roam(_ON, 3, count, self._seed), [lemma]):
                 self.store.batches.sort(key=partial(is_, pool))  # the next hunt begins there
                 return True
