@@ -107,9 +107,11 @@ def answers(question: Question) -> Iterator[tuple[str, Reachable | NotReached]]:
     names, seconds, explicit = question.names, _FIRST_ROUND, 0.5
     while names:
         asked = [name for name in names if name not in search.exhausted]
-        violated = (
-            None if explicit else search.look_deep(names, min(seconds, deadline.remaining / 2))
-        )
+        violated = None
+        if question.model.tasks or not explicit:  # with tasks, few violations are shallow
+            violated = search.look_deep(
+                names, min(max(seconds, _ROUND / 2), deadline.remaining / 2)
+            )
         until = deadline.within(seconds)
         if not explicit and violated is None:
             share = until.remaining * (_EXPLICIT if asked else 1)
