@@ -112,9 +112,7 @@ def _as_conclusion(part: Part) -> tuple[int, int]:
     """How well the opposite of a part says what follows: a cause, not that nothing was sent."""
     word = part.word
     if word.kind == "task":
-        tested = word.term.operand if isinstance(word.term, Not) else word.term
-        is_site = isinstance(tested, Equal | Or)  # where a task is makes the worst conclusion
-        rank = -1 if is_site else int(tested is not word.term)
+        rank = -1 if _is_site(word.term) else int(isinstance(word.term, Not))
     elif isinstance(word.term, Equal) and word.kind in ("atom", "whole", "order"):
         rank = 1 if part.truth else 2  # a state, or zero: mostly a condition
     elif word.kind in ("atom", "member", "rigid", "whole") and not _is_order(word.term):
@@ -122,6 +120,11 @@ def _as_conclusion(part: Part) -> tuple[int, int]:
     else:
         rank = 3 if part.truth or _is_order(word.term) else 4
     return rank, word.cost
+
+
+def _is_site(piece: Term) -> bool:
+    """Whether a piece of an atom about a task says where that waits."""
+    return isinstance(piece.operand if isinstance(piece, Not) else piece, Equal | Or)
 
 
 def _is_order(term: Term) -> bool:
@@ -135,7 +138,7 @@ def _as_premise(part: Part) -> int:
     if part.word.rigid:
         return 0 if part.word.kind == "rigid" else 3
     if part.word.kind == "task":
-        return 0
+        return -_is_site(part.word.term)
     return 1 if part.word.kind == "atom" and part.truth else 2
 
 
