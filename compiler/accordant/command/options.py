@@ -277,8 +277,9 @@ def _init_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "init",
         help="create a project with a small verified protocol and a test",
         description=(
-            "Write a spec, its generated module, a test that runs it in the simulator and as "
-            "processes, a CI workflow, and an AGENTS.md for coding agents to the current directory."
+            "Write a spec, its generated module, a test that runs it in the simulator and, without "
+            "services, as processes, a CI workflow, and an AGENTS.md for coding agents to the "
+            "current directory."
         ),
     )
     parser.add_argument(

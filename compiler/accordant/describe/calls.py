@@ -139,7 +139,8 @@ def folded(
                 call = replace(first, outcome="late", effect="now", result=call.result, since=at)
                 if waiting.get(task) == (at, first):
                     waiting[task] = index, call
-                    if not any(at < cut <= index for cut in cuts):  # it is slow, but not late
+                    # It is slow, but not late. A scenario may end with the landing that it names.
+                    if index + 1 < len(moments) and not any(at < cut <= index for cut in cuts):
                         waiting[task] = index, (call := replace(call, outcome="runs", since=None))
                         entries[index] = Entry((*entries.pop(at).steps, index), call)
                         continue

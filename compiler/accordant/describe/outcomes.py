@@ -16,10 +16,10 @@ from accordant.modelcheck.replay import take, violations
 from accordant.verdict import Reachable, Step, Trace
 
 _NOTES = {
-    "late": "this execution needs the late effect in step {}. A call that was given up can still "
-    "run, even after later calls. Make the operation conditional, so that a late one does no harm.",
-    "unknown": "this execution needs the unknown outcome in step {}. Such a call may have run, may "
-    "run later, or may never run, and the code must be right in each case.",
+    "late": "this execution needs {}late effect{}. A call that was given up can still run, "
+    "even after later calls. Make the operation conditional, so that a late one does no harm.",
+    "unknown": "this execution needs {}unknown outcome{}. Such a call may have run, may run later, "
+    "or may never run, and the code must be right in each case.",
 }
 
 
@@ -35,7 +35,8 @@ def needed(model: Model, found: Reachable) -> Iterator[str]:
     kind = "late" if late else "unknown"
     shown = enumerate(shown_steps(model, found.trace, found), 1)
     if steps := [str(number) for number, one in shown if one.call and one.call.outcome == kind]:
-        yield _NOTES[kind].format(" or ".join(steps))
+        several = "some or all of the ", f"s in steps {', '.join(steps)}"
+        yield _NOTES[kind].format(*(several if steps[1:] else ("the ", f" in step {steps[0]}")))
 
 
 def _violates(model: Model, found: Reachable, answer: bool) -> bool:

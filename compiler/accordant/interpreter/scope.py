@@ -126,6 +126,8 @@ class Scope:
         common = ANY
         for code in codes:
             common = join(common, code.type) or (code.type if code.type.parts else common)
+        if codes and codes[0].type == self.spec.compiled.get("awaits type"):
+            common = codes[0].type  # `S.f` is then the operation, although a variable has its name
         return [
             (code if code.type == common else meaning(node, self, common))._replace(type=common)
             for node, code in zip(nodes, codes, strict=True)

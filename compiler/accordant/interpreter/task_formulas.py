@@ -57,7 +57,8 @@ def field(node: tree.FieldExpression, scope: Scope, expected: Type) -> Code | No
         if name == "used" and owner in spec.drawn:
             scope.uses.add("formula")
             return Code(set_of(spec.named(owner)), lambda f: f.state.get(SHARED, f"{owner}.used"))
-        if owner in spec.roles and not named(spec.roles[owner].variables, name):
+        awaited_ = bool(spec.tasks) and expected == awaits_type(spec)
+        if owner in spec.roles and (awaited_ or not named(spec.roles[owner].variables, name)):
             return label(f"{owner}.{name}", spec, expected)
     if not isinstance(subject, tree.FieldExpression):
         return None

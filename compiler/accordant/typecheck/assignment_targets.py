@@ -61,7 +61,9 @@ def _variable(code: Expressions, name: tree.Name) -> Place | None:
             Code.NOT_ASSIGNABLE,
             f"`{name.text}` is bound in this handler and is immutable",
             name.span,
-            "only variables of the role can be assigned",
+            "only variables of the role can be assigned"
+            + "; to get a value out of a loop or a `try`, `return` it from an `async procedure`"
+            * any(role.service for role in code.symbols.declarations.roles()),
             (Label(local.span, "bound here"),),
         )
         return None

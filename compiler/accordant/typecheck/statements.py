@@ -84,6 +84,9 @@ class Statements:
         match node:
             case tree.Await() | tree.Return() | tree.Jump() | tree.While() | tree.Try():
                 return self._misplaced(node)
+            case tree.Let(value=tree.AwaitExpression() as awaited):
+                self.code.pattern(node.pattern, ERROR)
+                return self._misplaced(tree.Await(awaited, awaited.span))
             case tree.Let(value=tree.FreshExpression() as value):
                 return self._fresh(node, value)
             case tree.Assign(value=tree.FreshExpression()):

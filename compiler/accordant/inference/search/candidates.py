@@ -28,7 +28,7 @@ from accordant.inference.search.costs import (
     Prices,
 )
 from accordant.inference.search.cti import Break
-from accordant.inference.search.explain import NEVER, Finder, finder
+from accordant.inference.search.explain import ELEMENTS, NEVER, Finder, finder
 from accordant.inference.search.generalize import generalised
 from accordant.inference.search.strengthen import Looser
 from accordant.model.term import Apply, Sort, subterms
@@ -78,6 +78,8 @@ class Guesses:
         """
         evidence, model = self._evidence, self._evidence.model
         near = {sort: min(seen, found.near.get(sort, 1)) for sort, seen in evidence.sizes.items()}
+        while sum(near.values()) > ELEMENTS and max(near.values()) > 1:
+            near[max(near, key=near.__getitem__)] -= 1
         by, firsts = self._finder(frozenset(near.items()))
         looks = evidence.tabulate(found.worlds(model, self._chance)).look(near)
         truth, places = looks.translate(_TRUTH), [*map(add, firsts, looks)]

@@ -151,7 +151,7 @@ static void nearest(Finder *f, Table *t) {
             Some *spare = states;
             states = other, other = spare, left = fewer;
         }
-        if (__builtin_popcountll(bound) == f->elements) return;
+        if (__builtin_popcountll(bound) == f->elements || !~bound) return;
         for (element = chance(&f->join) % f->elements; bound >> element & 1;) element = (element + 1) % f->elements;
         bound |= 1ull << element;
     }

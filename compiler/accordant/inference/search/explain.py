@@ -29,6 +29,9 @@ _EFFORT = 20_000_000
 _OTHERS = 12
 """Facts at most that are named in place of one."""
 
+ELEMENTS: Final = 64
+"""The most elements that facts can speak of: C has a bit for each."""
+
 ANY_COST: Final = 1 << 30
 _LITERALS, _TOO_MANY = 12, 2
 """As in explain.c."""
