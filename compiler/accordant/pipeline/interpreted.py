@@ -8,11 +8,11 @@ from functools import partial
 from typing import TYPE_CHECKING, Literal
 
 from accordant.frontend import Compiled
-from accordant.interpreter.machine import Impossible, Machine, Step
+from accordant.interpreter.machine import Machine, Step
 from accordant.interpreter.search import Search, limited, search
 from accordant.interpreter.spec import Spec
 from accordant.interpreter.state import State
-from accordant.interpreter.statements import Failed
+from accordant.interpreter.statements import Failed, Impossible
 from accordant.interpreter.text import execution_text
 from accordant.interpreter.upgrades import Upgrade
 from accordant.interpreter.values import Type, Undecided, Value
@@ -106,6 +106,10 @@ def interpret_upgrade(checked: Checked, *, work: int | None = None, seed: int = 
         try:
             if len(plan.old) > 1:
                 raise Undecided("there are more than two versions")
+            if any(
+                v.model.tasks or v.model.services or v.model.draws for v in (*plan.old, plan.new)
+            ):
+                raise Undecided("it runs no upgrades with services, tasks or `fresh`")
             machine = Upgrade(spec_of(plan.old[0]), spec_of(plan.new), mode)
         except (Undecided, RecursionError) as error:
             result += Interpreted(undecided=((mode, str(error)),))

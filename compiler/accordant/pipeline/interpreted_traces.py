@@ -9,10 +9,11 @@ from itertools import count, product
 from typing import cast
 
 from accordant import verdict
+from accordant.finite.evaluate import carrier
 from accordant.finite.integers import OTHER, lookup
 from accordant.interpreter.machine import Claim, Machine, Step
 from accordant.interpreter.proposals import constant_type
-from accordant.interpreter.spec import Spec
+from accordant.interpreter.spec import OF_CALLS, Spec
 from accordant.interpreter.state import SHARED, Instance
 from accordant.interpreter.values import NONE, Map, Type, Value, default
 from accordant.model import layout, sorts, system
@@ -30,12 +31,17 @@ class Reader:
         self.first = trace.states[0]
         self.sorts = {one.sort: one for one in model.sorts}
         self.numbers: dict[str, dict[Value, int]] = {}
+        self._calls = {
+            getattr(call, kind): (kind, call)
+            for call in model.calls
+            for kind in (*OF_CALLS, "lands")
+        }
         nodes = count()
         for one in model.sorts:
             if isinstance(one, sorts.RoleSort | sorts.OpaqueSort | sorts.OrderedSort):
-                carrier = trace.states[-1].carriers[one.sort]
+                elements = trace.states[-1].carriers[one.sort]
                 numbers = nodes if isinstance(one, sorts.RoleSort) else count()
-                self.numbers[one.sort.name] = dict(zip(carrier, numbers, strict=False))
+                self.numbers[one.sort.name] = dict(zip(elements, numbers, strict=False))
 
     def instance(self, truncated: bool) -> Instance:
         """Return the instance; if `truncated`, ordered types have only the trace's values."""
@@ -148,12 +154,13 @@ class Reader:
         ]
         used = {r[len(row) : len(row) + len(key)] for table in tables for r in table}
         numbers = {part for one in used for part in one if type(part) is int}
-        keys = product(*(sorted(numbers) if s == INT else first.carriers[s] for s in key))
+        keys = product(*(sorted(numbers) if s == INT else carrier(first, s) for s in key))
         entries = [
             (self._row(k, key, type_.parts[0]), self._stored(value, row + k, type_.parts[1]))
             for k in keys
         ]
-        other = tuple(OTHER if s == INT else first.carriers[s][-1] for s in key)
+        entries.sort(key=lambda entry: entry[1] != default(type_.parts[1]))  # keys can have filler
+        other = tuple(OTHER if s == INT else carrier(first, s)[-1] for s in key)
         rest = None if INT in key else default(type_.parts[1])
         return Map(
             entries, self._stored(value, row + other, type_.parts[1]) if rest is None else rest
@@ -169,13 +176,19 @@ class Reader:
 
     def choices(self, step: verdict.Step, word: str, type_: Type) -> list[Value]:
         """Return the values of this type that a step of the model chooses in this way."""
+        if word == "lost":  # a call that can land has been delayed in a step of its own
+            return [True]
+        if word == "call":
+            return [self._field(step, getattr(step.action.trigger, "fields", ())[0], type_)]
         found = []
         for choice in step.action.choices:
-            if (
-                word == f"ask {choice.name}"
-                if choice.kind == "ask"
-                else not word.startswith("ask ")
-            ):
+            if choice.kind != "ask":
+                fits = word in ("pick", "min", "max")
+            elif choice.name in self.model.draws:
+                fits = word == "fresh" and choice.variables[0].sort.name == type_.name
+            else:
+                fits = word == f"ask {choice.name}"
+            if fits:
                 with suppress(LookupError, TypeError, ValueError, StopIteration):  # another type
                     found.append(self._given(step, choice.variables, type_))
         return list(dict.fromkeys(found))
@@ -196,6 +209,8 @@ class Reader:
             case system.Forged(name, role, receiver):
                 kind, peers = "forge", [*self.numbers[role.name].values()]
                 peers = peers if receiver is None else [self._node(step, receiver)]
+            case system.Requested(name, fields) if name in self._calls:
+                return [self._call(index, *self._calls[name], fields)]
             case system.Requested(name):
                 kind = "request"
             case system.TimedOut(name):
@@ -206,6 +221,33 @@ class Reader:
         node = self._node(step, action.node)
         return self._events(index, [Step(kind, node, name, (), peer) for peer in peers])
 
+    def _call(
+        self, index: int, kind: str, call: system.CallSite, fields: Sequence[system.FieldParameters]
+    ) -> Step:
+        """Return a step of a call. In the model, the service's steps begin with their caller."""
+        step = self.trace.steps[index]
+        role, name = (call.service, call.operation) if kind == "lands" else (call.role, call.label)
+        node, skipped = step.action.node, {"runs": 1, "delayed": 2}.get(kind, 0)
+        if skipped:
+            (node,) = fields[skipped - 1].variables
+        event = Step(kind, self._node(step, node), name)
+        spec = self._spec_of(index, role, event)
+        pairs = zip(fields[skipped:], spec.event(role, kind, name).parts, strict=True)
+        return event._replace(
+            arguments=tuple(self._argument(spec, step, *pair) for pair in pairs),
+            handler=None if kind == "lands" else spec.sites[role][name].task.handler,
+            old=spec is not self.machine.spec,
+        )
+
+    def _spec_of(self, index: int, role: str, event: Step) -> Spec:
+        """Return the version in which a step of a call happens."""
+        return self.machine.spec
+
+    def _argument(
+        self, spec: Spec, step: verdict.Step, field: system.FieldParameters, type_: Type
+    ) -> Value:
+        return self._field(step, field, type_)
+
     def _events(self, index: int, events: list[Step]) -> list[Step]:
         """Return the events of a step of the model with their arguments and handler."""
         step, first = self.trace.steps[index], events[0]
@@ -215,8 +257,26 @@ class Reader:
         arguments = tuple(self._field(step, *pair) for pair in pairs)
         handlers = self.machine.handlers.get((action.role, first.kind, first.name), [])
         line = None if action.skips or action.span is None else action.span.line
-        handler = next((one for one in handlers if one.span.line == line), None)
+        handler = self._handler(self.machine.spec, action, handlers, first, [line])
         return [event._replace(arguments=arguments, handler=handler) for event in events]
+
+    def _handler(
+        self,
+        spec: Spec,
+        action: system.Action,
+        handlers: Sequence[tree.Handler],
+        event: Step,
+        lines: Sequence[int | None],
+    ) -> tree.Handler | None:
+        """Return the handler in one of the `lines`, or that of the task which a timeout wakes."""
+        if event.kind == "timeout" and event.name in spec.sites.get(action.role, ()):
+            return None if action.skips else handlers[0]
+        found = next((one for one in handlers if one.span.line in lines), None)
+        if found is not None and found.event.delay:  # a second action refuses to start `every`
+            own = (a for a in self.model.actions if a.span == action.span and not a.raises)
+            first = next(a for a in own if a.trigger == action.trigger)
+            return found if first.name == action.name else None
+        return found
 
     def _field(self, step: verdict.Step, field: system.FieldParameters, type_: Type) -> Value:
         if field.present is None:
