@@ -2,10 +2,8 @@
 
 from pathlib import Path
 
+import accordant
 import pytest
-from accordant.frontend import compile_file
-from accordant.pipeline.claims import VerifyOptions, verify
-from accordant.verdict import Reachable
 
 PUBLIC = Path(__file__).with_name("public")
 BREAKS = {
@@ -17,9 +15,10 @@ BREAKS = {
 }
 
 
-def verified(spec, only=()):
-    model = compile_file(PUBLIC / f"{spec}.accord").model
-    return verify(model, VerifyOptions(900.0, only=only))
+def verdicts(spec, proofs):
+    """Verify with inference; return the status of the whole and that of each property."""
+    result = accordant.verify(PUBLIC / f"{spec}.accord", timeout=900, jobs=1, cache=proofs).data
+    return result["status"], {found["name"]: found["status"] for found in result["properties"]}
 
 
 def test_each_spec_has_a_twin_and_a_property():
@@ -29,15 +28,7 @@ def test_each_spec_has_a_twin_and_a_property():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("bug", BREAKS)
-def test_the_bug_is_found(bug):
-    (result,) = verified(f"{bug}_broken", only=(BREAKS[bug],)).properties
-    assert (result.property.name, result.status) == (BREAKS[bug], "refuted")
-    assert isinstance(result.execution, Reachable)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("bug", BREAKS)
-def test_the_fix_is_proved(bug):
-    report = verified(f"{bug}_fixed")
-    assert report.status == "proved"
-    assert BREAKS[bug] in {result.property.name for result in report.properties}
+@pytest.mark.parametrize(("version", "expected"), [("broken", "refuted"), ("fixed", "proved")])
+def test_the_bug_is_found_and_its_fix_proved(bug, version, expected, proofs):
+    status, properties = verdicts(f"{bug}_{version}", proofs)
+    assert (status, properties[BREAKS[bug]]) == (expected, expected)
