@@ -52,7 +52,7 @@ MUTANTS = {
 }
 """A function of the rewrite, a part of its source, and what replaces that."""
 
-SEEDS = (0, 3, 18, 39, 45)
+SEEDS = (1, 6, 7, 32, 85)
 
 
 def mutate(monkeypatch, function, before, after):
