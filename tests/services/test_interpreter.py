@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import accordant
 import pytest
 from accordant.interpreter import Machine, Spec, Upgrade, search
 from accordant.pipeline.interpreted import interpret
@@ -113,7 +114,7 @@ def test_a_counterexample_is_confirmed(name):
     assert result.replayed > 0
 
 
-OLD = GO + "        await S.add(1)\nsafety s: true"
+OLD = GO + "        await S.add(1)\nsafety other: true"
 NEW = GO + "        await S.reset()\n        let x = await S.get()\n        output Done(x)\n"
 NEW += "safety s: not output Done(1)"
 
@@ -122,3 +123,13 @@ NEW += "safety s: not output Done(1)"
 def test_a_call_of_the_old_version_lands_after_the_upgrade(mode):
     found = search(Upgrade(Spec(source(OLD)), Spec(source(NEW)), mode), work=400_000)
     assert "lands add" in found.violation.execution
+
+
+@pytest.mark.ci
+def test_the_counterexample_of_an_upgrade_is_replayed(tmp_path):
+    old, new = tmp_path / "old.accord", tmp_path / "new.accord"
+    old.write_text(source(OLD).text)
+    new.write_text(source(NEW).text)
+    result = accordant.verify(new, previous=old, mode="stop", check=True, jobs=1)
+    found = result.data["check"]["interpreter"]
+    assert (result.status, found["undecided"], found["replayed"] > 0) == ("refuted", [], True)

@@ -174,7 +174,7 @@ class Proposer:
         inputs = [key for key in machine.handlers if key[1] in ("request", "timeout")]
         calls = list(machine.tasks.possible(state))
         kinds = {
-            "call": 12 * bool(calls),
+            **({"call": 12} if calls else {}),
             "message": 8 * any(kind == "sent" for kind, _ in state.events),
             "input": 3 * bool(inputs),
             "resume": 6 * bool(waiting),
