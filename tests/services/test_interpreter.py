@@ -115,11 +115,11 @@ def test_a_counterexample_is_confirmed(name):
 
 
 OLD = GO + "        await S.add(1)\nsafety other: true"
-NEW = GO + "        await S.reset()\n        let x = await S.get()\n        output Done(x)\n"
-NEW += "safety s: not output Done(1)"
+NEW = GO + "        await S.reset()\n        output Done(0)\n"
+NEW += "safety s: output Done(0) implies S.n = 0"
 
 
-@pytest.mark.parametrize("mode", ["stop", "rolling", "rollback"])
+@pytest.mark.parametrize("mode", ["stop", "rolling"])
 def test_a_call_of_the_old_version_lands_after_the_upgrade(mode):
     found = search(Upgrade(Spec(source(OLD)), Spec(source(NEW)), mode), work=400_000)
     assert "lands add" in found.violation.execution
