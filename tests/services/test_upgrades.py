@@ -103,7 +103,8 @@ def test_tasks_are_not_migrated() -> None:
     paused = [
         edited(one, ("role Writer", "role Writer never crashes")) for one in (FILES, REWRITTEN)
     ]
-    assert not composed("rollback", *paused).warnings
+    system = composed("rollback", *reversed(paused))
+    assert (system.warnings, system.notes) == ((), ())
     moves = migrations(*versions(*paused)).moves
     assert moves["upgrade"]["Writer"].kept == moves["rollback"]["Writer"].kept == ()
 
@@ -113,8 +114,10 @@ def test_an_old_call_lands_after_a_full_stop(tmp_path: Path) -> None:
     old, new = tmp_path / "old.accord", tmp_path / "new.accord"
     old.write_text(FILES)
     new.write_text(COLLECTING)
-    result = run("verify", str(new), "--from", str(old), "--mode", "stop", "--jobs", "1")
+    options = "--mode", "stop", "--jobs", "1", "--save-executions", str(tmp_path)
+    result = run("verify", str(new), "--from", str(old), *options)
     assert result.code == 1, result.out
+    assert (tmp_path / "new_stop_head_exists.json").exists()
     before, _, after = result.out.partition("full stop of all nodes")
     line = FILES.splitlines().index("        await Table.commit(file)") + 1
     assert f"(old): line {line}: await Table.commit(f0)" in before
@@ -176,6 +179,21 @@ def test_periodic_tasks_start_again_after_a_pause() -> None:
     assert armed["Upgrade"] != armed["Rollback"]
 
 
+@pytest.mark.ci
+@pytest.mark.parametrize(("failures", "mode"), [("", "stop"), (" never crashes", "rollback")])
+def test_the_code_of_both_versions_conforms(failures: str, mode: str, tmp_path: Path) -> None:
+    old, new, module = (tmp_path / name for name in ("old.accord", "new.accord", "new.py"))
+    role = f"role Writer{failures}:\n    every 20: await sleep(5, 10)\n"
+    old.write_text(edited(FILES, ("role Writer:\n", f"{role}    durable a: bool = true\n")))
+    role += "    durable b: bool\n    on upgrade: b := old(a)\n"
+    new.write_text(edited(REWRITTEN, ("role Writer:\n", role)))
+    assert run("build", new, "--from", old, "--unproved", "--output", tmp_path).code == 0
+    result = run("simulate", module, "--from", old, "--mode", mode, "--seeds", "3", "--jobs", "1")
+    assert result.code == 0, result.out
+    assert "late effects" in result.out
+    assert "upgrades" in result.out
+
+
 def test_a_call_of_each_version_has_its_own_arguments() -> None:
     old = "protocol P\nrequest Go\nservice S:\n    x: bool\n    operation f(y: bool): x := y\n"
     old += "role N:\n    async on request Go: await S.f(true)\n"
@@ -222,6 +240,12 @@ def test_changes_of_a_service_are_refused(before: str, after: str, message: str)
     old = edited(FILES, ("    head:", "    n: bool\n    head:"))
     with pytest.raises(Incompatible, match=message):
         composed("stop", old, edited(FILES, (before, after)))
+
+
+def test_an_operation_cannot_come_back() -> None:
+    without = edited(REWRITTEN, ("    operation put(file: File): files += file\n", ""))
+    with pytest.raises(Incompatible, match="was removed, and comes back"):
+        composed("rolling", FILES, without, FILES)
 
 
 def test_an_operation_can_gain_ghost_code() -> None:
