@@ -106,10 +106,6 @@ def interpret_upgrade(checked: Checked, *, work: int | None = None, seed: int = 
         try:
             if len(plan.old) > 1:
                 raise Undecided("there are more than two versions")
-            if any(
-                v.model.tasks or v.model.services or v.model.draws for v in (*plan.old, plan.new)
-            ):
-                raise Undecided("it runs no upgrades with services, tasks or `fresh`")
             machine = Upgrade(spec_of(plan.old[0]), spec_of(plan.new), mode)
         except (Undecided, RecursionError) as error:
             result += Interpreted(undecided=((mode, str(error)),))
