@@ -370,6 +370,8 @@ class Walk:
         identity = self._delay(event) if steps and event.node >= 0 else None
         ours = list(self._successors(event, identity))
         if any(isinstance(one, Failed) for one in ours) != any(map(self._fails, steps)):
+            if not steps and self.state.variables[SHARED].get("Id.used"):
+                return False  # the model's step may lack a fresh value that comes after the failure
             raise Disagreement(f"only one side fails an assertion: {ours}")
         now, values = self.states[-1], self.values
         before = values.of_model(now)

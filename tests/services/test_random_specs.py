@@ -99,3 +99,18 @@ role N:
     spec = compiled(text)
     module = emit(spec.protocol, spec_path="p.accord", proved=False)
     assert validate(module, spec.protocol, spec.model).status == "validated"
+
+
+def test_the_variable_of_a_parallel_loop_does_not_outlive_its_try():
+    compiled("""protocol P
+request Go
+output Done(n: int)
+service S:
+    operation get(): set int = {1}
+role N:
+    async on request Go:
+        try:
+            let numbers = await S.get()
+            for n in numbers: output Done(n)
+        except Unknown: return
+""")

@@ -242,9 +242,9 @@ class Sequential(Statements):
             help_ = "only a call can have an unknown outcome: remove the `try`"
             self._fail("nothing in this `try` awaits", node.span, help_)
         body, otherwise = self.block(node.body), self.block(node.otherwise)
-        patterns = [s.pattern for s in body if hasattr(s, "pattern") and _exits(node.otherwise)]
-        own = (s.pattern for s in body if isinstance(s, checked.For))
-        kept = [b for p in patterns if p and p not in own for b in walk.bindings(p)]
+        outer = (s for s in body if _exits(node.otherwise) and not isinstance(s, checked.For))
+        patterns = [getattr(one, "pattern", None) for one in outer]
+        kept = [b for p in patterns if p for b in walk.bindings(p)]
         for binding in kept:
             scope.keep(binding)
         numbers = frozenset(binding.number for binding in kept)
