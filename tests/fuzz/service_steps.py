@@ -366,7 +366,6 @@ class Walk:
             return True
         event, steps = chosen
         self.taken.append(event)
-        steps = [step for step in steps if not self._is_preempted(step)]
         identity = self._delay(event) if steps and event.node >= 0 else None
         ours = list(self._successors(event, identity))
         if any(isinstance(one, Failed) for one in ours) != any(map(self._fails, steps)):
@@ -422,18 +421,6 @@ class Walk:
         self._claims()
         return True
 
-    def _is_preempted(self, step: Step) -> bool:
-        """Whether a step only schedules `every`, although an earlier handler takes its event.
-
-        A model lets any enabled handler take an event; its searches then see to their order.
-        """
-        if not isinstance(step.action.trigger, _SCHEDULING) or step.action.skips:
-            return False
-        self.values.trace = Trace((self.states[-1],) * 2, (step,))
-        (event,) = self.values.steps(0)
-        outcomes = _outcomes(self.machine, self.state, event, lambda *_: [])
-        return event.handler is None and all(isinstance(one, Impossible) for one in outcomes)
-
     def _guided(self, event: Event, step: Step, identity: int | None) -> Iterator[State]:
         def given(word: str, type_: Type) -> list[Any]:
             if word in ("lost", "call") and identity is not None:
@@ -461,7 +448,6 @@ class Walk:
                 self.false[claim.name] = Trace(tuple(self.states), tuple(self.steps))
 
 
-_SCHEDULING = (system.Started, system.Recovered, system.TimedOut)
 _NAMES = ("request", "message", "timer")
 _KINDS = {
     system.Requested: "request",

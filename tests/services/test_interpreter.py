@@ -28,6 +28,9 @@ role N single:
 GO = STORE + "    async on request Go:\n"
 
 HOLDS = {
+    "every does not replace a handler": "output Began\nrole N single never crashes:\n"
+    "    v: bool = true\n    on start:\n        require v\n        output Began\n"
+    "    every 10: pass\nsafety s: N.v and (N is new or output Began)",
     "an ignored field is used": "opaque Id\nrequest Tell(id: Id)\nrequest Go\nrole N:\n"
     "    on request Tell(_): pass\n    on request Go:\n        let id = fresh Id\n"
     "        assert not requested Tell(id)\n"

@@ -42,7 +42,7 @@ from accordant.lower.option_contents import eliminated
 from accordant.lower.parameters import parameter_axioms
 from accordant.lower.scenarios import lower_scenario
 from accordant.lower.sharing import NeedsSharing
-from accordant.lower.skips import skip_actions
+from accordant.lower.skips import skip_actions, yielding
 from accordant.lower.storage import Storage, build_storage, relative_quorums
 from accordant.lower.temporal import with_histories
 from accordant.lower.temporal_symbols import history_relation
@@ -112,6 +112,11 @@ def lower(protocol: checked.Protocol) -> Model:
             a
             for h in role.handlers
             for a in _handler_actions(storage, role, timers, h, keys.get(h.name, {}))
+        ]
+        last = {handler.name for handler in role.handlers if handler.fallback}
+        own = [
+            yielding(storage, role, a, own[:n]) if a.handler in last else a
+            for n, a in enumerate(own)
         ]
         actions.extend(own)
         actions.extend(skip_actions(storage, protocol, role, [a for a in own if not a.raises]))

@@ -16,7 +16,7 @@ from accordant.lower.values import (
     Scalar,
 )
 from accordant.model import system
-from accordant.model.answers import new_answers, well_typed
+from accordant.model.answers import may_decline, new_answers, well_typed
 from accordant.model.substitute import bound_variables, exists_conjunction, substitute
 from accordant.model.system import (
     Action,
@@ -80,6 +80,20 @@ def skip_actions(
                         skip = replace(skip, name=f"{skip.name}_", handler=f"{skip.handler}_")
                     taken.add(skip.handler)
                     yield skip
+
+
+def yielding(
+    storage: Storage, role: checked.Role, action: Action, earlier: Sequence[Action]
+) -> Action:
+    """Return an action for the case that no `earlier` one takes its event, which has no fields.
+
+    One that an answer can disable does not count.
+    """
+    rivals = [a for a in earlier if a.trigger == action.trigger and not a.raises]
+    scope = _scope(storage, role, rivals)
+    takers = (taker for rival in rivals if not may_decline(rival) for taker in rival.takers)
+    blocked = (disabled(scope, replace(taker, choices=())) for taker in takers)
+    return replace(action, guard=conjunction((action.guard, *blocked)))
 
 
 def _skip_message(

@@ -1455,6 +1455,7 @@ class Handler(Placed, frozen=True):
 
     Only compositions of versions set `when`. A `restart` happens at a node that is up or down, and
     begins with a crash. With `always` the node takes no part, so its phase does not matter.
+    A `fallback` schedules an `every`; even in the model, it yields to the event's other handlers.
     """
 
     name: str
@@ -1465,6 +1466,7 @@ class Handler(Placed, frozen=True):
     doc: str | None
     span: Span
     when: Literal["up", "restart", "always"] = "up"
+    fallback: bool = False
 
 
 class State(Placed, frozen=True):

@@ -249,7 +249,8 @@ class TaskRewrite:
         written = (s for s in walk.all_statements(body) if id(s) not in self._segments.made)
         if self._task.periodic and any(isinstance(one, choices) for one in written):
             again = tuple(self._stopped(Stop((), self._span), (), None, {}))
-            yield replace(handler, name=f"{handler.name}_refused", guard=idle, body=again)
+            name = f"{handler.name}_refused"
+            yield replace(handler, name=name, guard=idle, body=again, fallback=True)
         yield from map(self._resume, self._resumed)
         for site, called in self._bodies.items():
             self._serve(site, called)

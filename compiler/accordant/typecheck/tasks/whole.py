@@ -188,8 +188,8 @@ def _arming(
 ) -> list[checked.Handler]:
     """Return a role's handlers such that an event starts the timers of its `every` tasks.
 
-    A further handler does so if no other accepts the event. A proof covers all enabled handlers, so
-    its guard excludes the others as far as their guards say when they are enabled.
+    A further handler does so if no other accepts the event. Its guard excludes the others as far as
+    their guards say when they are enabled; for the rest, it is a `fallback`.
     """
     own = [handler for handler in handlers if handler.event == event]
     found = [replace(h, body=(*h.body, *arming)) if h.event == event else h for h in handlers]
@@ -206,4 +206,5 @@ def _arming(
             return found
         others.append(checked.Not(all_of(tests), span))
     guard = all_of(others) if others else None
-    return [*found, checked.Handler(name, event, None, guard, tuple(arming), None, span)]
+    last = checked.Handler(name, event, None, guard, tuple(arming), None, span)
+    return [*found, replace(last, fallback=len(others) < len(own))]
