@@ -47,7 +47,7 @@ MUTANTS = {
     "a running task starts again": (
         TaskRewrite.handlers,
         "[handler.guard]), idle]",
-        "[handler.guard]), build.equal(own, own)]",
+        "[handler.guard]), checked.BoolValue(True, own.span)]",
     ),
 }
 """A function of the rewrite, a part of its source, and what replaces that."""
