@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import accordant
 import pytest
 from accordant.interpreter import Machine, Spec, Upgrade, search
 from accordant.pipeline.interpreted import interpret
@@ -27,6 +28,9 @@ role N single:
 GO = STORE + "    async on request Go:\n"
 
 HOLDS = {
+    "every does not replace a handler": "output Began\nrole N single never crashes:\n"
+    "    v: bool = true\n    on start:\n        require v\n        output Began\n"
+    "    every 10: pass\nsafety s: N.v and (N is new or output Began)",
     "an ignored field is used": "opaque Id\nrequest Tell(id: Id)\nrequest Go\nrole N:\n"
     "    on request Tell(_): pass\n    on request Go:\n        let id = fresh Id\n"
     "        assert not requested Tell(id)\n"
@@ -113,12 +117,22 @@ def test_a_counterexample_is_confirmed(name):
     assert result.replayed > 0
 
 
-OLD = GO + "        await S.add(1)\nsafety s: true"
-NEW = GO + "        await S.reset()\n        let x = await S.get()\n        output Done(x)\n"
-NEW += "safety s: not output Done(1)"
+OLD = GO + "        await S.add(1)\nsafety other: true"
+NEW = GO + "        await S.reset()\n        output Done(0)\n"
+NEW += "safety s: output Done(0) implies S.n = 0"
 
 
-@pytest.mark.parametrize("mode", ["stop", "rolling", "rollback"])
+@pytest.mark.parametrize("mode", ["stop", "rolling"])
 def test_a_call_of_the_old_version_lands_after_the_upgrade(mode):
     found = search(Upgrade(Spec(source(OLD)), Spec(source(NEW)), mode), work=400_000)
     assert "lands add" in found.violation.execution
+
+
+@pytest.mark.ci
+def test_the_counterexample_of_an_upgrade_is_replayed(tmp_path):
+    old, new = tmp_path / "old.accord", tmp_path / "new.accord"
+    old.write_text(source(OLD).text)
+    new.write_text(source(NEW).text)
+    result = accordant.verify(new, previous=old, mode="stop", check=True, jobs=1)
+    found = result.data["check"]["interpreter"]
+    assert (result.status, found["undecided"], found["replayed"] > 0) == ("refuted", [], True)

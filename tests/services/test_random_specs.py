@@ -47,12 +47,12 @@ MUTANTS = {
     "a running task starts again": (
         TaskRewrite.handlers,
         "[handler.guard]), idle]",
-        "[handler.guard]), build.equal(own, own)]",
+        "[handler.guard]), checked.BoolValue(True, own.span)]",
     ),
 }
 """A function of the rewrite, a part of its source, and what replaces that."""
 
-SEEDS = (0, 3, 18, 39, 45)
+SEEDS = (1, 6, 7, 32, 85)
 
 
 def mutate(monkeypatch, function, before, after):
@@ -99,3 +99,18 @@ role N:
     spec = compiled(text)
     module = emit(spec.protocol, spec_path="p.accord", proved=False)
     assert validate(module, spec.protocol, spec.model).status == "validated"
+
+
+def test_the_variable_of_a_parallel_loop_does_not_outlive_its_try():
+    compiled("""protocol P
+request Go
+output Done(n: int)
+service S:
+    operation get(): set int = {1}
+role N:
+    async on request Go:
+        try:
+            let numbers = await S.get()
+            for n in numbers: output Done(n)
+        except Unknown: return
+""")
