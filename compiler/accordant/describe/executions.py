@@ -154,7 +154,8 @@ def _is_heard(model: Model, step: Step, before: Structure) -> bool:
 
 def _read(model: Model, name: str) -> set[str]:
     """Return the variables that a claim mentions."""
-    terms = [c.formula for c in (*model.properties, *model.possibilities) if c.name == name]
+    terms = [c.formula for c in model.properties if c.name == name]
+    terms += (c.formula for c in model.possibilities if c.name == name)
     terms += (t for c in model.eventualities if c.name == name for t in (c.before, c.after))
     symbols = {symbol for term in terms for symbol in symbols_of(term)}
     variables = (variable for role in model.roles for variable in role.variables)
@@ -514,7 +515,7 @@ def _changed(painter: Painter, before: Structure, after: Structure) -> Data:
 
 def _lone_step(painter: Painter, step: Step, before: Structure) -> Data:
     text = describe_step(painter, step, before)
-    return _step(painter, step, text, text.event and calls.call_of(text.event))
+    return _step(painter, step, text, calls.call_of(text.event) if text.event else None)
 
 
 def _step(painter: Painter, step: Step, text: StepText, call: Call | None) -> dict[str, Data]:

@@ -199,6 +199,7 @@ def _disturbs(statement: checked.Statement, acted: list[checked.Statement]) -> b
             | checked.Assert()
             | checked.Assume()
             | checked.Linearize()
+            | checked.Control()
         ):
             return False
         case _:

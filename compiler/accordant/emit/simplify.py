@@ -49,6 +49,8 @@ def executable(statements: Statements) -> Statements:
                 | checked.Require()
             ):
                 kept.append(statement)
+            case checked.Control():
+                raise AssertionError("the checker has replaced it")
             case _:
                 assert_never(statement)
     return _used_only(tuple(kept))

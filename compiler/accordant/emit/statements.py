@@ -300,6 +300,8 @@ class Body(Conditions):
                     self.lines.add(f"effects += {effect[1:]}")
                 else:
                     self.lines.add(f"effects.append({effect})")
+            case checked.Control():
+                raise AssertionError("the checker has replaced it")
             case _:
                 assert_never(statement)
 

@@ -179,7 +179,8 @@ class Reader:
         if word == "lost":  # a call that can land has been delayed in a step of its own
             return [True]
         if word == "call":
-            return [self._field(step, getattr(step.action.trigger, "fields", ())[0], type_)]
+            fields = getattr(step.action.trigger, "fields", ())
+            return [self._field(step, field, type_) for field in fields[:1]]
         found = []
         for choice in step.action.choices:
             if choice.kind != "ask":

@@ -422,9 +422,7 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
 
     def short_operation(self, meta: Meta, *parts: Any) -> _Operation:
         *head, value, doc = parts
-        return _Operation(
-            self.procedure(meta, None, *head, (doc, (tree.Return(value, value.span),)))
-        )
+        return self.operation(meta, *head, (doc, (tree.Return(value, value.span),)))
 
     def property_declaration(
         self,

@@ -286,6 +286,7 @@ def _forbid(body: tuple[checked.Statement, ...], diagnostics: Diagnostics) -> No
                 | checked.Emit()
                 | checked.Arm()
                 | checked.Disarm()
+                | checked.Control()  # reported where it was checked
             ):
                 pass
             case _:

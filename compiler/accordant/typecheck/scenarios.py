@@ -213,7 +213,7 @@ class _ScenarioCheck:
         sender = None if item.sender is None else self._node(item.sender)
         role = ERROR if node is None else node.type
         if item.service is not None:
-            return node and self._call(item, node)
+            return None if node is None else self._call(item, node)
         if item.event is None:
             if isinstance(role, RoleType):
                 self._require_event(item, role)
@@ -269,7 +269,7 @@ class _ScenarioCheck:
         values = (*first.get(item.kind, keys), *self._values(item.event, signature))
         values += (None,) * (len(request.fields) - len(values))
         at = self._node(item.service) if item.kind in first else node
-        return at and checked.GivenStep(at, request, values, None, item.span)
+        return None if at is None else checked.GivenStep(at, request, values, None, item.span)
 
     def _require_faults(
         self,

@@ -196,7 +196,7 @@ class TaskRewrite:
                 found = next(free, None) or self._variable(name, type_, None, binding.span)
                 variables[binding.number] = found
                 sharing.setdefault(variables[binding.number], []).append(binding)
-        kept = {
+        kept: dict[Site | None, dict[int, checked.Variable]] = {
             site: {b.number: variables[b.number] for b in site.scope if b.number in needed}
             for site in self._labels
         }
@@ -404,9 +404,8 @@ class TaskRewrite:
                 effects.append(checked.Assign(services.delayed(body), (), "add", row, span))
             else:
                 answer = self._answers.get(site)
-                effects[:0] = services.run(
-                    body, values, span, answer and self._set(answer, node, keys)
-                )
+                place = None if answer is None else self._set(answer, node, keys)
+                effects[:0] = services.run(body, values, span, place)
             doc = self._doc(site, "is held up" if late else "takes effect")
             request = checked.Request(f"{name}.{outcome}", fields, (called.service,), doc, span)
             assumed = checked.Assume(all_of(waits), span, implied=True)

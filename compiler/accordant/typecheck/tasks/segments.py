@@ -112,12 +112,12 @@ class Segments:
     _size: int = 0
 
     def start(
-        self, body: _Block, given: Iterable[checked.Binding], span: Span, **how: bool
+        self, body: _Block, given: Iterable[checked.Binding], span: Span, operation: bool = False
     ) -> _Block:
-        """Return the first segment, in which some names are `given`. `how` has fields of `Path`."""
+        """Return the first segment, in which some names are `given`."""
         own = {binding.number: binding for binding in given}
         self._written |= own
-        return self._run(body, Path(own, **how), span)
+        return self._run(body, Path(own, bound=operation, acted=operation), span)
 
     def answered(self, site: Site, locals_: Locals, answer: checked.Expression | None) -> _Block:
         """Return the segment after a call's answer, or after a sleep."""

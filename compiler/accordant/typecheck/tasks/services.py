@@ -75,7 +75,7 @@ def body_of(symbols: Symbols, service: tree.RoleDeclaration, name: str) -> Body 
     if len(symbols.diagnostics.items) > mark:
         return None
     segments = Segments(symbols)
-    statements = segments.start(written, parameters, declared.span, bound=True, acted=True)
+    statements = segments.start(written, parameters, declared.span, operation=True)
     stops = (one for one in walk.all_statements(statements) if isinstance(one, Stop))
     if signature.result is not None and not all(stop.arguments for stop in stops):
         report_no_return(symbols, name, declared.name.span)

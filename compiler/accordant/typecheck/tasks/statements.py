@@ -152,8 +152,9 @@ class Sequential(Statements):
             case tree.NameExpression(name=name) | tree.CallExpression(function=name, node=None):
                 roles = list(declarations.roles())
                 own = (p for r in roles if r.name.text == self.role.name for p in r.procedures)
-                found = *(r for r in roles if r.service), *(p for p in own if p.asynchronous)
-                declarations.uses.unknown(name, (*(one.name.text for one in found), "sleep"))
+                found = [r.name for r in roles if r.service]
+                found += (p.name for p in own if p.asynchronous)
+                declarations.uses.unknown(name, (*(one.text for one in found), "sleep"))
             case tree.FieldExpression(subject=subject, field=name):
                 if is_service(service := declarations.names.get(subject.span.text)):
                     declarations.uses.unknown(name, (one.name.text for one in service.operations))

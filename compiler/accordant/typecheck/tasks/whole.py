@@ -168,8 +168,9 @@ class Rewrite:
                     inner = self._using(checked.Content(case, value, span))
                     yield _when(checked.IsCase(value, case, span), inner)
             case types.SetType(element=element) | types.ListType(element=element):
-                each = build.bound(symbols, [checked.Field("element", element, span)], span)
-                yield checked.For(*build.patterns(each), value, (*self._using(each[0]),), span)
+                (each,) = build.bound(symbols, [checked.Field("element", element, span)], span)
+                body = tuple(self._using(each))
+                yield checked.For(checked.BindPattern(each.binding), value, body, span)
             case _:  # `rules` refuses a map
                 pass
 
