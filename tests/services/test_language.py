@@ -4,7 +4,6 @@ import textwrap
 from pathlib import Path
 
 import pytest
-
 from accordant.diagnostics import Source, SpecError
 from accordant.emit.identity import spec_hash
 from accordant.frontend import compile_file, compile_source
