@@ -27,3 +27,8 @@ def compile_spec(path: str) -> Compiled:
 def model_of(text: str) -> Model:
     """Return the model of a text."""
     return compile_text(text).model
+
+
+def runs_on_nodes(name: str) -> bool:
+    """Whether a bundled protocol has no service. tests/services has the refusals of the others."""
+    return "\nservice " not in (ROOT / f"specs/{name}.accord").read_text("utf-8")

@@ -10,9 +10,12 @@ import accordant
 import pytest
 
 from benchmarks.logs import CASES, ELECTION, ORDERS, PAXOS, ROOT, elections, orders
+from tests.compiling import runs_on_nodes
 from tests.conformance.recording import only, record, thinned
 
-SPECS = sorted(path for path in (ROOT / "specs").glob("*.accord") if path.stem != "raft")
+SPECS = sorted(
+    p for p in (ROOT / "specs").glob("*.accord") if p.stem != "raft" and runs_on_nodes(p.stem)
+)
 CHEAP = {"paxos", "safra", "timed_lease", "vector_clocks", "two_phase_commit"}
 BUNDLED = [
     pytest.param(path, id=path.stem, marks=() if path.stem in CHEAP else pytest.mark.ci)

@@ -7,6 +7,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
+from accordant_runtime.calls import services
 from accordant_runtime.contract import Module
 from accordant_runtime.host.host import Options
 from accordant_runtime.host.process import run_as_processes_do
@@ -35,11 +36,12 @@ def sizes(module: Module) -> dict[str, int]:
 DELIVERIES = {"Safra": 4}
 """The messages of the shortest complete run, for protocols in which they are fewer than ten."""
 
-CASES = [*MODULES, module_of(ALL_CONSTRUCTS)]
+CASES = {name: one for name, one in zip(PATHS, MODULES, strict=True) if not services(one)}
+CASES["all_constructs"] = module_of(ALL_CONSTRUCTS)
 
 
 @pytest.mark.default_cases("consistent_hashing")
-@pytest.mark.parametrize("module", CASES, ids=[*PATHS, "all_constructs"])
+@pytest.mark.parametrize("module", CASES.values(), ids=list(CASES))
 def test_a_real_cluster(module: Module, tmp_path: Path) -> None:
     run_as_processes_do(run(module, tmp_path))
     for trace in tmp_path.glob("*.trace"):

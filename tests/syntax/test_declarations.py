@@ -180,7 +180,15 @@ def test_places_are_exact(path: Path) -> None:
                 assert written == node.operator or (written, node.operator) in others
             case tree.RoleDeclaration() | tree.Handler() | tree.If():
                 text = text_of(node.span)
-                assert text.split()[0] in {"role", "object", "on", "if"}
+                assert text.split()[0] in {
+                    "role",
+                    "object",
+                    "service",
+                    "on",
+                    "async",
+                    "every",
+                    "if",
+                }
                 assert text == text.strip()
             case tree.Assign():
                 assert text_of(node.span).startswith(text_of(node.target.span))

@@ -15,6 +15,7 @@ from accordant_runtime.step import Crash
 
 from examples.two_phase_commit.participant import Participant
 from tests.command.test_json import assert_valid
+from tests.compiling import runs_on_nodes
 from tests.manual import blocks
 from tests.testing.wrapped import Wrapped
 
@@ -221,7 +222,9 @@ SIZES = {"flexible_paxos": 2}
 
 @pytest.mark.ci
 @pytest.mark.usefixtures("no_scenarios")
-@pytest.mark.parametrize("name", sorted(p.stem for p in (ROOT / "generated").glob("[a-z]*.py")))
+@pytest.mark.parametrize(
+    "name", sorted(filter(runs_on_nodes, (p.stem for p in (ROOT / "generated").glob("[a-z]*.py"))))
+)
 @pytest.mark.slow_cases("[!cpt]*")
 def test_generated_code_behind_the_interface_passes(name, monkeypatch):
     monkeypatch.setattr(directed, "_CANDIDATES", 2)
