@@ -21,7 +21,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
-from accordant_runtime.contract import Message, Module, NodeId, optional_table
+from accordant_runtime.contract import Message, Module, NodeId, optional_set, optional_table
 
 KINDS: Final = ("runs", "answered", "unknown", "delayed", "lands")
 """The hidden requests of a call site."""
@@ -37,8 +37,8 @@ class Site:
     """An `await` of an operation: an entry of the table `CALLS`, with the classes of its events.
 
     Its `label` is `S.f`, or `S.f_2` for the role's second one. The task has so many `keys` after
-    `by`. `picks` is whether the operation has a `pick`. `delayed` and `lands` are None if it has no
-    effect.
+    `by`. `picks` is whether the operation has a `pick`, and `clock` whether it reads `now`.
+    `delayed` and `lands` are None if it has no effect.
     """
 
     role: str
@@ -55,6 +55,7 @@ class Site:
     unknown: Any
     delayed: Any = None
     lands: Any = None
+    clock: bool = True
 
     def name(self, kind: str) -> str:
         """Return what a step of some kind calls it. A late call no longer has a site."""
@@ -156,6 +157,11 @@ def client_requests(module: Module) -> dict[str, Any]:
 def services(module: Module) -> Mapping[str, list[str]]:
     """Return the roles that are services, each with the operations that are called."""
     return optional_table(module, "SERVICES") or {}
+
+
+def buckets(module: Module) -> frozenset[str]:
+    """Return the services that are declared as a `Bucket`."""
+    return optional_set(module, "BUCKETS")
 
 
 def draws(module: Module) -> Mapping[str, str]:

@@ -291,6 +291,12 @@ def optional_table(module: Module, name: str) -> Mapping[str, Any] | None:
     return found
 
 
+def optional_set(module: Module, name: str) -> frozenset[str]:
+    """Return a set of names that not every module has."""
+    found: frozenset[str] = _optional(module, name, frozenset) or frozenset()
+    return found
+
+
 def question_of(key: str) -> str:
     """Return the name of the question that an answer's key, `name` or `name#…`, belongs to."""
     return key.partition("#")[0]

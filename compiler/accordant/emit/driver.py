@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import textwrap
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from accordant.emit.open_roles import fixed_roles
 from accordant.emit.scopes import Names, events
+from accordant.emit.simplify import executable
 from accordant.emit.text import WIDTH, literal
+from accordant.emit.traits import needs_now
 from accordant.emit.wrap import wrap
 from accordant.typecheck import checked
 from accordant.typecheck.walk import all_statements
@@ -96,6 +98,10 @@ def tables(protocol: checked.Protocol, names: Names) -> list[str]:
         called = {s: {c.operation: 0 for c in protocol.calls if c.service == s} for s in services}
         pairs = (f"{literal(s)}: [{', '.join(map(literal, called[s]))}]" for s in services)
         lines += table("SERVICES", "Mapping[str, list[str]]", f"{{{', '.join(pairs)}}}")
+    if buckets := [literal(role.type.name) for role in protocol.roles if role.bucket]:
+        lines += table("BUCKETS", "frozenset[str]", f"frozenset({{{', '.join(buckets)}}})")
+    if tasks := [entry for task in protocol.tasks for entry in _task(protocol, task, names)]:
+        lines += table("TASKS", "Mapping[str, Mapping[str, object]]", f"{{{', '.join(tasks)}}}")
     if protocol.calls:
         pairs = (f"{literal(call.call)}: {_site(protocol, call, names)}" for call in protocol.calls)
         lines += table("CALLS", "Mapping[str, Mapping[str, object]]", f"{{{', '.join(pairs)}}}")
@@ -112,12 +118,57 @@ def _site(protocol: checked.Protocol, call: checked.CallSite, names: Names) -> s
     texts = "role", "task", "label", "service", "operation"
     entry = {key: literal(getattr(call, key)) for key in texts}
     handlers = (handler for role in protocol.roles for handler in role.handlers)
-    runs = (
+    runs = next(
         h
         for h in handlers
         if isinstance(e := h.event, checked.RequestEvent) and e.request.name == call.runs
     )
-    picks = any(isinstance(one, checked.PickFrom) for h in runs for one in all_statements(h.body))
-    entry |= {"keys": str(call.keys), "picks": str(picks)}
+    picks = any(isinstance(one, checked.PickFrom) for one in all_statements(runs.body))
+    clock = needs_now(executable(runs.body))
+    entry |= {"keys": str(call.keys), "picks": str(picks), "clock": str(clock)}
     entry |= {kind: names.module["signature", name] for kind, name in events(call).items()}
+    return _entry(entry)
+
+
+def _task(protocol: checked.Protocol, task: checked.Task, names: Names) -> Iterator[str]:
+    """Yield the entry of the table `TASKS`, if a client's request starts the task."""
+    role = next(role for role in protocol.roles if role.type.name == task.role)
+    hidden = {name for call in protocol.calls for name in events(call).values()}
+    awaits, start = task.variables[0], None
+    own: dict[str, checked.Output] = {}
+    others: set[str] = set(hidden)
+    for handler in role.handlers:
+        body = list(all_statements(handler.body))
+        outputs = {one.output.name: one.output for one in body if isinstance(one, checked.Emit)}
+        moves = [s for s in body if isinstance(s, checked.Assign) and s.variable.name == awaits]
+        if not moves:
+            others.update(outputs)
+            continue
+        own |= outputs
+        event = handler.event
+        if isinstance(event, checked.RequestEvent) and event.request.name not in hidden:
+            start = event, moves[0]
+    if start is None:
+        return
+    event, move = start
+    fields = {
+        pattern.binding.origin: str(index)
+        for index, pattern in enumerate(event.patterns)
+        if isinstance(pattern, checked.BindPattern)
+    }
+    keys = [part for key in move.keys for part in _parts(key)]
+    by = [fields.get(k.binding.origin, "") if isinstance(k, checked.Local) else "" for k in keys]
+    if all(by):
+        only = (names.signature(output) for name, output in own.items() if name not in others)
+        entry = {"role": literal(task.role), "request": names.signature(event.request)}
+        entry |= {"awaits": literal(awaits), "by": f"[{', '.join(by)}]"}
+        entry |= {"outputs": f"[{', '.join(only)}]"}
+        yield f"{literal(f'{task.role}.{task.name}')}: {_entry(entry)}"
+
+
+def _parts(key: checked.Expression) -> tuple[checked.Expression, ...]:
+    return key.parts if isinstance(key, checked.TupleValue) else (key,)
+
+
+def _entry(entry: Mapping[str, str]) -> str:
     return f"{{{', '.join(f'{literal(key)}: {value}' for key, value in entry.items())}}}"

@@ -42,7 +42,7 @@ IGNORED: Final[dict[type, tuple[str, ...]]] = {
         "previous",
         *("tasks", "calls"),  # count as their handlers
     ),
-    checked.Role: ("on_crash",),  # assigns only ghosts
+    checked.Role: ("on_crash", "bucket"),  # assigns only ghosts; counts as its operations
     # Local names.
     checked.Binding: ("name", "number"),
     checked.Handler: ("name",),

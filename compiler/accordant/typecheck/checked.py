@@ -1496,6 +1496,7 @@ class Role(Placed, frozen=True):
     span: Span
     stops: bool = False
     service: bool = False
+    bucket: bool = False
     on_crash: tuple[Statement, ...] = ()
 
 

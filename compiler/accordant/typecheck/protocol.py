@@ -556,6 +556,7 @@ class _ProtocolCheck:
             span=role.span,
             stops=role.stops,
             service=role.service,
+            bucket=role.library is not None,
         )
 
     def _object(self, declaration: tree.RoleDeclaration) -> checked.Role:

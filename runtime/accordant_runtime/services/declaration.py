@@ -1,0 +1,127 @@
+"""A service as its module declares it: its operations, its variables and their generated code."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from random import Random
+from typing import Any, NamedTuple, cast
+from uuid import uuid4
+
+from accordant_runtime.calls import Calls, Site, Values, buckets, fields
+from accordant_runtime.codec import Codec
+from accordant_runtime.contract import Message, Module, Role, Write, clock_drift
+from accordant_runtime.effects import ContractError, Questions
+from accordant_runtime.random_values import Pool, drawer
+from accordant_runtime.roster import by_role, parameters
+from accordant_runtime.shared import encode_shared
+from accordant_runtime.step import Request, call
+from accordant_runtime.types import Shape
+
+
+@dataclass(frozen=True, slots=True)
+class Operation:
+    """An operation that some role calls. `result` is None if it returns nothing.
+
+    It `changes` something if it writes, outputs or asserts; `clock` is whether it reads `now`.
+    """
+
+    name: str
+    parameters: Mapping[str, Shape]
+    result: Shape | None
+    changes: bool
+    clock: bool
+    request: Callable[..., Message]
+
+
+class Ran(NamedTuple):
+    """What an operation has returned, written and output."""
+
+    result: Any
+    writes: tuple[Write, ...]
+    outputs: tuple[Message, ...]
+
+
+class Declaration:
+    """The service `name` of a module, whose `Cluster` is `cluster`.
+
+    `variables` has the shapes by the spec's names. All values are packed (payloads.py).
+    """
+
+    def __init__(self, module: Module, name: str, cluster: Any) -> None:
+        self.module, self.name, self.cluster = module, name, cluster
+        self.is_bucket = name in buckets(module)
+        self.codec = Codec(module)
+        self._calls, self._questions = Calls(module), Questions(module)
+        role = module.ROLES[name]
+        shapes = self.codec.types.variables(role)
+        self.variables: Mapping[str, Shape] = {n: shapes[a] for n, a in role.VARIABLES.items()}
+        sites = (site for site in self._calls.sites.values() if site.service == name)
+        self.operations: Mapping[str, Operation] = {s.operation: self._operation(s) for s in sites}
+        self._class: Any = type(role.__name__, (_Choosing, role), {})
+
+    def _operation(self, site: Site) -> Operation:
+        types = self.codec.types
+        runs, returns = types.of_class(site.runs), types.of_class(site.returns)
+        # The code ignores the caller and its task's keys, which only the model needs.
+        nodes, random = by_role(self.module, self.cluster), Random(0)
+        first = [drawer(shape, nodes, Pool())(random) for shape in runs.parts[: 1 + site.keys]]
+        return Operation(
+            site.operation,
+            dict(list(zip(runs.names, runs.parts, strict=True))[len(first) :]),
+            returns.parts[0] if returns.parts else None,
+            site.lands is not None,
+            site.clock,
+            lambda *arguments: site.runs(*first, *arguments),
+        )
+
+    @property
+    def settings(self) -> str:
+        """The parameters and shared constants as text, on which all callers must agree."""
+        module, cluster = self.module, self.cluster
+        return json.dumps(
+            parameters(module, cluster) | encode_shared(module, cluster), sort_keys=True
+        )
+
+    def code(self, rows: Iterable[Write] = ()) -> Role:
+        """Return the generated code in the state that these writes lead to."""
+        code: Role = self._class(self.name, self.cluster, rows)
+        return code
+
+    def run(
+        self,
+        code: Role,
+        operation: str,
+        arguments: Values,
+        *,
+        now: int = 0,
+        pick: Callable[[Sequence[Any]], Any] = lambda choices: choices[0],
+        fresh: Callable[[], object] = lambda: str(uuid4()),
+    ) -> Ran:
+        """Run an operation on what `code` has returned.
+
+        If it raises, the call has never run, and `code` must be discarded.
+        """
+        request = self.operations[operation].request(*arguments)
+        step = Request(self.name, request, now=None if clock_drift(self.module) is None else now)
+        cast(_Choosing, code)._choose = pick
+        effects: Any = self._questions.settle(
+            code, step, call(code, step, {}), {}, lambda *_: fresh()
+        )
+        writes = [w for one in effects or () if hasattr(one, "writes") for w in one.writes]
+        outputs = [one.output for one in effects or () if hasattr(one, "output")]
+        returned = [one for one in outputs if type(one) in self._calls.returns]
+        if len(returned) != 1:
+            raise ContractError(f"{self.name}.{operation} has not returned")
+        outputs.remove(returned[0])
+        return Ran(next(iter(fields(returned[0])), None), tuple(writes), tuple(outputs))
+
+
+class _Choosing:
+    """Lets the driver decide a `pick`."""
+
+    _choose: Callable[[Sequence[Any]], Any]
+
+    def _pick(self, choices: Sequence[Any]) -> Any:
+        return self._choose(choices)
