@@ -1377,6 +1377,15 @@ SERVICES: Final[Mapping[str, list[str]]] = {
     "Database": ["enqueue", "claim", "record"],
     "Payments": ["charge"],
 }
+TASKS: Final[Mapping[str, Mapping[str, object]]] = {
+    "Front.Enqueue": {
+        "role": "Front",
+        "request": Enqueue,
+        "awaits": "Enqueue.awaits",
+        "by": [0],
+        "outputs": [Queued],
+    }
+}
 CALLS: Final[Mapping[str, Mapping[str, object]]] = {
     "Front.Database.enqueue": {
         "role": "Front",
@@ -1386,6 +1395,7 @@ CALLS: Final[Mapping[str, Mapping[str, object]]] = {
         "operation": "enqueue",
         "keys": 1,
         "picks": False,
+        "clock": False,
         "call": FrontDatabaseEnqueueCall,
         "runs": FrontDatabaseEnqueueRuns,
         "returns": DatabaseEnqueueReturns,
@@ -1402,6 +1412,7 @@ CALLS: Final[Mapping[str, Mapping[str, object]]] = {
         "operation": "claim",
         "keys": 0,
         "picks": True,
+        "clock": True,
         "call": WorkerDatabaseClaimCall,
         "runs": WorkerDatabaseClaimRuns,
         "returns": DatabaseClaimReturns,
@@ -1418,6 +1429,7 @@ CALLS: Final[Mapping[str, Mapping[str, object]]] = {
         "operation": "charge",
         "keys": 0,
         "picks": True,
+        "clock": False,
         "call": WorkerPaymentsChargeCall,
         "runs": WorkerPaymentsChargeRuns,
         "returns": PaymentsChargeReturns,
@@ -1434,6 +1446,7 @@ CALLS: Final[Mapping[str, Mapping[str, object]]] = {
         "operation": "record",
         "keys": 0,
         "picks": False,
+        "clock": False,
         "call": WorkerDatabaseRecordCall,
         "runs": WorkerDatabaseRecordRuns,
         "returns": DatabaseRecordReturns,

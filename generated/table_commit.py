@@ -1069,6 +1069,15 @@ SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
     "Writer": frozenset(),
 }
 SERVICES: Final[Mapping[str, list[str]]] = {"Table": ["current", "put", "swap", "delete"]}
+TASKS: Final[Mapping[str, Mapping[str, object]]] = {
+    "Writer.Publish": {
+        "role": "Writer",
+        "request": Publish,
+        "awaits": "Publish.awaits",
+        "by": [],
+        "outputs": [Committed],
+    }
+}
 CALLS: Final[Mapping[str, Mapping[str, object]]] = {
     "Writer.Table.current": {
         "role": "Writer",
@@ -1078,6 +1087,7 @@ CALLS: Final[Mapping[str, Mapping[str, object]]] = {
         "operation": "current",
         "keys": 0,
         "picks": False,
+        "clock": False,
         "call": WriterTableCurrentCall,
         "runs": WriterTableCurrentRuns,
         "returns": TableCurrentReturns,
@@ -1092,6 +1102,7 @@ CALLS: Final[Mapping[str, Mapping[str, object]]] = {
         "operation": "put",
         "keys": 0,
         "picks": False,
+        "clock": False,
         "call": WriterTablePutCall,
         "runs": WriterTablePutRuns,
         "returns": TablePutReturns,
@@ -1108,6 +1119,7 @@ CALLS: Final[Mapping[str, Mapping[str, object]]] = {
         "operation": "swap",
         "keys": 0,
         "picks": False,
+        "clock": False,
         "call": WriterTableSwapCall,
         "runs": WriterTableSwapRuns,
         "returns": TableSwapReturns,
@@ -1124,6 +1136,7 @@ CALLS: Final[Mapping[str, Mapping[str, object]]] = {
         "operation": "delete",
         "keys": 0,
         "picks": False,
+        "clock": False,
         "call": WriterTableDeleteCall,
         "runs": WriterTableDeleteRuns,
         "returns": TableDeleteReturns,
