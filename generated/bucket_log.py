@@ -2455,6 +2455,7 @@ SERVICES: Final[Mapping[str, list[str]]] = {
     "Archive": ["get", "put_if_absent"],
     "Manifest": ["read", "advance"],
 }
+NEEDS_CLUSTER: Final[Mapping[str, str]] = {}
 BUCKETS: Final[frozenset[str]] = frozenset({"Log", "Archive"})
 TASKS: Final[Mapping[str, Mapping[str, object]]] = {
     "Writer.Open": {

@@ -1377,6 +1377,7 @@ SERVICES: Final[Mapping[str, list[str]]] = {
     "Database": ["enqueue", "claim", "record"],
     "Payments": ["charge"],
 }
+NEEDS_CLUSTER: Final[Mapping[str, str]] = {}
 TASKS: Final[Mapping[str, Mapping[str, object]]] = {
     "Front.Enqueue": {
         "role": "Front",

@@ -1069,6 +1069,7 @@ SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {
     "Writer": frozenset(),
 }
 SERVICES: Final[Mapping[str, list[str]]] = {"Table": ["current", "put", "swap", "delete"]}
+NEEDS_CLUSTER: Final[Mapping[str, str]] = {}
 TASKS: Final[Mapping[str, Mapping[str, object]]] = {
     "Writer.Publish": {
         "role": "Writer",

@@ -30,6 +30,7 @@ from accordant_runtime.payloads import PayloadError
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.schedule import dumps as dump_schedule
 from accordant_runtime.schedule import loads as load_schedule
+from accordant_runtime.services.connection import ServiceError, Unknown
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, NO_FAULTS, Faults
 from accordant_runtime.simulation.observer import Observer
 from accordant_runtime.simulation.replay import replay as replay_schedule
@@ -42,6 +43,7 @@ from accordant_runtime.wire.calls import (
     Disconnected,
     OutputsMissed,
     RequestIgnored,
+    TaskEnded,
     Unavailable,
 )
 
@@ -84,10 +86,13 @@ __all__ = [
     "RequestIgnored",
     "Run",
     "Schedule",
+    "ServiceError",
     "SimulatedCluster",
     "StorageError",
+    "TaskEnded",
     "Told",
     "Unavailable",
+    "Unknown",
     "Violation",
     "check_history",
     "connect",

@@ -159,9 +159,19 @@ def services(module: Module) -> Mapping[str, list[str]]:
     return optional_table(module, "SERVICES") or {}
 
 
+def node_roles(module: Module) -> list[str]:
+    """Return the roles that are not services."""
+    return [role for role in module.ROLES if role not in services(module)]
+
+
 def buckets(module: Module) -> frozenset[str]:
     """Return the services that are declared as a `Bucket`."""
     return optional_set(module, "BUCKETS")
+
+
+def needing_cluster(module: Module) -> Mapping[str, str] | None:
+    """Return the roles that need a cluster file, each with the reason; None if all of them do."""
+    return optional_table(module, "NEEDS_CLUSTER")
 
 
 def draws(module: Module) -> Mapping[str, str]:

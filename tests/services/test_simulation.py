@@ -25,10 +25,9 @@ from accordant_runtime.calls import KINDS, Calls
 from accordant_runtime.cluster.cluster import Cluster
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.simulated import SimulatedCluster
-from accordant_runtime.embedding.node import start
 from accordant_runtime.host.application import NoApplication
 from accordant_runtime.host.bridge import Bridge
-from accordant_runtime.load import LoadError, load
+from accordant_runtime.load import load
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.schedule import Schedule, ScheduleError, dumps, loads
 from accordant_runtime.simulation.calling import COUNTS
@@ -407,8 +406,6 @@ def test_commands_that_cannot_run_services_say_so(
 
 def test_programs_cannot_start_services(built: Any, tmp_path: Path) -> None:
     path = built("commit").path
-    with pytest.raises(LoadError, match="it has services"):
-        start(path, "w1", "none.toml", tmp_path)
     with pytest.raises(ClusterFailure, match="it has services"):
         SimulatedCluster(path)
     with pytest.raises(ClusterFailure, match="it has services"):

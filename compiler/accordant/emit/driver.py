@@ -6,7 +6,7 @@ import textwrap
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
-from accordant.emit.open_roles import fixed_roles
+from accordant.emit.open_roles import fixed_roles, needing_cluster
 from accordant.emit.scopes import Names, events
 from accordant.emit.simplify import executable
 from accordant.emit.text import WIDTH, literal
@@ -98,6 +98,9 @@ def tables(protocol: checked.Protocol, names: Names) -> list[str]:
         called = {s: {c.operation: 0 for c in protocol.calls if c.service == s} for s in services}
         pairs = (f"{literal(s)}: [{', '.join(map(literal, called[s]))}]" for s in services)
         lines += table("SERVICES", "Mapping[str, list[str]]", f"{{{', '.join(pairs)}}}")
+        reasons = needing_cluster(protocol, names).items()
+        pairs = (f"{literal(role)}: {literal(why)}" for role, why in reasons)
+        lines += table("NEEDS_CLUSTER", "Mapping[str, str]", f"{{{', '.join(pairs)}}}")
     if buckets := [literal(role.type.name) for role in protocol.roles if role.bucket]:
         lines += table("BUCKETS", "frozenset[str]", f"frozenset({{{', '.join(buckets)}}})")
     if tasks := [entry for task in protocol.tasks for entry in _task(protocol, task, names)]:

@@ -46,10 +46,53 @@ def fixed_roles(protocol: checked.Protocol, names: Names) -> dict[str, str]:
     """Return, for each role that is not open, the first line that depends on all its nodes."""
     found: dict[str, str] = {}
     for role, span, why in _uses(protocol, names):
-        here = span.source.path == protocol.source.path
-        file = "the spec" if here else PurePath(span.source.path).name
-        found.setdefault(role.name, f"line {span.line} of {file} {why}")
+        found.setdefault(role.name, f"{_line(protocol, span)} {why}")
     return dict(sorted(found.items()))
+
+
+def needing_cluster(protocol: checked.Protocol, names: Names) -> dict[str, str]:
+    """Return the roles whose nodes must know the others, each with a reason.
+
+    A node of another role is open and has no messages. Neither its code nor that of a service that
+    it calls reads which nodes there are, and no setting that it checks or shares depends on that.
+    """
+    found = fixed_roles(protocol, names)
+    shared = [c.span for c in protocol.constants if any(_roles(c.type))]
+    assumed = [
+        *(a.body for a in protocol.assumptions),
+        *(p.assumption for p in protocol.parameters),
+    ]
+    shared += _naming(protocol, (node for one in assumed if one for node in everything(one)))
+    shared += [bound.span for bound in protocol.byzantine]
+    naming = {}
+    for role in protocol.roles:
+        roots = [v.initial for v in role.variables if v.kind != "ghost"]
+        roots += [handler.guard for handler in role.handlers]
+        code = [node for root in roots if root is not None for node in everything(root)]
+        code += [node for h in role.handlers for node in expressions_in(executable(h.body))]
+        naming[role.type.name] = _naming(protocol, code)
+    for role in protocol.roles:
+        name = role.type.name
+        for message in protocol.messages:
+            if any(role.type in (one.sender, one.receiver) for one in message.channels):
+                found.setdefault(name, f"it sends or receives `{message.name}`")
+        called = (call.service for call in protocol.calls if call.role == name)
+        for span in (*naming[name], *(s for one in called for s in naming[one]), *shared):
+            found.setdefault(name, f"{_line(protocol, span)} depends on which nodes there are")
+    services = {role.type.name for role in protocol.roles if role.service}
+    return {name: why for name, why in sorted(found.items()) if name not in services}
+
+
+def _naming(protocol: checked.Protocol, code: Iterable[checked.Expression]) -> list[Span]:
+    """Return the places where expressions read a role's nodes from the cluster."""
+    nodes = list(code)
+    one = [node.span for node in nodes if isinstance(node, checked.SingleNode | checked.OwnerOf)]
+    return one + [span for _, span, _ in _among(protocol, nodes)]
+
+
+def _line(protocol: checked.Protocol, span: Span) -> str:
+    here = span.source.path == protocol.source.path
+    return f"line {span.line} of {'the spec' if here else PurePath(span.source.path).name}"
 
 
 def _uses(protocol: checked.Protocol, names: Names) -> Iterator[_Use]:

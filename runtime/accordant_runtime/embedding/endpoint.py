@@ -6,9 +6,11 @@ import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager
+from functools import lru_cache
 from pathlib import Path
 from typing import Any, Final, Self, TypeVar, overload
 
+from accordant_runtime.calls import Calls
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.bridge import Where
@@ -86,7 +88,8 @@ class Endpoint(ABC):
 
         `answer` is a class of outputs, a tuple of them, or a predicate over all outputs. The output
         satisfies `where` or, without one, equals the request in all fields of the same name. Raises
-        `RequestIgnored` if no handler takes the request, unless `wait_if_ignored`.
+        `RequestIgnored` if no handler takes the request, unless `wait_if_ignored`, and `TaskEnded`
+        if the only task that could answer has ended.
         """
         if callable(answer) and not isinstance(answer, type):
             if where is not None:
@@ -101,7 +104,7 @@ class Endpoint(ABC):
 
     def _kinds(self, given: Iterable[object]) -> tuple[type, ...]:
         """Return the module's own classes for some classes of outputs; all of them for none."""
-        known = tuple(self.module.OUTPUTS.values())
+        known = _told(self.module)
         kinds = tuple(counterpart(kind, self.module) for kind in given)
         for kind in kinds:
             if kind not in known:
@@ -152,6 +155,13 @@ class Endpoint(ABC):
     async def _call(
         self, request: Message, kinds: tuple[type, ...], where: Where | None, insist: bool
     ) -> Message: ...
+
+
+@lru_cache(maxsize=16)
+def _told(module: Module) -> tuple[type, ...]:
+    """Return the classes of the outputs that are not calls or their answers."""
+    calls = Calls(module)
+    return tuple(class_ for class_ in module.OUTPUTS.values() if not calls.hides(class_))
 
 
 def configuration(cluster: str | Path | ClusterConfig, module: Module) -> ClusterConfig:

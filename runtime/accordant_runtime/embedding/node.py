@@ -15,12 +15,13 @@ from accordant_runtime.embedding.backlog import Backlog, LocalOutputs
 from accordant_runtime.embedding.blocking import Blocking
 from accordant_runtime.embedding.endpoint import Endpoint, configuration
 from accordant_runtime.host import calling
+from accordant_runtime.host.alone import alone
 from accordant_runtime.host.application import HostError, Node, RequestError
 from accordant_runtime.host.bridge import Where
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.host import DEFAULT_OPTIONS, Host, Options
 from accordant_runtime.host.logger import node_logger
-from accordant_runtime.load import ModuleLike, load, runnable
+from accordant_runtime.load import ModuleLike, load
 from accordant_runtime.module_copies import counterpart
 
 KEEP: Final = 10_000
@@ -30,9 +31,12 @@ _LEVELS: Final = "debug", "info", "warning", "error", "critical"
 def start(
     module: ModuleLike,
     node: NodeId,
-    cluster: str | Path | ClusterConfig,
-    data: str | Path,
+    cluster: str | Path | ClusterConfig | None = None,
+    data: str | Path | None = None,
     *,
+    role: str | None = None,
+    services: Mapping[str, object] | None = None,
+    constants: Mapping[str, object] | None = None,
     answers: Mapping[Any, object] | None = None,
     serve_clients: bool = False,
     keep: int | None = KEEP,
@@ -43,12 +47,21 @@ def start(
 ) -> EmbeddedNode:
     """Return a node of the cluster file that runs inside `async with`, with its state in `data`.
 
+    A `role` that deals only with services needs no cluster file, and takes its `constants` from
+    here. `services` has the URL or the adapter of each.
+
     `answers` has a value, or a function of the question, for each question by name or class. `keep`
     bounds the outputs that wait for a first iterator; None is no bound. `pause_on_stop`, formerly
     `goes_on`, is as for an `Application`. Raises `LoadError` and `ConfigError`, and `StorageError`
     on entry.
     """
-    code = runnable(load(module, prefer_imported=True))
+    code = load(module, prefer_imported=True)
+    if data is None:
+        raise ConfigError("`data` is missing: name a directory for the node's own state")
+    if cluster is not None and (role is not None or constants is not None):
+        raise ConfigError("the cluster file has the role and the constants; leave them out here")
+    if services is not None:
+        options = replace(options, services={**options.services, **services})
     if keep is not None and (not isinstance(keep, int) or keep < 0):
         raise ConfigError(f"keep: {keep!r} is neither None nor a whole number, 0 or more")
     if log_level not in _LEVELS:
@@ -56,6 +69,8 @@ def start(
     if serve_clients:
         options = replace(options, serve_clients=True)
     program = _Program(code, answers or {}, keep, pause_on_stop or goes_on)
+    if cluster is None:
+        cluster = alone(code, node, role, constants or {})
     config, logger = configuration(cluster, code), node_logger(node, log_level)
     return EmbeddedNode(
         Host(code, node, config, Path(data), program, options=options, logger=logger), program

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import nullcontext
 from typing import Any
 
 from accordant_runtime.contract import Message
@@ -28,12 +29,13 @@ async def call(
 ) -> Message:
     """Step a packed request and return the packed output that answers it.
 
-    Raises `RequestIgnored` if no handler takes it, unless `insist`, and `HostError`.
+    Raises `RequestIgnored` if no handler takes it, unless `insist`; `TaskEnded`; and `HostError`.
     """
     with host.bridge.expect(request, kinds, where) as answer:
         if not await submit(host, request) and not insist and not answer.done():
             raise ignored(host.id, request)
-        output: Message = await answer
+        with nullcontext() if where or insist else host.task_ends.watch(request, kinds, answer):
+            output: Message = await answer
         return output
 
 

@@ -13,6 +13,9 @@ A TOML file that all nodes of a cluster share:
     ca = "certs/ca.pem"
     directory = "certs"             # <node>.pem and <node>-key.pem of each node
 
+    [services]                      # where each service of the spec runs; by default on SQLite
+    Table = "postgresql://app@db/app"
+
     [nodes.s1]
     role = "Server"
     address = "127.0.0.1:7101"      # for the other nodes
@@ -41,6 +44,7 @@ from typing import Any, Final, TypeVar
 from accordant_common.errors import AccordantError
 from accordant_common.text_files import TextError, read_data
 
+from accordant_runtime.calls import node_roles, services
 from accordant_runtime.codec import Codec, CodecError, Json
 from accordant_runtime.constants import require_assumptions
 from accordant_runtime.contract import Module, NodeId
@@ -66,7 +70,9 @@ from accordant_runtime.wire.values import UnfitError
 
 _NAME: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,62}")
 _T = TypeVar("_T")
-_KEYS: Final = ("protocol", "zero", "parameters", "tls", "nodes", "require_init", "constants")
+_KEYS: Final = (
+    *("protocol", "zero", "parameters", "tls", "nodes", "require_init", "constants", "services"),
+)
 _NODE_KEYS: Final = ("role", "address", "clients", "metrics", "constants", "join", "removed")
 
 
@@ -126,7 +132,8 @@ class ClusterConfig:
     `zero` has, by role, the nodes that own the least values, if the file names any (host/zero.py).
     With `require_init`, nodes start only from data that was created before (host/creation.py).
     `shared` are the shared constants, as in the file. `removed` are the nodes that have left, which
-    are not among `nodes`. `path` is the file, if the config was read from one.
+    are not among `nodes`. `path` is the file, if the config was read from one. `services` has
+    their URLs. A config that is `alone` has one node, and knows no others (host/alone.py).
     """
 
     protocol: str
@@ -138,6 +145,8 @@ class ClusterConfig:
     shared: Mapping[str, Any] = field(default_factory=dict)
     removed: Mapping[NodeId, NodeConfig] = field(default_factory=dict)
     path: Path | None = field(default=None, compare=False)
+    services: Mapping[str, str] = field(default_factory=dict, repr=False)
+    alone: bool = False
 
     @property
     def everyone(self) -> dict[NodeId, NodeConfig]:
@@ -173,8 +182,12 @@ class ClusterConfig:
                 f"and the module is {module.PROTOCOL}"
             )
         for node in self.everyone.values():
+            if node.role in services(module) or node.id in services(module):
+                raise ConfigError(
+                    f"node {node.id}: a service is no node; put its URL in [services]"
+                )
             if node.role not in module.ROLES:
-                known = ", ".join(module.ROLES)
+                known = ", ".join(node_roles(module))
                 raise ConfigError(f"node {node.id}: no role is called `{node.role}`; use {known}")
         for name in self.parameters:
             if name not in module.CLUSTER_FIELDS or name in module.ROLES:
@@ -186,8 +199,9 @@ class ClusterConfig:
                     raise ConfigError(f"the parameter `{name}` needs a value in [parameters]")
                 values[attribute] = self.parameters[name]
                 continue
-            members = (node.id for node in founders.values() if node.role == name)
-            values[attribute] = tuple(members)
+            members = tuple(node.id for node in founders.values() if node.role == name)
+            others = (f"any {name}",) if self.alone else ()  # which no code reads
+            values[attribute] = (name,) if name in services(module) else members or others
         roles = {node.id: node.role for node in founders.values()}
         shared = shared_values(module, roles, self.shared)
         try:
@@ -421,6 +435,9 @@ def dump_config(config: ClusterConfig) -> str:
     if config.shared:
         lines += ["", "[constants]"]
         lines += [f"{json.dumps(name)} = {_toml(value)}" for name, value in config.shared.items()]
+    if config.services:
+        lines += ["", "[services]"]
+        lines += [f"{json.dumps(name)} = {_toml(url)}" for name, url in config.services.items()]
     if config.tls is not None:
         lines += ["", "[tls]", f"ca = {json.dumps(str(config.tls.ca))}"]
         lines.append(f"directory = {json.dumps(str(config.tls.directory))}")
@@ -490,7 +507,13 @@ def _config(data: Mapping[str, Any], base: Path) -> ClusterConfig:
                 raise ConfigError(f"nodes {taken[address]} and {node.id} both use {address}")
             taken[address] = node.id
     tls, shared = _tls(data, base), _table(data, "constants")
-    return ClusterConfig(protocol, nodes, parameters, tls, zero, require_init, shared, removed)
+    urls = _table(data, "services")
+    for name, url in urls.items():
+        if not isinstance(url, str):
+            raise ConfigError(f'[services]: `{name}` should be a URL, such as "sqlite:///data.db"')
+    return ClusterConfig(
+        protocol, nodes, parameters, tls, zero, require_init, shared, removed, services=urls
+    )
 
 
 def _node(id: NodeId, data: object) -> NodeConfig:

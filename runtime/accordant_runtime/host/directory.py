@@ -19,6 +19,7 @@ import msgspec
 from accordant_common.files import write_atomically
 from msgspec import structs
 
+from accordant_runtime.calls import node_roles
 from accordant_runtime.contract import Module, NodeId, shared_fields
 from accordant_runtime.host.config import (
     NOWHERE,
@@ -103,7 +104,8 @@ def misfit(module: Module, config: ClusterConfig, known: Directory) -> str | Non
             return f"{id} has the role {entry.role}, not {node.role}"
         if entry is None and node.role in fixed:
             return f"the file adds {id}, but {refusal(module, node.role)}"
-    if changed := sorted({entry.role for entry in known.entries.values()} ^ module.ROLES.keys()):
+    roles = {node.role for node in listed.values()} if config.alone else set(node_roles(module))
+    if changed := sorted({entry.role for entry in known.entries.values()} ^ roles):
         return f"only the module or only the data has the role {changed[0]}, and {SAME_ROLES}"
     for id, entry in known.entries.items():
         if entry.role in fixed and not entry.join and id not in config.nodes:

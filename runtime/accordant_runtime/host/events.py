@@ -20,3 +20,5 @@ LINKED: Final = 5
 """A fifo or reliable message and the link that it came on."""
 COMMIT: Final = 6
 """No step: there is something to commit."""
+OUTCOME: Final = 7
+"""The request that ends a call to a service, and the number of that call."""

@@ -46,7 +46,7 @@ from accordant_runtime.host.credentials import Credentials
 from accordant_runtime.host.directory import effective
 from accordant_runtime.host.disk_checks import Disks
 from accordant_runtime.host.drift import DriftMonitor
-from accordant_runtime.host.events import DELIVER, REQUEST
+from accordant_runtime.host.events import DELIVER, OUTCOME, REQUEST
 from accordant_runtime.host.identity import assumed, identity, shared
 from accordant_runtime.host.incoming import Intake
 from accordant_runtime.host.links import Links, durable_kinds
@@ -61,14 +61,15 @@ from accordant_runtime.host.peer import Limits
 from accordant_runtime.host.peers import Peers
 from accordant_runtime.host.requests import Answers, Requests
 from accordant_runtime.host.restarts import PAUSED, beginning, paused_state, resume
+from accordant_runtime.host.service_calls import ServiceCalls
 from accordant_runtime.host.sessions import Sessions
 from accordant_runtime.host.staging import Staging
 from accordant_runtime.host.statistics import Lag, MetricsServer, Statistics, Variables
 from accordant_runtime.host.steps import Steps
+from accordant_runtime.host.task_ends import TaskEnds
 from accordant_runtime.host.trace import Trace
 from accordant_runtime.host.upgrade import TYPES_ONLY, migrate
 from accordant_runtime.large_values import LARGE, large_parts
-from accordant_runtime.load import runnable
 from accordant_runtime.membership import nodes
 from accordant_runtime.outbox import Outbox
 from accordant_runtime.raft_state import reconfigurable
@@ -122,7 +123,7 @@ class Host:
             known = ", ".join(config.nodes)
             raise ConfigError(f"no node is called `{id}`; there are: {known}")
         self.id = id
-        self.module = runnable(module)
+        self.module = module
         self.config = config.nodes[id]
         self.role = self.config.role
         self.options = options
@@ -134,6 +135,10 @@ class Host:
         if reconfigurable(module):
             self.registry.register(Lag(self, self.statistics))
         self.logger = logger or node_logger(id)
+        self.service_calls = ServiceCalls(self, self._outcome)
+        if self.service_calls.calls.sites:
+            self.registry.register(self.service_calls)
+        self.task_ends = TaskEnds(self)
         self.client_tls: ssl.SSLContext | None = None
         self._file = config
         self._tls = config.tls
@@ -247,19 +252,19 @@ class Host:
     async def _start(self) -> None:
         self._loop = loop = asyncio.get_running_loop()
         self._ended = loop.create_future()
+        alone = self._file.alone
         if not self.options.insecure_listen:
-            check_addresses(self.config, has_tls=self._tls is not None)
+            check_addresses(self.config, has_tls=alone or self._tls is not None)
         server_tls = dial_tls = None
         if self._tls is not None:
             self._credentials = tls = Credentials(self._tls, self.id, self.logger)
             server_tls, dial_tls, self.client_tls = tls.server, tls.dial, tls.clients
             self.registry.register(tls)
             tls.watch()
-        listener = self._listener or bind(self.config.address)
-        self._listener = listener
+        self._listener = listener = None if alone else self._listener or bind(self.config.address)
         module, options = self.module, self.options
         told = options.join or self.config.join
-        if (told or not self._file.require_init) and joining.is_empty(self._data):
+        if not alone and (told or not self._file.require_init) and joining.is_empty(self._data):
             place = self.id, self._file, self._data, self.logger
             await joining.join(module, *place, insist=told, open_store=self._open_store)
         self._configure(effective(module, self._file, self._data, self.id))
@@ -306,6 +311,7 @@ class Host:
         if begins == "go on" and PAUSED in notes:
             resume(self.code, notes[PAUSED])
         incarnation = store.incarnation + 1
+        instances = await self.service_calls.connect(self._cluster_config, self._data, notes)
         clock = await self._open_clock(notes)
         if options.trace is not None:
             read = None if clock is None else clock.read
@@ -364,6 +370,7 @@ class Host:
             mark,
             clock,
         )
+        steps.note(instances)
         self._staging = Staging(
             store.files, options.waiting_limit, options.message_limit, steps.staged, self.fail
         )
@@ -373,18 +380,19 @@ class Host:
         await lifecycle.start(self._application, self)
         steps.begin()
         if self._failure is None:
-            self._peers.listen(listener)
+            if listener is not None:
+                self._peers.listen(listener)
             self._peers.dial(self.id)
             self.logger.info(
                 "started",
                 protocol=module.PROTOCOL,
                 role=self.role,
-                address=str(self.config.address),
+                address=None if alone else str(self.config.address),
                 incarnation=incarnation,
                 commits=store.commits,
                 tls=self._tls is not None,
             )
-            if not self._cluster_config.require_init:
+            if not self._cluster_config.require_init and not alone:
                 self.logger.warning(
                     "an empty data directory is accepted",
                     risk="a node that starts on an empty disk can lose acknowledged writes",
@@ -479,6 +487,7 @@ class Host:
         stepped are cancelled.
         """
         self.copies.release()
+        self.service_calls.halt()
         peers, steps = self._peers, self._steps
         if peers is not None:
             peers.stop_accepting()
@@ -507,6 +516,7 @@ class Host:
             self._peers = None
             await peers.close(abruptly=not graceful)
         await self._sessions.close()
+        await self.service_calls.close()
         if self._credentials is not None:
             self._credentials.close()
         if self._listener is not None:
@@ -585,6 +595,7 @@ class Host:
 
     def _halt(self) -> None:
         """Take no step any more, and let nothing out."""
+        self.service_calls.halt()
         staged = () if self._staging is None else self._staging.close()
         for kind, _, future in staged:
             if kind == REQUEST:
@@ -691,6 +702,10 @@ class Host:
         if message.__class__ in self._admission.awaited and self._admission.holds(message, peer):
             return
         steps.add(DELIVER, message, peer)
+
+    def _outcome(self, number: int, request: Message) -> None:
+        if self._steps is not None and self._steps.running:
+            self._steps.add(OUTCOME, request, number)
 
     def _admitted(self, message: Message, peer: NodeId) -> None:
         if self._steps is not None and self._steps.running:

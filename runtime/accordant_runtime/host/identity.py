@@ -6,6 +6,7 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
+from accordant_runtime.calls import node_roles
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Module, NodeId, clock_drift, links, time_bounds
 from accordant_runtime.host.config import ClusterConfig
@@ -35,7 +36,8 @@ def describe(module: Module, cluster: Any, constants: Mapping[str, object]) -> s
     """
     codec = Codec(module)
     members = {
-        role: sorted(getattr(cluster, module.CLUSTER_FIELDS[role])) for role in sorted(module.ROLES)
+        role: sorted(getattr(cluster, module.CLUSTER_FIELDS[role]))
+        for role in sorted(node_roles(module))
     }
     return json.dumps(
         {
@@ -79,7 +81,7 @@ def shared(
     founders = config.founders.values()
     members = {
         f"nodes of the role {role}": " ".join(sorted(n.id for n in founders if n.role == role))
-        for role in module.ROLES
+        for role in node_roles(module)
     }
     fixed = {f"parameter {name}": str(v) for name, v in parameters(module, cluster).items()}
     owners = {f"owner of `zero` for {role}": node for role, node in zero.items()}

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
@@ -25,7 +26,9 @@ class Options:
     clients make requests and see outputs, which otherwise only administrators may.
     `unproved_upgrade` migrates data although that upgrade is not proved (host/upgrade.py). With
     `join`, a node without data joins a running cluster, and never founds one (host/joining.py).
-    Without `learn_addresses` it dials only the addresses in its file.
+    Without `learn_addresses` it dials only the addresses in its file. `services` has URLs or
+    adapters that go before those of the cluster file, and a call to one is unknown after
+    `call_timeout` seconds.
     """
 
     insecure_listen: bool = False
@@ -41,6 +44,8 @@ class Options:
     unproved_upgrade: bool = False
     join: bool = False
     learn_addresses: bool = True
+    services: Mapping[str, object] = field(default_factory=dict, repr=False, hash=False)
+    call_timeout: float = 5.0
 
 
 DEFAULT_OPTIONS: Final = Options()

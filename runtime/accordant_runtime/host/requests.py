@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from accordant_runtime.calls import client_requests
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.integers import show
@@ -27,8 +28,22 @@ class Requests:
         self._boundary = Boundary(module)
         self._types = types = Types(module)
         self._checkers = {
-            class_: Checker(types.of_class(class_), members) for class_ in module.REQUESTS.values()
+            class_: Checker(types.of_class(class_), members)
+            for class_ in client_requests(module).values()
         }
+        self._answers = {
+            site.answered: Checker(types.of_class(site.answered), members)
+            for site in types.calls.sites.values()
+            if any(isinstance(shape, NodeShape) for shape in inside(types.of_class(site.returns)))
+        }
+
+    def check_answer(self, request: Message) -> None:
+        """Raise `RequestError` if a service's answer names a node that is not a member."""
+        try:
+            if (checker := self._answers.get(type(request))) is not None:
+                checker.size(request, DEFAULT_MESSAGE_LIMIT)
+        except UnfitError as error:
+            raise RequestError(str(error)) from None
 
     def names_nodes(self, request: Message) -> bool:
         """Whether this is a request whose type contains nodes."""

@@ -23,13 +23,14 @@ failed write, an exception of the generated code or of the application. Nothing 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from functools import partial
 from itertools import islice
 from random import Random
 from time import perf_counter
 from typing import Any, Final, Protocol
 
+from accordant_runtime.calls import Call
 from accordant_runtime.contract import (
     NANOSECONDS,
     Arm,
@@ -51,13 +52,25 @@ from accordant_runtime.contract import (
 from accordant_runtime.effects import Questions, carrier
 from accordant_runtime.host.application import Application
 from accordant_runtime.host.clocks import Sleep
-from accordant_runtime.host.events import COMMIT, DELIVER, FIRST, REQUEST, STAGED, TIMEOUT, Event
+from accordant_runtime.host.events import (
+    COMMIT,
+    DELIVER,
+    FIRST,
+    OUTCOME,
+    REQUEST,
+    STAGED,
+    TIMEOUT,
+    Event,
+)
 from accordant_runtime.host.links import Links
 from accordant_runtime.host.node_clock import ClockedTimers, NodeClock, PunctualTimers
+from accordant_runtime.host.open_calls import OpenCalls
 from accordant_runtime.host.peers import Peers
 from accordant_runtime.host.restarts import PAUSED, TIMERS, WHOLE, Beginning, RunningTimers
+from accordant_runtime.host.service_calls import ServiceCalls
 from accordant_runtime.host.state_log import States
 from accordant_runtime.host.statistics import Statistics
+from accordant_runtime.host.task_ends import TaskEnds
 from accordant_runtime.host.timers import Timers
 from accordant_runtime.host.trace import Trace
 from accordant_runtime.host.violations import Violations
@@ -82,6 +95,8 @@ class Stepped(Protocol):
     statistics: Statistics
     logger: Any
     output_number: int
+    service_calls: ServiceCalls
+    task_ends: TaskEnds
 
     def fail(self, error: BaseException) -> None:
         """Stop the node at once."""
@@ -99,14 +114,17 @@ class Batch:
     """
 
     __slots__ = (
+        "calls",
         "files",
         "inbox",
         "links",
+        "open",
         "outbox",
         "outputs",
         "requests",
         "running",
         "sends",
+        "sites",
         "size",
         "timers",
         "write",
@@ -128,6 +146,9 @@ class Batch:
         self.outbox = outbox
         self.write = write
         self.links: Links | None = None
+        self.open: OpenCalls
+        self.sites: Container[type] = ()
+        self.calls: list[tuple[int, Call]] = []
         self.inbox: list[Event] = []
         self.size = 0
         self.files: list[ValueFile] = []
@@ -153,8 +174,11 @@ class Batch:
             self.sends.append(effect)
 
     def tell(self, node: NodeId, effect: Tell) -> None:
-        """Have the application told after the commit, which stores what it is told."""
+        """After the commit, make a call, or tell the application an output, which is stored."""
         output, outbox = effect.output, self.outbox
+        if output.__class__ in self.sites:
+            self.calls.append(self.open.add(output))
+            return
         if outbox is None:
             self.outputs.append((0, output))
             return
@@ -247,6 +271,14 @@ class Steps:
         self._running = running = RunningTimers(notes) if pauses else None
         self._batch = Batch(self._timers, outbox, running, node.module.Write)
         self._batch.inbox.append((FIRST, beginning, None))
+        calls = node.service_calls.calls
+        self._batch.sites = calls.sites
+        self._batch.open = self._open = OpenCalls(calls, node.id, notes, self._batch.note, pauses)
+        for number, call in self._open.left():
+            if beginning == "go on":
+                self._batch.inbox.append((OUTCOME, call.unknown(), number))
+            else:
+                self._open.end(number)
         if running is not None and beginning == "start":
             self._batch.note(WHOLE, True)
         for key in {PAUSED, TIMERS} & notes.keys():
@@ -267,6 +299,11 @@ class Steps:
     def use(self, links: Links) -> None:
         """Send and consume fifo and reliable messages through `links`."""
         self._batch.links = links
+
+    def note(self, notes: Mapping[str, str]) -> None:
+        """Store notes with the next commit."""
+        for key, value in notes.items():
+            self._batch.note(key, value)
 
     def begin(self) -> None:
         """Take the first step in the next turn of the loop.
@@ -344,6 +381,7 @@ class Steps:
         """Store what is not durable of a node that has finished, to go on from there."""
         if not self.running or self._running is not None or self._batch.inbox:
             return
+        self._open.store()
         self._batch.note(PAUSED, state)
         self._batch.note(TIMERS, tuple(self._timers.left().items()))
         self._batch.size = 1
@@ -385,6 +423,7 @@ class Steps:
         if not self.running:
             return
         self._states.look()
+        self._node.task_ends.look()
         links = self._batch.links
         if self._batch.inbox or (links is not None and links.runnable):
             self.wake()
@@ -398,7 +437,7 @@ class Steps:
         return (
             batch.links is not None
             and self._incarnation is None
-            and not (batch.writes or batch.sends or batch.outputs or batch.requests)
+            and not (batch.writes or batch.sends or batch.outputs or batch.requests or batch.calls)
             and batch.links.postpones()
         )
 
@@ -449,6 +488,9 @@ class Steps:
                 if running is not None:
                     running.stop(content)
                 effects = timeout(content)
+            elif kind == OUTCOME:
+                self._open.end(about)
+                effects = request(content)
             elif kind == STAGED:
                 batch.files += content
                 continue
@@ -503,7 +545,7 @@ class Steps:
         own, now = self._node.id, self._now
         if kind == DELIVER:
             return Deliver(own, about, content, now=now)
-        if kind == REQUEST:
+        if kind in (REQUEST, OUTCOME):
             return Request(own, content, now=now)
         if kind == TIMEOUT:
             return Timeout(own, content, now=now)
@@ -569,6 +611,9 @@ class Steps:
             batch.links.committed()
         if batch.sends:
             self._send()
+        for number, call in batch.calls:
+            self._node.service_calls.make(number, call)
+        batch.calls.clear()
         if batch.outputs:
             outputs = batch.outputs.copy()
             batch.outputs.clear()

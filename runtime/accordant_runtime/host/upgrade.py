@@ -20,6 +20,7 @@ from accordant_runtime.host import zero
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.directory import effective
 from accordant_runtime.host.identity import identity
+from accordant_runtime.host.open_calls import OPEN_CALL
 from accordant_runtime.host.restarts import PAUSED, TIMERS, WHOLE, beginning
 from accordant_runtime.host.upgrade_history import VERSIONS, earlier_config, history, left
 from accordant_runtime.host.upgrade_links import convert_outboxes
@@ -312,6 +313,8 @@ class _Conversion:
             elif not isinstance(key, str):  # a running timer
                 if pauses and (timer := convert(key)) is not None:
                     found[timer] = note
+            elif key.startswith(OPEN_CALL):  # a change of version ends the tasks
+                continue
             elif key not in (PAUSED, TIMERS) and (pauses or key != WHOLE):
                 found[key] = note  # without the first two, a graceful stop counts as a crash
         found |= self._upgrade.armed(self._target.role, forward=self._forward)

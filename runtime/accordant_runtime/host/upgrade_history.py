@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Final
 
+from accordant_runtime.calls import node_roles
 from accordant_runtime.contract import NodeId
 from accordant_runtime.conversion import Unrepresentable
 from accordant_runtime.host.config import ClusterConfig, ConfigError, constants_by_node, shared_data
@@ -46,7 +47,7 @@ def earlier_config(
     in the old identity of the node `id`.
     """
     new, old, down = upgrade.new, upgrade.old, upgrade.down
-    if changed := sorted(old.ROLES.keys() ^ new.ROLES.keys()):
+    if changed := sorted({*node_roles(old)} ^ {*node_roles(new)}):
         raise ConfigError(f"only one version has the role {changed[0]}, and {SAME_ROLES}")
     for node in config.everyone.values():
         if node.role in fixed_roles(old) and (node.join or node.id in config.removed):

@@ -36,7 +36,7 @@ def choose(module: Module, config: ClusterConfig) -> tuple[Owners, Owners]:
     for role, node in config.zero.items():
         if node not in members.get(role, ()):
             raise ConfigError(f"`zero` in the cluster file: there is no {role} called {node}")
-    asked = _asked(module)
+    asked = [role for role in _asked(module) if members[role] and not config.alone]
     return (
         {role: config.zero.get(role, min(members[role])) for role in asked},
         {role: config.zero.get(role, members[role][0]) for role in asked},

@@ -25,9 +25,31 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
         add(name, type=Path, required=required, metavar=metavar, help=help)
 
     add("module", type=module, metavar="MODULE")
-    add("--id", required=True, metavar="NODE", help="the node's name in the cluster file")
-    path("--cluster", "FILE", "the cluster file", required=True)
+    add("--id", required=True, metavar="NODE", help="the node's name, as in the cluster file")
+    path("--cluster", "FILE", "the cluster file; a role that only calls services needs none")
     path("--data", "DIRECTORY", "the node's data directory", required=True)
+    add(
+        "--service",
+        type=_pair,
+        action="append",
+        metavar="NAME=URL",
+        help="where a service runs (repeatable; default: as in the cluster file, or on SQLite)",
+    )
+    add(
+        "--call-timeout",
+        type=_positive,
+        metavar="SECONDS",
+        help="time after which the outcome of a call to a service is unknown (default 5)",
+    )
+    add("--role", metavar="ROLE", help="the node's role, if there is no cluster file")
+    add(
+        "--constant",
+        type=_pair,
+        action="append",
+        metavar="NAME=JSON",
+        help="a constant or parameter, if there is no cluster file (repeatable)",
+    )
+    add("--metrics", metavar="HOST:PORT", help="serve metrics here, if there is no cluster file")
     add(
         "--app",
         type=lambda text: _APPLICATIONS.get(text, text),
@@ -66,6 +88,13 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
         "create --data from this surviving data directory, as the only voter of a new Raft "
         "cluster, and exit; acknowledged writes may be lost",
     )
+
+
+def _pair(text: str) -> tuple[str, str]:
+    name, equals, value = text.partition("=")
+    if not equals or not name.isidentifier():  # the text may have a password
+        raise ArgumentTypeError("needs a name, `=` and a value")
+    return name, value
 
 
 def _positive(text: str) -> int:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import asyncio
+import json
 import sys
 from collections.abc import Callable, Mapping
 from contextlib import suppress
@@ -12,7 +13,8 @@ from typing import Final, TypeAlias
 
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.contract import Module, NodeId
-from accordant_runtime.host.config import ClusterConfig, ConfigError, read_config
+from accordant_runtime.host.alone import alone
+from accordant_runtime.host.config import ClusterConfig, ConfigError, parse_address, read_config
 from accordant_runtime.host.creation import create_data
 from accordant_runtime.host.directory import effective
 from accordant_runtime.host.host import Options
@@ -20,7 +22,7 @@ from accordant_runtime.host.joining import as_founders, is_empty, join
 from accordant_runtime.host.logger import node_logger
 from accordant_runtime.host.process import run_node
 from accordant_runtime.host.upgrade import Preview, migrate, pending, preview, roll_back
-from accordant_runtime.load import LoadError, load, runnable
+from accordant_runtime.load import LoadError, load
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.store import MissingData
 
@@ -35,7 +37,8 @@ def run(options: argparse.Namespace, check: StateCheck | None = None) -> int:
 
     With `check`, the data is converted between versions even if that has no proof.
     """
-    module, config = runnable(load(options.module)), read_config(options.cluster)
+    module = load(options.module)
+    config = _config(module, options)
     if options.restore is not None or options.force_new_cluster is not None:
         return _recover(module, config, options)
     known = config
@@ -46,7 +49,7 @@ def run(options: argparse.Namespace, check: StateCheck | None = None) -> int:
     try:
         checked.cluster(module)
     except ConfigError as error:
-        raise ConfigError(f"{options.cluster}: {error}") from None
+        raise ConfigError(f"{options.cluster or options.id}: {error}") from None
     if options.init:
         if not _joins(module, config, options):
             create_data(module, options.id, config, options.data)
@@ -59,6 +62,9 @@ def run(options: argparse.Namespace, check: StateCheck | None = None) -> int:
             _override(module, known, options, check)
     settings = Options(insecure_listen=options.insecure_listen, trace=options.trace)
     settings = replace(settings, serve_clients=options.serve_clients, join=options.join)
+    settings = replace(settings, services=dict(options.service or ()))
+    if options.call_timeout is not None:
+        settings = replace(settings, call_timeout=options.call_timeout)
     if options.outbox_limit is not None:
         settings = replace(settings, outbox_limit=options.outbox_limit * 1024 * 1024)
     return run_node(
@@ -66,10 +72,32 @@ def run(options: argparse.Namespace, check: StateCheck | None = None) -> int:
     )
 
 
+def _config(module: Module, options: argparse.Namespace) -> ClusterConfig:
+    """Return the cluster file, or what stands for it."""
+    if options.cluster is not None:
+        for name in ("role", "constant", "metrics"):
+            if getattr(options, name):
+                raise ConfigError(f"--{name} cannot be combined with --cluster; use the file")
+        return read_config(options.cluster)
+    if options.join:
+        raise ConfigError("--join needs --cluster")
+    constants = {}
+    for name, text in options.constant or ():
+        try:
+            constants[name] = json.loads(text)
+        except (ValueError, RecursionError):  # a bare word, such as a member of an enum
+            constants[name] = text
+    metrics = options.metrics and parse_address(options.metrics, "--metrics")
+    try:
+        return alone(module, options.id, options.role, constants, metrics or None)
+    except ConfigError as error:
+        raise ConfigError(f"without --cluster: {error}") from None
+
+
 def _joins(module: Module, config: ClusterConfig, options: argparse.Namespace) -> bool:
     """Create the node's data as a joiner's, if it is one."""
     id, data = options.id, options.data
-    if id not in config.nodes or not is_empty(data):
+    if config.alone or id not in config.nodes or not is_empty(data):
         return False
     logger = node_logger(id, options.log_level)
     return asyncio.run(join(module, id, config, data, logger, insist=options.join))

@@ -64,6 +64,12 @@ class RequestIgnored(ClientError):
     code = "ignored"
 
 
+class TaskEnded(ClientError):
+    """The task that a request has started has ended without the output that was awaited."""
+
+    code = "ended"
+
+
 def encode(body: dict[str, Any]) -> bytes:
     """Return the frame of an object; `ClientError` if it is too large."""
     data = json.dumps(body, separators=(",", ":")).encode()

@@ -1,0 +1,315 @@
+"""Tasks on real nodes: calls, their outcomes, restarts, and nodes without a cluster file."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import cache
+
+import pytest
+from accordant.pipeline.modules import module_of
+from accordant_runtime import (
+    ConfigError,
+    HostOptions,
+    RequestError,
+    ServiceError,
+    TaskEnded,
+    connect,
+    read_config,
+    start,
+)
+from accordant_runtime.calls import needing_cluster
+from accordant_runtime.host.config import dump_config
+from accordant_runtime.load import load
+
+from tests.command.running import run
+from tests.compiling import ROOT, compile_text
+
+COMMIT = ROOT / "generated" / "table_commit.py"
+
+COUNTER = """\
+protocol Tally
+opaque Key
+request Add(key: Key)
+request Try(key: Key)
+output Added(key: Key, total: int)
+output Tried(key: Key)
+output Doubted(key: Key)
+service Store:
+    totals: map Key to int
+    operation add(key: Key): int:
+        totals[key] += 1
+        return totals[key]
+role Writer:
+    durable begun: int
+    async on request Add(key) by key:
+        begun += 1
+        try:
+            let total = await Store.add(key)
+        except Unknown:
+            output Doubted(key)
+            return
+        output Added(key, total)
+    async on request Try(key) by key:
+        await sleep(1)
+        await Store.add(key)
+        await sleep(1)
+        if begun = 0: output Tried(key)
+"""
+
+
+@cache
+def built(text):
+    return module_of(compile_text(text).protocol)
+
+
+class Store:
+    """An adapter whose calls wait until the test decides them."""
+
+    def __init__(self):
+        self.calls = asyncio.Queue()
+
+    async def add(self, key):
+        answer = asyncio.get_running_loop().create_future()
+        self.calls.put_nowait(answer)
+        return await answer
+
+    async def next(self):
+        return await asyncio.wait_for(self.calls.get(), 20)
+
+
+def writer(module, data, store, **settings):
+    return start(module, "w1", data=data, services={"Store": store}, log_level="error", **settings)
+
+
+def test_processes_come_and_go_without_a_cluster(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    commit = load(COMMIT)
+
+    async def main():
+        for version, name in enumerate(("w1", "w2", "w1")):
+            services = {"Table": "sqlite:///table.db"}
+            async with start(commit, name, role="Writer", data=name, services=services) as node:
+                assert node.host._listener is None
+                assert (await node.call(commit.Publish(), commit.Committed)).version == version
+
+    asyncio.run(main())
+    assert (tmp_path / "table.db").exists()
+
+
+def test_a_node_refuses_another_instance_of_its_service(tmp_path):
+    async def open_(name, url=None):
+        services = url and {"Table": f"sqlite:///{tmp_path / url}"}
+        async with start(COMMIT, name, data=tmp_path / name, services=services):
+            pass
+
+    asyncio.run(open_("w1"))
+    assert (tmp_path / "TableCommit.Table.db").exists()
+    asyncio.run(open_("w2", "other.db"))
+    for url in ("other.db", "typo.db"):
+        with pytest.raises(ServiceError):
+            asyncio.run(open_("w1", url))
+    assert not (tmp_path / "typo.db").exists()
+
+
+def test_a_call_leaves_after_its_writes_are_durable(tmp_path):
+    module, seen = built(COUNTER), []
+
+    class Looking:
+        async def add(self, key):
+            seen.append(node.host.statistics.writes - before)
+            return 1
+
+    async def main():
+        nonlocal node, before
+        async with writer(module, tmp_path, Looking()) as node:
+            before = node.host.statistics.writes
+            await node.call(module.Add("k"), module.Added)
+
+    node = before = None
+    asyncio.run(main())
+    assert seen[0] >= 1
+
+
+@pytest.mark.parametrize("fault", ["error", "timeout", "wrong type", "cancelled"])
+def test_any_doubt_is_unknown(tmp_path, fault):
+    module, store = built(COUNTER), Store()
+    options = HostOptions(call_timeout=0.05 if fault == "timeout" else 20)
+
+    async def main():
+        async with writer(module, tmp_path, store, options=options) as node:
+            outputs = module.Added, module.Doubted
+            call = asyncio.create_task(node.call(module.Add("k"), outputs))
+            answer = await store.next()
+            if fault == "error":
+                answer.set_exception(OSError("reset"))
+            elif fault == "wrong type":
+                answer.set_result("one")
+            elif fault == "cancelled":
+                answer.cancel()
+            assert await call == module.Doubted("k")
+            assert store.calls.empty()
+            labels = {"service": "Store", "operation": "add", "outcome": "unknown"}
+            assert node.host.registry.get_sample_value("accordant_calls_total", labels) == 1
+
+    asyncio.run(main())
+
+
+def test_a_call_fails_when_its_task_ends_without_the_output(tmp_path):
+    module, store = built(COUNTER), Store()
+
+    async def main():
+        async with writer(module, tmp_path, store) as node:
+            tried = asyncio.create_task(node.call(module.Try("k"), module.Tried, timeout=None))
+            (await store.next()).set_result(1)
+            assert await tried == module.Tried("k")
+            added = asyncio.create_task(node.call(module.Add("k"), module.Added, timeout=None))
+            (await store.next()).set_exception(OSError())
+            with pytest.raises(TaskEnded):
+                await added
+            tried = asyncio.create_task(node.call(module.Try("k"), module.Tried, timeout=None))
+            (await store.next()).set_result(2)
+            with pytest.raises(TaskEnded):  # after its last sleep
+                await tried
+
+    asyncio.run(asyncio.wait_for(main(), 30))
+
+
+@pytest.mark.parametrize(
+    ("role", "end", "pauses"),
+    [
+        ("Writer", "kill", False),
+        ("Writer", "stop", True),
+        ("Writer never crashes", "kill", True),
+        ("Writer never crashes", "stop", True),
+    ],
+)
+def test_an_open_call_is_unknown_after_a_pause_and_gone_after_a_crash(tmp_path, role, end, pauses):
+    module, store = built(COUNTER.replace("role Writer", f"role {role}")), Store()
+
+    async def main():
+        async with writer(module, tmp_path, store, pause_on_stop=True) as node:
+            await node.request(module.Add("k"))
+            await store.next()
+            if end == "kill":
+                node.host.kill()
+        for doubted in ([module.Doubted("k")] * pauses, []):
+            async with writer(module, tmp_path, store, pause_on_stop=True) as node:
+                outputs = node.outputs()
+                assert await node.request(module.Add("k"))
+                (await store.next()).set_result(7)
+                for expected in (*doubted, module.Added("k", 7)):
+                    assert await anext(outputs) == expected
+                assert store.calls.empty()  # the old call is not made again
+                outputs.close()
+
+    asyncio.run(asyncio.wait_for(main(), 30))
+
+
+def test_clients_can_neither_answer_calls_nor_see_them(tmp_path):
+    module = built(COUNTER)
+    (site,) = (one for one in module.CALLS.values() if one["task"] == "Add")
+
+    async def main():
+        async with writer(module, tmp_path, Store()) as node:
+            await node.request(module.Add("k"))
+            with pytest.raises(RequestError, match="not a request"):
+                await node.request(site["answered"]("k", "k", 5))
+            with pytest.raises(RequestError, match=r"there are: Added, Tried, Doubted$"):
+                node.outputs(site["call"])
+
+    asyncio.run(main())
+
+
+def test_a_cluster_file_names_the_services(tmp_path):
+    commit, file = load(COMMIT), tmp_path / "cluster.toml"
+    text = 'protocol = "TableCommit"\n[nodes.w1]\nrole = "Writer"\naddress = "127.0.0.1:0"\n'
+    file.write_text(text + '[services]\nTable = "sqlite:///ours.db"\n')
+    config = read_config(file)
+    assert "ours.db" not in repr(config)
+    assert "ours.db" in dump_config(config)
+
+    async def main():
+        async with start(commit, "w1", file, tmp_path / "data" / "w1") as node:
+            port = node.host._listener.getsockname()[1]
+            (other := tmp_path / "client.toml").write_text(text.replace(":0", f":{port}"))
+            async with connect(commit, "w1", other) as client:
+                assert (await client.call(commit.Publish(), commit.Committed)).version == 0
+
+    asyncio.run(main())
+    assert (tmp_path / "ours.db").exists()
+
+
+@pytest.mark.parametrize(
+    ("more", "message"),
+    [
+        ('[services]\nTabel = "sqlite:///x.db"', "no service is called `Tabel`; there are: Table"),
+        ("[services]\nTable = 3", "should be a URL"),
+        ('[services]\nTable = "mysql://me:secret@127.0.0.1/x"', "its URL should be one of"),
+        ('[nodes.t]\nrole = "Table"\naddress = "127.0.0.1:0"', "a service is no node"),
+        ('[nodes.a]\nrole = "Writer"\naddress = "192.0.2.1:1"', "cannot share a SQLite file"),
+    ],
+)
+def test_a_wrong_cluster_file_stops_the_start(tmp_path, more, message):
+    file = tmp_path / "cluster.toml"
+    own = '[nodes.w1]\nrole = "Writer"\naddress = "127.0.0.1:0"'
+    file.write_text(f'protocol = "TableCommit"\nrequire_init = true\n{own}\n{more}\n')
+    arguments = "node", COMMIT, "--id", "w1", "--cluster", file, "--data", tmp_path / "w1"
+    run(*arguments, "--init")  # with `require_init`, no other node is asked
+    result = run(*arguments)
+    assert (result.code, message in result.err, "secret" in result.err) == (2, True, False)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "reason"),
+    [
+        ("role Writer", "role Writer single", "declares it `single`"),
+        ("begun += 1", "begun += 1\n        broadcast Ping to Other", "sends or receives `Ping`"),
+        (
+            "begun += 1",
+            "if any(o = o for o in Other): begun := 1",
+            "depends on which nodes there are",
+        ),
+        ("totals[key] += 1", "if any(o != o for o in Other): return 0", "which nodes there are"),
+        ("opaque Key", "opaque Key\nconst chief: Other", "depends on which nodes there are"),
+    ],
+)
+def test_a_role_that_depends_on_other_nodes_needs_a_cluster(tmp_path, old, new, reason):
+    text = (
+        COUNTER
+        + "message Ping\nrole Other single:\n    on start: send Ping to self\n    on Ping: pass\n"
+    )
+    assert "Writer" not in needing_cluster(built(text))
+    with pytest.raises(ConfigError, match=f"a Writer needs a cluster file: .*{reason}"):
+        start(built(text.replace(old, new)), "w1", role="Writer", data=tmp_path)
+
+
+def test_constants_without_a_cluster(tmp_path):
+    text = COUNTER.replace("opaque Key", "opaque Key\nconst step: int")
+    module = built(
+        text.replace("] += 1", "] += step").replace(
+            "    durable", "    const own: int\n    durable"
+        )
+    )
+
+    async def add(name, **constants):
+        async with start(module, name, data=tmp_path / name, constants=constants) as node:
+            return (await node.call(module.Add("k"), module.Added)).total
+
+    assert asyncio.run(add("w1", step=5, own=1)) == 5
+    with pytest.raises(ServiceError):
+        asyncio.run(add("w2", step=6, own=1))
+    with pytest.raises(ConfigError, match="`step` needs a value"):
+        asyncio.run(add("w3", own=1))
+
+
+def test_a_trace_has_the_calls(tmp_path):
+    module, store, trace = built(COUNTER), Store(), tmp_path / "trace"
+
+    async def main():
+        async with writer(module, tmp_path / "w1", store, options=HostOptions(trace=trace)) as node:
+            call = asyncio.create_task(node.call(module.Add("k"), module.Added))
+            (await store.next()).set_result(4)
+            await call
+
+    asyncio.run(main())
+    assert '"result":4' in trace.read_text()
