@@ -207,6 +207,13 @@ def components(shape: Shape, value: Any) -> Sequence[tuple[Shape, Any]]:
             assert_never(shape)
 
 
+def within(shape: Shape, value: Any) -> Iterator[tuple[Shape, Any]]:
+    """Yield a value and all values within it, with their shapes."""
+    yield shape, value
+    for part in components(shape, value):
+        yield from within(*part)
+
+
 def assembled(shape: Shape, parts: Sequence[Any]) -> Any:
     """Return the immutable value that has these `components`, of which there is at least one."""
     match shape:

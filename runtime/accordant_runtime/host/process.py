@@ -4,16 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import gc
-import importlib
-import os
 import signal
-import sys
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
-from importlib.machinery import PathFinder
-from importlib.util import module_from_spec
 from pathlib import Path
-from types import FrameType, ModuleType
+from types import FrameType
 from typing import Any, Final, TypeVar
 
 from accordant_common import hangups
@@ -24,6 +19,7 @@ from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.host import Host, HostError, Options
 from accordant_runtime.host.lifecycle import ApplicationError, make
 from accordant_runtime.host.logger import node_logger
+from accordant_runtime.user_modules import import_user_module
 
 T = TypeVar("T")
 
@@ -41,7 +37,7 @@ def application_factory(name: str) -> Callable[[], Application]:
     if not colon or not place or not attribute:
         raise ConfigError(f"`{name}` is not of the form package.module:factory")
     try:
-        found: Any = _import(place)
+        found: Any = import_user_module(place)
     except Exception as error:  # whatever a user's module raises when it is imported
         raise ConfigError(f"cannot import {place}: {type(error).__name__}: {error}") from None
     for part in attribute.split("."):
@@ -50,27 +46,6 @@ def application_factory(name: str) -> Callable[[], Application]:
         raise ConfigError(f"{place} has no callable `{attribute}`")
     factory: Callable[[], Application] = found
     return factory
-
-
-def _import(place: str) -> ModuleType:
-    """Import a module of the user's, from the current folder before anywhere else.
-
-    Only its outermost package is looked for there first. For all other imports, ours among them,
-    the current folder comes last: a `random.py` in it does not take the place of Python's own.
-    """
-    here = os.getcwd()
-    if here not in sys.path:
-        sys.path.append(here)
-    outermost = place.partition(".")[0]
-    if outermost not in sys.modules and outermost not in sys.stdlib_module_names:
-        installed = (sys.prefix, sys.base_prefix)
-        users = [path for path in sys.path if not path.startswith(installed)]
-        found = PathFinder.find_spec(outermost, [here, *users])
-        if found is not None and found.loader is not None:
-            module = module_from_spec(found)
-            sys.modules[outermost] = module
-            found.loader.exec_module(module)
-    return importlib.import_module(place)
 
 
 def run_node(

@@ -1,0 +1,212 @@
+"""A service behind the user's adapter: an object with a method for each operation.
+
+An exception's text can hold a password in any form, so no filter would be safe. Only its class and
+the line that raised it are reported, and it is never chained.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import keyword
+import re
+import sys
+import threading
+import traceback
+from collections.abc import Callable
+from concurrent.futures import Future
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, AsyncExitStack, suppress
+from functools import lru_cache, partial, reduce
+from typing import Any, Final
+
+from accordant_runtime.calls import Values
+from accordant_runtime.contract import Message
+from accordant_runtime.module_copies import adopted
+from accordant_runtime.payload_boundary import converted
+from accordant_runtime.payloads import pack, unpack
+from accordant_runtime.services.connection import Caller, ServiceError, Unknown
+from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.types import NodeShape, Shape, within
+from accordant_runtime.user_modules import import_user_module
+from accordant_runtime.wire.fragments import DEFAULT_MESSAGE_LIMIT
+from accordant_runtime.wire.messages import Checker
+
+RECORD: Final = "recorded_outputs"
+"""The optional method that returns the outputs which the real system has recorded."""
+
+_THREADS: Final = 64
+"""How many plain methods of one adapter run at a time."""
+
+_checker: Final = lru_cache(maxsize=256)(Checker)
+
+
+async def connect(declaration: Declaration, place: Any, caller: Caller) -> Adapter:
+    """Open an adapter: an object, its factory, or `python:MODULE:FACTORY`."""
+    async with AsyncExitStack() as stack:
+        try:
+            made = await _made(declaration.name, place, caller.node, stack)
+        except ServiceError:
+            raise
+        except Exception as error:
+            failure = _described(error, place)
+        else:
+            adapter = Adapter(declaration, made, caller)
+            adapter.resources = stack.pop_all()
+            return adapter
+    raise ServiceError(
+        f"{declaration.name}: making its adapter raised {failure}; the exception's text is not "
+        "shown, since it may have a password: call the factory with a node's name to see it"
+    )
+
+
+async def _made(service: str, place: Any, node: str, stack: AsyncExitStack) -> object:
+    """Return the adapter. One that the user has made is not entered, since the user closes it."""
+    if isinstance(place, str):
+        if (named := re.fullmatch(r"python:(\w[\w.]*):(\w[\w.]*)", place)) is None:
+            raise ServiceError(f"{service}: an adapter's URL is python:package.module:factory")
+        home: Any = import_user_module(named[1])
+        place = reduce(lambda found, name: getattr(found, name, None), named[2].split("."), home)
+        if not callable(place):
+            raise ServiceError(f"{service}: {named[1]} has no callable `{named[2]}`")
+    elif not (inspect.isroutine(place) or isinstance(place, type | partial)):
+        return place
+    if not _accepts(place, 1):
+        raise ServiceError(f"{service}: its factory must take one argument, the node's name")
+    made = place(node)
+    if isinstance(made, AbstractAsyncContextManager):
+        return await stack.enter_async_context(made)
+    if isinstance(made, AbstractContextManager):
+        return stack.enter_context(made)
+    return await made if inspect.isawaitable(made) else made
+
+
+class Adapter:
+    """The connection to an adapter. Raises `ServiceError` unless that has all operations."""
+
+    instance: str | None = None
+
+    def __init__(self, declaration: Declaration, adapter: object, caller: Caller) -> None:
+        self.resources = AsyncExitStack()
+        self._declaration, self._adapter, self._logger = declaration, adapter, caller.logger
+        self._theirs = _copy_used_by(adapter, declaration.module)
+        self._threads = asyncio.Semaphore(_THREADS)
+        self._methods: dict[str, Any] = {}
+        for name, operation in declaration.operations.items():
+            own = name + "_" * keyword.iskeyword(name)
+            method = self._methods[name] = getattr(adapter, own, None)
+            if not callable(method) or not _accepts(method, len(operation.parameters)):
+                raise ServiceError(
+                    f"{declaration.name}: its adapter, a `{type(adapter).__name__}`, needs a "
+                    f"method `{own}({', '.join(['self', *operation.parameters])})`"
+                )
+
+    async def call(self, operation: str, arguments: Values) -> object:
+        """Call a method once, and return its checked result; `Unknown` for any failure."""
+        declared = self._declaration.operations[operation]
+        given = (
+            converted(shape, unpack, adopted(value, self._theirs))
+            for shape, value in zip(declared.parameters.values(), arguments, strict=True)
+        )
+        result = await self._run(operation, self._methods[operation], *given)
+        with suppress(Exception):  # a value's own methods may raise anything
+            if declared.result is not None:
+                return self._checked(declared.result, result)
+            if result is None:
+                return None
+        kind = type(result).__name__
+        raise self._unknown(operation, f"returned a `{kind}`, which is not of the declared type")
+
+    async def outputs(self) -> list[Message] | None:
+        """Return the real system's record of outputs; None if the adapter offers none."""
+        module, method = self._declaration.module, getattr(self._adapter, RECORD, None)
+        if method is None or RECORD in self._methods:
+            return None
+        recorded, shape_of = await self._run(RECORD, method), self._declaration.codec.types.of_class
+        with suppress(Exception):
+            outputs = [adopted(one, module) for one in recorded]
+            if all(type(one) in module.OUTPUTS.values() for one in outputs):
+                return [self._checked(shape_of(type(one)), one) for one in outputs]
+        raise self._unknown(RECORD, "returned something other than a list of the module's outputs")
+
+    async def state(self) -> None:
+        """Return None: the variables exist only in the declaration."""
+
+    async def close(self) -> None:
+        """Exit the context manager that the factory has returned, if any."""
+        try:
+            await self.resources.aclose()
+        except Exception as error:
+            self._unknown("close", f"raised {_described(error, self._adapter)}")
+
+    async def _run(self, name: str, method: Any, *arguments: object) -> Any:
+        try:
+            if inspect.iscoroutinefunction(method):
+                return await method(*arguments)
+            result = await self._in_thread(partial(method, *arguments))
+            return await result if inspect.isawaitable(result) else result
+        except (Exception, SystemExit, asyncio.CancelledError) as error:
+            task = asyncio.current_task()
+            if isinstance(error, asyncio.CancelledError) and task and task.cancelling():
+                raise
+            failure = _described(error, method)
+        raise self._unknown(name, f"raised {failure}")
+
+    async def _in_thread(self, work: Callable[[], object]) -> Any:
+        """Use a daemon thread: in an executor, a call that hangs would keep the process alive."""
+        loop, future = asyncio.get_running_loop(), Future[object]()
+
+        def run() -> None:
+            if future.set_running_or_notify_cancel():
+                try:
+                    future.set_result(work())
+                except StopIteration:  # which asyncio's futures refuse
+                    future.set_exception(RuntimeError())
+                except BaseException as error:
+                    future.set_exception(error)
+            with suppress(RuntimeError):  # the loop has closed
+                loop.call_soon_threadsafe(self._threads.release)
+
+        await self._threads.acquire()
+        threading.Thread(target=run, name=self._declaration.name, daemon=True).start()
+        return await asyncio.wrap_future(future)
+
+    def _checked(self, shape: Shape, given: object) -> Any:
+        """Return a value packed, with exactly its declared type. Any name is a valid node."""
+        value = converted(shape, pack, adopted(given, self._declaration.module))
+        nodes = {part for kind, part in within(shape, value) if isinstance(kind, NodeShape)}
+        names = (self._declaration.name, *sorted(n for n in nodes if n and type(n) is str))
+        return _checker(shape, names).normalize(value, DEFAULT_MESSAGE_LIMIT // 4)[0]
+
+    def _unknown(self, method: str, what: str) -> Unknown:
+        reason = f"the adapter of {self._declaration.name}.{method} {what}"
+        self._logger.warning("adapter failed", reason=reason)
+        return Unknown(reason)
+
+
+def _accepts(function: Any, count: int) -> bool:
+    """Whether a function can be called with so many arguments."""
+    try:
+        inspect.signature(function).bind(*range(count))
+    except (TypeError, ValueError) as error:
+        return isinstance(error, ValueError)  # it has no signature
+    return True
+
+
+def _copy_used_by(adapter: object, module: Any) -> Any:
+    """Return the copy of a module that an adapter's code imports: its enums equal no other's."""
+    for class_ in type(adapter).__mro__:
+        for value in vars(sys.modules.get(class_.__module__, sys)).values():
+            home = sys.modules.get(value.__module__) if isinstance(value, type) else value
+            if inspect.ismodule(home) and vars(home).get("SPEC_SHA256") == module.SPEC_SHA256:
+                return home
+    return module
+
+
+def _described(error: BaseException, code: object) -> str:
+    """Return an exception's class, and its last line in the file of `code` or else in any file."""
+    own = getattr(sys.modules.get(getattr(code, "__module__", "")), "__file__", None)
+    frames = traceback.extract_tb(error.__traceback__)
+    frame = [frames[-1], *(one for one in frames if one.filename == own)][-1]
+    if isinstance(error, ModuleNotFoundError):
+        return f"ModuleNotFoundError for `{error.name}`"
+    return f"{type(error).__name__} at {frame.filename}:{frame.lineno}"
