@@ -263,7 +263,11 @@ def test_a_wrong_cluster_file_stops_the_start(tmp_path, more, message):
     ("old", "new", "reason"),
     [
         ("role Writer", "role Writer single", "declares it `single`"),
-        ("begun += 1", "begun += 1\n        broadcast Ping to Other", "sends or receives `Ping`"),
+        (
+            "    durable",
+            "    on start: send Ping to self\n    on Ping from w: Writer: pass\n    durable",
+            "sends or receives `Ping`",
+        ),
         (
             "begun += 1",
             "if any(o = o for o in Other): begun := 1",
@@ -276,7 +280,7 @@ def test_a_wrong_cluster_file_stops_the_start(tmp_path, more, message):
 def test_a_role_that_depends_on_other_nodes_needs_a_cluster(tmp_path, old, new, reason):
     text = (
         COUNTER
-        + "message Ping\nrole Other single:\n    on start: send Ping to self\n    on Ping: pass\n"
+        + "message Ping\nrole Other single:\n    on start: send Ping to self\n    on Ping from o: Other: pass\n"
     )
     assert "Writer" not in needing_cluster(built(text))
     with pytest.raises(ConfigError, match=f"a Writer needs a cluster file: .*{reason}"):

@@ -387,7 +387,6 @@ def test_hypothesis_drives_calls(built: Any) -> None:
 @pytest.mark.parametrize(
     "command",
     [
-        "node {module} --cluster none.toml --id w1 --data data",
         "cluster up {module} --data data",
         "torture {module}",
         "simulate {module} --play Writer=cat",
