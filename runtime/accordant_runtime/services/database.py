@@ -1,0 +1,295 @@
+"""A service in an SQL database: its generated code runs in serializable transactions.
+
+A thread runs all calls that wait in one transaction, one after the other, and answers them after
+the commit. Each of them was open during all of it, so they are linearizable if transactions are.
+
+A transaction first locks the service's own table, which has its identity and clock. The lock is
+shared, except for a migration, for a repetition after a conflict, which therefore ends, and for
+operations that read `now`. These store the time that they have used even if they write nothing
+else, so `now` never decreases in the order of the transactions.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import time
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from queue import SimpleQueue
+from typing import Any, Final, NamedTuple, TypeAlias
+from uuid import uuid4
+
+from accordant_runtime.calls import Values
+from accordant_runtime.codec import CodecError
+from accordant_runtime.contract import clock_drift
+from accordant_runtime.plain_json import PlainCodec
+from accordant_runtime.services.connection import Caller, ServiceError, State, Unknown
+from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.identity import admit, stored_variables
+from accordant_runtime.services.lazy import Loader
+from accordant_runtime.services.tables import Table, digest, dumps, loads, table_name
+from accordant_runtime.services.transaction import (
+    Conflict,
+    Database,
+    Failure,
+    Read,
+    Statement,
+    Transaction,
+    Unusable,
+    statement,
+)
+
+PATIENCE = 15.0
+"""For so many seconds a database may be locked or silent."""
+
+_BATCH: Final = 128
+
+_Changes: TypeAlias = dict[str, dict[str, tuple[str, str] | None]]
+"""By table and id, the key and value of a row; None deletes it."""
+
+
+class _Job(NamedTuple):
+    """A call, or other work for the thread."""
+
+    future: asyncio.Future[Any]
+    work: str | Callable[[], object]
+    arguments: Values = ()
+
+
+class DatabaseConnection:
+    """A `Connection`, once it is `opened`."""
+
+    instance: str | None
+
+    def __init__(self, declaration: Declaration, database: Database, caller: Caller) -> None:
+        self.instance, self._keeps_outputs = caller.instance, caller.keep_outputs
+        self._declaration, self._database = declaration, database
+        self._plain = PlainCodec(declaration.module)
+        self._stored = {
+            v: Table(declaration, v, self._plain) for v in stored_variables(declaration)
+        }
+        self._tables = {
+            v: self._stored.get(v) or self._stored["objects"] for v in declaration.variables
+        }
+        self._own, self._outputs = table_name(declaration), table_name(declaration, "_outputs")
+        timed = clock_drift(declaration.module) is not None
+        self._timed = {name for name, one in declaration.operations.items() if timed and one.clock}
+        self._identity = ""
+        # What each operation has read last time, with the positions of its arguments as keys.
+        self._habits: dict[str, set[Read]] = {}
+        self._queue: SimpleQueue[_Job] = SimpleQueue()
+        self._open: set[asyncio.Future[Any]] = set()
+        self._loop, self._closed = asyncio.get_running_loop(), False
+        threading.Thread(target=self._serve, name=declaration.name, daemon=True).start()
+
+    async def opened(self) -> DatabaseConnection:
+        """Create, migrate or check the stored state. Raises `ServiceError`."""
+        try:
+            await self._ask(self._start)
+        except BaseException as error:
+            await self.close()
+            raise ServiceError(str(error)) if isinstance(error, Unknown) else error from None
+        return self
+
+    async def call(self, operation: str, arguments: Values) -> object:
+        """Run an operation at most once, and return its result."""
+        return await self._ask(operation, arguments)
+
+    async def state(self) -> State:
+        """Read the whole state."""
+        state: State = await self._ask(self._state)
+        return state
+
+    async def close(self) -> None:
+        """Make the open calls unknown, and disconnect as soon as the thread is free."""
+        if not self._closed:
+            self._closed, waiting, done = True, list(self._open), self._loop.create_future()
+            _settle([(one, Unknown(f"{self._declaration.name} is closed")) for one in waiting])
+            self._queue.put(_Job(done, self._database.close))
+            await asyncio.wait([done], timeout=0 if waiting else 1)
+
+    async def _ask(self, work: str | Callable[[], object], arguments: Values = ()) -> Any:
+        if self._closed:
+            raise Unknown(f"{self._declaration.name} is closed")
+        self._open.add(future := self._loop.create_future())
+        self._queue.put(_Job(future, work, arguments))
+        try:
+            return await future
+        finally:
+            self._open.discard(future)
+
+    # --- the thread ---
+
+    def _serve(self) -> None:
+        while True:
+            jobs = [self._queue.get()]
+            while len(jobs) < _BATCH and not self._queue.empty():
+                jobs.append(self._queue.get())
+            self._attempt([job for job in jobs if isinstance(job.work, str)])
+            for job in jobs:
+                if callable(job.work):
+                    self._attempt([job])
+                    if job.work == self._database.close:
+                        return
+
+    def _attempt(self, jobs: list[_Job]) -> None:
+        """Answer jobs. They are repeated only after an attempt that certainly had no effect."""
+        deadline, attempts, outcomes = time.monotonic() + PATIENCE, 0, None
+        while outcomes is None and (jobs := [job for job in jobs if not job.future.done()]):
+            self._committing, attempts = False, attempts + 1
+            try:
+                work = jobs[0].work
+                outcomes = [work()] if callable(work) else self._transact(jobs, attempts > 1)
+            except Exception as error:
+                self._database.rollback()
+                if isinstance(error, Conflict) and time.monotonic() < deadline:
+                    time.sleep(0.005 * (attempts > 1))
+                elif type(error) is not Failure or self._committing or attempts > 1:
+                    outcomes = [self._public(error) for _ in jobs]
+        if outcomes is not None:
+            with suppress(RuntimeError):  # the loop is closed
+                pairs = [(job.future, one) for job, one in zip(jobs, outcomes, strict=True)]
+                self._loop.call_soon_threadsafe(_settle, pairs)
+
+    def _public(self, error: Exception) -> Exception:
+        if isinstance(error, ServiceError):
+            return ServiceError(str(error))
+        text = f"{self._declaration.name}: {error if isinstance(error, Failure) else repr(error)}"
+        return ServiceError(text) if isinstance(error, Unusable) else Unknown(text)
+
+    def _sql(self, kind: str, table: str = "", *values: str | list[str]) -> Statement:
+        return statement(self._database, kind, table or self._own, *values)
+
+    def _start(self) -> None:
+        run, sql = self._database.run, self._sql
+        *_, exists = run([sql("setup"), sql("alone"), sql("exists", "", self._own)])
+        rows = {name: value for name, value, _ in run([sql("own")])[0]} if exists else {}
+        stored = rows.get("identity", "") if exists else None
+        identity, is_new = admit(self._declaration, stored, self.instance)
+        names = [self._own, self._outputs, *(table.name for table in self._stored.values())]
+        if is_new:
+            had = loads(stored)["variables"] if stored else ()
+            added = [table.name for name, table in self._stored.items() if name not in had]
+            create = self._database.sql["create"].format
+            run([sql("exclusive")] if exists else [])
+            run([(create(name, digest(name)[:32]), ()) for name in (added if exists else names)])
+            run([sql("put", "", ["identity"], ["null"], [identity.text])])
+        # These change nothing, but fail if a table or a right is missing.
+        run([s for name in names for s in (sql("put", name, [], [], []), sql("delete", name, []))])
+        run([sql("commit")])
+        self.instance, self._identity = identity.instance, identity.text
+
+    def _begin(self, reads: Iterator[Read], exclusive: bool) -> tuple[Transaction, int, int]:
+        """Check the identity; return the stored clock in ms, and the database's in µs, too."""
+        transaction, lock = Transaction(self._database), "exclusive" if exclusive else "shared"
+        first = [self._sql(f"begin {lock}"), self._sql(lock), self._sql("own")]
+        *_, own = transaction.read(reads, first)
+        rows = {name: value for name, value, _ in own}
+        if (stored := rows.get("identity")) != self._identity:
+            identity, is_new = admit(self._declaration, stored, self.instance)
+            if is_new:
+                raise Unusable("its state has gone back to an earlier version; restart this node")
+            self._identity = stored or identity.text
+        return transaction, int(rows.get("clock", 0)), int(own[0][2])
+
+    def _transact(self, calls: Sequence[_Job], again: bool) -> list[object]:
+        by_operation, timed = defaultdict[Any, list[Values]](list), False
+        for call in calls:
+            by_operation[call.work].append(call.arguments)
+            timed |= call.work in self._timed
+        reads = (
+            Read(table, tuple(arguments[at] for at in positions))
+            for name, several in by_operation.items()
+            for table, positions in self._habits.get(name, ())
+            for arguments in several
+        )
+        transaction, before, clock = self._begin(reads, timed or again)
+        for name, several in by_operation.items():
+            transaction.see([*self._declaration.operations[name].parameters.values()], several)
+        now, failed = max(before, clock // 1000), dict[int, Unknown]()
+        while (ran := self._run(transaction, calls, now, clock, failed)) is None:
+            pass
+        outcomes, changes = ran
+        if timed and now > before:
+            changes[self._own]["clock"] = "null", str(now)
+        statements = []
+        for table, rows in sorted(changes.items()):
+            if gone := [at for at, row in rows.items() if row is None]:
+                statements.append(self._sql("delete", table, gone))
+            if kept := [(at, *row) for at, row in rows.items() if row is not None]:
+                statements.append(self._sql("put", table, *map(list, zip(*kept, strict=True))))
+        self._committing = True
+        self._database.run([*statements, self._sql("commit")])
+        return outcomes
+
+    def _run(
+        self,
+        rows: Transaction,
+        calls: Sequence[_Job],
+        now: int,
+        clock: int,
+        failed: dict[int, Unknown],
+    ) -> tuple[list[object], _Changes] | None:
+        """Run the calls that have not `failed`. If another one does, all must start again."""
+        declaration, outcomes, habits = self._declaration, list[object](), dict[str, set[Read]]()
+        code = Loader(declaration, self._tables, rows).code
+        changes: _Changes = defaultdict(dict)
+        for number, (_, name, arguments) in enumerate(calls):
+            assert isinstance(name, str)
+            if number in failed:
+                outcomes.append(failed[number])
+                continue
+            rows.used.clear()
+            try:
+                ran = declaration.run(code, name, arguments, now=now)
+                for write in ran.writes:
+                    if table := self._stored.get(write.variable):
+                        row = None if write.initial else table.encode(write.keys, write.value)
+                        changes[table.name][table.id(write.keys)] = row
+                for output in ran.outputs if self._keeps_outputs else ():
+                    kept = changes[self._outputs]
+                    row = dumps(self._plain.name(output)), dumps(self._plain.encode_fields(output))
+                    kept[f"{clock:019} {len(kept):09} {uuid4().hex}"] = row
+            except Failure:
+                raise
+            except Exception as error:
+                failed[number] = Unknown(f"{declaration.name}.{name} has raised {error!r:.200}")
+                return None
+            outcomes.append(ran.result)
+            habits.setdefault(name, set()).update(
+                Read(table, tuple(map(arguments.index, keys)))
+                for table, keys in rows.used
+                if all(key in arguments for key in keys)
+            )
+        self._habits |= habits
+        return outcomes, changes
+
+    def _state(self) -> State:
+        module, tables = self._declaration.module, self._tables
+        transaction, _, _ = self._begin((Read(table, ()) for table in tables.values()), False)
+        writes = [
+            module.Write(name, keys, value if name == table.variable else value is not None)
+            for name, table in tables.items()
+            for keys, value in transaction.known(table)
+        ]
+        kept, _ = self._database.run(
+            [self._sql("scan", self._outputs, "", "~"), self._sql("commit")]
+        )
+        outputs = None
+        with suppress(KeyError, CodecError):  # another version's outputs need not fit this one
+            outputs = [
+                self._plain.decode_fields(module.OUTPUTS[loads(n)], loads(v)) for n, v in kept
+            ]
+        return State(self._declaration.code(writes), outputs)
+
+
+def _settle(outcomes: Sequence[tuple[asyncio.Future[Any], object]]) -> None:
+    for future, outcome in outcomes:
+        if future.done():
+            continue
+        if isinstance(outcome, Exception):
+            future.set_exception(outcome)
+        else:
+            future.set_result(outcome)

@@ -1,0 +1,134 @@
+"""How a service's variables are stored as SQL tables (docs/databases.md).
+
+A row is a `Write` of the generated code: an entry of a map, an element of a set, a position of a
+list, or a whole variable. Every table has the text columns `id`, `key` and `value`.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+import re
+from contextlib import suppress
+from hashlib import sha256
+from typing import Any, Final, TypeAlias
+
+from accordant_runtime.codec import CodecError, Json
+from accordant_runtime.plain_json import PlainCodec
+from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.types import (
+    BoolShape,
+    IntShape,
+    ListShape,
+    MapShape,
+    SetShape,
+    Shape,
+    TupleShape,
+)
+
+Keys: TypeAlias = tuple[Any, ...]
+
+_dumps: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
+_SURROGATE: Final = re.compile("[\ud800-\udfff]")
+_ESCAPED: Final = re.compile(r"\\\\|\\u(d[89a-f]..)")
+_REGULAR: Final = re.compile(r"(([A-Z][a-z0-9]*)+\.){2}(_?[a-z][a-z0-9_]*)?")
+
+
+def table_name(declaration: Declaration, variable: str = "") -> str:
+    """Return the name of a variable's table, or of the service's own. It has only `[a-z0-9_$]`.
+
+    Names in the usual style can be read back from it. Any others, and long ones, get a hash.
+    """
+    owners = declaration.module.PROTOCOL, declaration.name
+    snake = [re.sub("(?<=.)(?=[A-Z])", "_", owner) for owner in owners]
+    name, whole = "__".join(filter(None, (*snake, variable))), ".".join((*owners, variable))
+    if _REGULAR.fullmatch(whole) and len(name) <= 63 and not name.startswith("Sqlite"):
+        return name.lower()
+    return f"_{re.sub('[^a-z0-9]', '_', name.lower()):.45}${digest(whole):.16}"
+
+
+def digest(text: str) -> str:
+    """Return the SHA-256 of a text, in hexadecimal."""
+    return sha256(text.encode()).hexdigest()
+
+
+def dumps(data: Json) -> str:
+    """Return JSON that is valid UTF-8 without NUL."""
+    text = _dumps(data)
+    return text if text.isascii() else _SURROGATE.sub(lambda m: f"\\u{ord(m[0]):x}", text)
+
+
+def loads(text: str) -> Json:
+    """Undo `dumps`. Left to itself, `json` would merge two surrogates into one character."""
+    if "\\ud" in text:
+        text = _ESCAPED.sub(lambda m: chr(int(m[1], 16)) if m[1] else m[0], text)
+    return json.loads(text)
+
+
+class Table:
+    """The table of a variable: `depth` maps around a `leaf`. A row has `keys` and a `value`."""
+
+    def __init__(self, declaration: Declaration, variable: str, plain: PlainCodec) -> None:
+        self.variable, self.name = variable, table_name(declaration, variable)
+        self._codec, self._plain = declaration.codec, plain
+        leaf, keys = declaration.variables[variable], list[Shape]()
+        while isinstance(leaf, MapShape):
+            keys.append(leaf.key)
+            leaf = leaf.value
+        self.depth, self.leaf, self.is_list = len(keys), leaf, isinstance(leaf, ListShape)
+        self.value: Shape = leaf
+        if isinstance(leaf, SetShape):
+            keys, self.value = [*keys, leaf.element], BoolShape()
+        elif isinstance(leaf, ListShape):
+            keys = [*keys, IntShape()]
+        self.keys = tuple(keys)
+        self._key = keys[0] if len(keys) == 1 else TupleShape(self.keys)
+
+    def id(self, keys: Keys) -> str:
+        """Return a short text that is equal exactly for equal keys.
+
+        The first keys of a row give a prefix of its id, and of no other row's: each part is a whole
+        JSON value or a hash, and ends with a space. Positions in a list sort by their number.
+        """
+        parts = [dumps(self._codec.encode(_normal(key))) for key in keys]
+        if self.is_list and len(keys) > self.depth:
+            parts[-1] = parts[-1].zfill(19)
+        return "".join(f"{p} " if len(p) < 66 and p.isascii() else f"#{digest(p)} " for p in parts)
+
+    def encode(self, keys: Keys, value: object) -> tuple[str, str]:
+        """Return the columns `key` and `value`. Raises `CodecError`."""
+        key = keys[0] if len(self.keys) == 1 else keys
+        return self._text(self._key, key), self._text(self.value, value)
+
+    def decode(self, key: str, value: str) -> tuple[Keys, Any]:
+        """Undo `encode`. Raises `CodecError` or `ValueError`."""
+        keys = self._plain.decode(self._key, loads(key))
+        return (keys,) if len(self.keys) == 1 else keys, self._plain.decode(
+            self.value, loads(value)
+        )
+
+    def _text(self, shape: Shape, value: object) -> str:
+        """Nothing is stored that would not be read back. Few values need the positional form."""
+        with suppress(CodecError):
+            if self._plain.decode(shape, data := self._plain.encode(shape, value)) == value:
+                return dumps(data)
+        if self._plain.decode(shape, data := self._codec.encode(value)) != value:
+            raise CodecError(f"a value of `{self.variable}` cannot be stored")
+        return dumps(data)
+
+
+def _normal(value: Any) -> Any:
+    """Return the same one of all values that are equal, such as `1`, `1.0` and `True`."""
+    if isinstance(value, str | bytes):
+        return value
+    if isinstance(value, int) or (isinstance(value, float) and value.is_integer()):
+        return int(value)
+    if isinstance(value, tuple):
+        return tuple(map(_normal, value))
+    if isinstance(value, frozenset):
+        return frozenset(map(_normal, value))
+    if isinstance(value, dict):
+        return type(value)(map(_normal, value.items()))
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        return type(value)(*(_normal(getattr(value, f.name)) for f in dataclasses.fields(value)))
+    return value

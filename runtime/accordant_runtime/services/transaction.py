@@ -1,0 +1,192 @@
+"""One serializable transaction on a service's tables, in few round trips.
+
+Reading more rows than an operation needs never changes its result, so the guesses here affect only
+speed. Writes are collected, and sent with the commit.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, Final, NamedTuple, Protocol, TypeAlias
+
+from accordant_runtime.calls import Values
+from accordant_runtime.codec import CodecError
+from accordant_runtime.services.lazy import ABSENT
+from accordant_runtime.services.tables import Keys, Table
+from accordant_runtime.types import Shape, components
+
+Statement: TypeAlias = tuple[str, Sequence[str | list[str]]]
+"""SQL and its parameters."""
+
+Result: TypeAlias = list[tuple[str, ...]]
+
+
+SQL: Final = {
+    "commit": "COMMIT",
+    "scan": 'SELECT key, value FROM "{0}" WHERE id >= $1 AND id < $2 ORDER BY id',
+    "ends": 'SELECT (SELECT min(id) FROM "{0}"), (SELECT max(id) FROM "{0}")',
+}
+"""The statements that all dialects share."""
+
+
+class Failure(Exception):
+    """The database has failed, or cannot be reached. The message has no password."""
+
+
+class Conflict(Failure):
+    """Another transaction was in the way. This one has had no effect."""
+
+
+class Unusable(Failure):
+    """Trying again will not help."""
+
+
+class Database(Protocol):
+    """A connection that one thread uses. `sql` has its dialect, as templates for tables' names."""
+
+    sql: Mapping[str, str]
+
+    def run(self, statements: Sequence[Statement]) -> list[Result]:
+        """Connect if necessary, and run statements in one round trip. Raises `Failure`."""
+
+    def rollback(self) -> None:
+        """End the open transaction, if there is one. It never raises."""
+
+    def close(self) -> None:
+        """Disconnect. It never raises."""
+
+
+def statement(database: Database, kind: str, table: str, *values: str | list[str]) -> Statement:
+    """Return a statement in a database's dialect."""
+    return database.sql[kind].format(table), values
+
+
+class Read(NamedTuple):
+    """A row, or all rows whose keys begin so."""
+
+    table: Table
+    keys: Keys
+
+
+class _Cache:
+    """What has been read of one table. `below` has the rows under each prefix of a scanned one."""
+
+    def __init__(self) -> None:
+        self.values: dict[Keys, Any] = {}
+        self.scanned: set[Keys] = set()
+        self.below: dict[Keys, dict[Keys, Any]] = defaultdict(dict)
+        self.asked = self.guessed = 0
+
+    def has(self, keys: Keys) -> bool:
+        return keys in self.values or any(keys[:n] in self.scanned for n in range(len(keys) + 1))
+
+
+class Transaction:
+    """The rows that a transaction has read. `used` gets those that code asks for."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+        self._caches: dict[Table, _Cache] = defaultdict(_Cache)
+        self._seen: list[tuple[Sequence[Shape], Sequence[Values], dict[Shape, set[Any]]]] = []
+        self._spans: dict[Table, range] = {}
+        self.used: list[Read] = []
+
+    def entry(self, table: Table, keys: Keys) -> Any:
+        """Return the value of a row, or `ABSENT`."""
+        return self._need(table, keys).values.get(keys, ABSENT)
+
+    def scan(self, table: Table, prefix: Keys) -> Mapping[Keys, Any]:
+        """Return all rows whose keys begin so."""
+        return self._need(table, prefix).below[prefix]
+
+    def fetch(self, table: Table, keys: Iterable[Keys]) -> None:
+        """Read rows that are about to be needed."""
+        self.read(Read(table, one) for one in keys)
+
+    def span(self, table: Table) -> range:
+        """Return the positions in the table of a single list."""
+        if table not in self._spans:
+            [[(low, high)]] = self._database.run([statement(self._database, "ends", table.name)])
+            self._spans[table] = range(int(low), int(high) + 1) if low else range(0)
+        return self._spans[table]
+
+    def known(self, table: Table) -> list[tuple[Keys, Any]]:
+        """Return the rows of a table that have been read."""
+        return [row for row in self._caches[table].values.items() if row[1] is not ABSENT]
+
+    def see(self, shapes: Sequence[Shape], rows: Sequence[Values]) -> None:
+        """Note values that belong together: code that looks up one may look up all."""
+        self._seen.append((shapes, rows, {}))
+
+    def read(self, reads: Iterable[Read], first: Sequence[Statement] = ()) -> list[Result]:
+        """Read what is not known yet, in one round trip with `first`; return their results."""
+        database, scans, points = self._database, [], defaultdict[Table, list[Keys]](list)
+        for table, keys in dict.fromkeys(reads):
+            if not self._caches[table].has(keys):
+                if len(keys) < len(table.keys):
+                    scans.append((table, keys, table.id(keys)))
+                else:
+                    points[table].append(keys)
+        statements = [
+            *first,
+            *(statement(database, "scan", t.name, at, f"{at}~") for t, _, at in scans),
+            *(statement(database, "get", t.name, [*map(t.id, at)]) for t, at in points.items()),
+        ]
+        results = database.run(statements) if statements else []
+        rest = iter(results[len(first) :])
+        for table, prefix, _ in scans:
+            cache = self._caches[table]
+            cache.scanned.add(prefix)
+            for keys, value in self._keep(table, next(rest)):
+                for length in range(len(prefix), len(keys)):
+                    cache.below[keys[:length]][keys] = value
+        for table, wanted in points.items():
+            self._caches[table].values.update(dict.fromkeys(wanted, ABSENT))
+            self._keep(table, next(rest))
+        return results[: len(first)]
+
+    def _keep(self, table: Table, result: Result) -> list[tuple[Keys, Any]]:
+        try:
+            rows = [table.decode(key, value) for key, value in result]
+        except (CodecError, ValueError, TypeError) as error:
+            raise Unusable(f"a row of {table.name} is damaged ({error}); restore it") from None
+        self._caches[table].values.update(rows)
+        self.see((*table.keys, table.value), [(*keys, value) for keys, value in rows])
+        return rows
+
+    def _need(self, table: Table, keys: Keys) -> _Cache:
+        cache = self._caches[table]
+        cache.asked += 1
+        self.used.append(Read(table, keys))
+        if not cache.has(keys):
+            # Guessing stops while less than half of it has been of use.
+            others = self._likely(table, keys) if cache.guessed <= 2 * cache.asked else []
+            cache.guessed += len(others)
+            self.fetch(table, (keys, *others))
+        return cache
+
+    def _likely(self, table: Table, keys: Keys) -> list[Keys]:
+        """Guess what a loop will look up next: values seen with a key, or the next integers."""
+        cache = self._caches[table]
+        for at in reversed(range(len(keys))):
+            shape, key, near = table.keys[at], keys[at], list[Any]()
+            for shapes, rows, found in reversed(self._seen[-16:]):
+                if shape not in found:
+                    parts = (part for row in rows for part in zip(shapes, row, strict=True))
+                    found[shape] = set(_within(parts, shape))
+                if key in found[shape] and len(found[shape]) > max(len(near), 1):
+                    near = list(found[shape])
+            if type(key) is int and not near and cache.has((*keys[:at], key - 1, *keys[at + 1 :])):
+                near = list(range(key, key + cache.asked))
+            if near:
+                return [(*keys[:at], other, *keys[at + 1 :]) for other in near]
+        return []
+
+
+def _within(parts: Iterable[tuple[Shape, Any]], wanted: Shape) -> Iterator[Any]:
+    for shape, value in parts:
+        if shape == wanted:
+            yield value
+        else:
+            yield from _within(components(shape, value), wanted)
