@@ -1,16 +1,17 @@
 """A `Bucket` in a directory and on S3."""
 
+# ruff: noqa: F811  (the fixture `s3` is imported)
+
 from __future__ import annotations
 
 import asyncio
 import json
 import os
 import signal
-import subprocess
 import sys
 import threading
 import traceback
-from contextlib import contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from functools import cache
 from hashlib import sha256
 from http.client import HTTPConnection
@@ -20,6 +21,7 @@ from random import Random
 
 import pytest
 from accordant.emit import emit
+from accordant.pipeline.upgrade_records import previous
 from accordant_runtime.frozen import FrozenMap
 from accordant_runtime.load import load
 from accordant_runtime.membership import make_cluster
@@ -76,7 +78,7 @@ def module(path):
     return load(path)
 
 
-@pytest.fixture(params=["directory", pytest.param("s3", marks=pytest.mark.ci)])
+@pytest.fixture(params=["directory", "s3"])
 def url(request, tmp_path) -> str:
     if request.param == "directory":
         return f"file:{tmp_path}/store"
@@ -141,6 +143,7 @@ def samples(module, name: str) -> tuple[list, list]:
     return OPAQUES, OPAQUES
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["Numbers", "Ballots", "Blobs", "Records"])
 def test_names_are_safe_and_equal_for_equal_keys(module, name):
     format_, (keys, values) = Format(declared(module, name)), samples(module, name)
@@ -158,6 +161,7 @@ def test_names_are_safe_and_equal_for_equal_keys(module, name):
         assert [format_.name(key) for key in sorted(keys)] == sorted(names)
 
 
+@pytest.mark.ci
 def test_the_stored_format(module, tmp_path):
     """Users have these files, so they must not change."""
     written = [
@@ -226,6 +230,476 @@ def compare(module, name: str, url: str, calls: int, monkeypatch) -> None:
     assert getattr(opened.state().code, "keys", None) == getattr(code, "keys", None)
 
 
+@pytest.mark.ci_cases("*-Numbers")
+@pytest.mark.slow_cases("*-Ballots", "*-Blobs", "*-Records")
 @pytest.mark.parametrize("name", ["Numbers", "Ballots", "Blobs", "Records"])
 def test_random_calls_agree_with_the_generated_code(module, name, url, monkeypatch):
-    compare(module, name, url, 80, monkeypatch)
+    compare(module, name, url, 60 if name == "Numbers" else 200, monkeypatch)
+
+
+# --- races ---
+
+
+@pytest.mark.ci
+def test_a_race_has_one_winner(module, url):
+    async def race() -> None:
+        opening = (places.connect(declared(module, "Cells"), url, Caller("c1", None)) for _ in "ab")
+        both = await asyncio.gather(*opening)
+        assert both[0].instance == both[1].instance
+        for key in range(5):
+            held = []
+            for operation in ("put_if_absent", "put_if_match"):
+                values = [f"{operation}{n}" for n in range(6)]
+                calls = (both[n % 2].call(operation, (key, *held, values[n])) for n in range(6))
+                won = await asyncio.gather(*calls)
+                assert won.count(True) == 1
+                held = [await both[0].call("get", (key,))]
+                assert held == [values[won.index(True)]]
+
+    asyncio.run(race())
+
+
+CHILD = """
+import asyncio, os, sys
+from accordant_runtime.load import load
+from accordant_runtime.membership import make_cluster
+from accordant_runtime.services import directory, places
+from accordant_runtime.services.connection import Caller, Unknown
+from accordant_runtime.services.declaration import Declaration
+
+module = load(sys.argv[1])
+declaration = Declaration(module, "Cells", make_cluster(module))
+directory.PATIENCE = 0.02
+
+async def count():
+    bucket = await places.connect(declaration, sys.argv[2], Caller("c1", None))
+    while True:
+        try:
+            seen = await bucket.call("get", (0,))
+            if await bucket.call("put_if_match", (0, seen, seen + 1)):
+                os.write(1, b"%d\\n" % (seen + 1))
+        except Unknown:
+            pass
+
+asyncio.run(count())
+"""
+
+
+@pytest.mark.slow
+def test_processes_count_through_pauses_and_kills(module, path, url):
+    opened, random, won = Opened(module, "Cells", url), Random(1), []
+    opened("put", 0, 0)
+    command = [sys.executable, "-c", CHILD, str(path), url]
+    reading, writing = os.pipe()
+    with ExitStack() as stack:
+        lines = stack.enter_context(open(reading))
+        processes = [stack.enter_context(started(command, stdout=writing)) for _ in range(3)]
+        os.close(writing)
+        for turn in range(40):
+            if turn in (25, 39):
+                processes.pop().kill()
+            paused = random.choice(processes) if len(processes) > 1 else None
+            if paused:
+                paused.send_signal(signal.SIGSTOP)
+            won += [int(lines.readline()) for _ in range(8)]
+            if paused:
+                paused.send_signal(signal.SIGCONT)
+        processes.pop().kill()
+        won += map(int, lines)
+    assert len(set(won)) == len(won)
+    assert list(opened.objects()) == [0]
+    assert opened("get", 0) >= max(won)
+
+
+# --- the directory ---
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("call", "pause"),
+    [
+        (("put_if_match", 1, 1, 2), (os, "rename")),
+        (("delete", 1), (os, "rename")),
+        (("next_key", None), (os, "listdir")),
+    ],
+    ids=["put_if_match", "delete", "next_key"],
+)
+def test_a_paused_holder_loses_the_lock_and_its_call(module, tmp_path, monkeypatch, call, pause):
+    slow, other = (Opened(module, "Numbers", f"file:{tmp_path}") for _ in "ab")
+    other("put", 1, 1)
+    real = getattr(*pause)
+
+    def paused(*paths):
+        if "objects" in str(paths[-1]) or "objects" in str(paths[0]):
+            monkeypatch.setattr(*pause, real)
+            assert other("put_if_match", 1, 1, 3)
+        return real(*paths)
+
+    monkeypatch.setattr(directory, "PATIENCE", 0.01)
+    monkeypatch.setattr(*pause, paused)
+    with pytest.raises(Unknown, match="FileNotFoundError"):
+        slow(*call)
+    assert slow.objects() == {1: 3}
+    assert not [*tmp_path.glob("*/drafts/*"), *tmp_path.glob("*/lock/*")]
+
+
+@pytest.mark.ci
+def test_every_answer_follows_a_sync(module, tmp_path, monkeypatch):
+    opened, events = Opened(module, "Numbers", f"file:{tmp_path}"), []
+    objects, rename = tmp_path / "Numbers/objects", os.rename
+
+    def renaming(source, target):
+        rename(source, target)
+        events.extend(["rename"] * (objects in (Path(source).parent, Path(target).parent)))
+
+    monkeypatch.setattr(bucket, "LEASE", float("inf"))
+    monkeypatch.setattr(os, "rename", renaming)
+    monkeypatch.setattr(directory, "sync", lambda file: events.append(os.fstat(file).st_size))
+    monkeypatch.setattr(directory, "sync_directory", events.append)
+    for call, expected in [
+        (("put", 1, 10), [3, "rename", objects]),
+        (("put_if_absent", 1, 10), [3, objects]),
+        (("put_if_match", 1, 10, 100), [4, "rename", objects]),
+        (("get", 1), [objects]),
+        (("next_key", None), [objects]),
+        (("delete", 1), ["rename", objects]),
+        (("delete", 1), [objects]),
+        (("get", 1), [objects]),
+    ]:
+        opened(*call)
+        assert events == expected, call
+        events.clear()
+
+
+def test_what_a_killed_process_leaves_is_no_object(tmp_path, monkeypatch):
+    monkeypatch.setattr(directory, "PATIENCE", 0.01)
+    Opened(bucket_log, "Log", "file:store", directory=tmp_path)
+    log = tmp_path / "store/Log"
+    for left in ("lock/a/draft", "drafts/b/b/draft", "objects/.probe-c"):
+        (log / left).parent.mkdir(parents=True, exist_ok=True)
+        (log / left).write_text('{"Fence":')
+    os.utime(log / "drafts/b", (0, 0))
+    opened = Opened(bucket_log, "Log", "file:store", directory=tmp_path)
+    assert opened.objects() == {}
+    assert opened("put_if_absent", 0, bucket_log.Fence("s"))
+    assert not [*log.glob("drafts/*"), *log.glob("lock/*")]
+
+
+# --- S3 ---
+
+
+@contextmanager
+def proxy(s3, rule):
+    """Yield the URL of a proxy, and the list of the requests that it has seen.
+
+    `rule(method, headers)` can edit the headers, which are signed again. It can return "drop", to
+    hang up once the server has answered, or a status and a code with which to answer instead.
+    """
+    seen = []
+
+    class Handler(BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+        disable_nagle_algorithm = True
+
+        def forward(self) -> None:
+            body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            del self.headers["Expect"], self.headers["Authorization"]
+            seen.append(self.command)
+            outcome = rule(self.command, self.headers)
+            if isinstance(outcome, tuple):
+                status, data = outcome[0], f"<Error><Code>{outcome[1]}</Code></Error>".encode()
+                headers = [("x-amz-bucket-region", "eu-west-1")]
+            else:
+                address = f"http://{self.headers['Host']}{self.path}"
+                signed = AWSRequest(self.command, address, dict(self.headers), body)
+                S3SigV4Auth(Credentials(USER, PASSWORD), "s3", REGION).add_auth(signed)
+                with closing(HTTPConnection("127.0.0.1", s3.server.port)) as server:
+                    server.request(self.command, self.path, body, dict(signed.headers))
+                    answer = server.getresponse()
+                    status, data, headers = answer.status, answer.read(), answer.getheaders()
+            if outcome == "drop":
+                self.close_connection = True
+                return
+            self.send_response_only(status)
+            for name, value in (dict(headers) | {"Content-Length": len(data)}).items():
+                self.send_header(name, value)
+            self.end_headers()
+            self.wfile.write(data)
+
+        do_GET = do_PUT = do_DELETE = do_HEAD = forward  # noqa: N815
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        try:
+            yield s3.url(port=server.server_port), seen
+        finally:
+            server.shutdown()
+
+
+@pytest.mark.ci
+def test_a_doubtful_call_is_unknown_and_sent_once(module, s3, monkeypatch):
+    monkeypatch.setattr(bucket, "LEASE", float("inf"))
+    monkeypatch.setenv("AWS_MAX_ATTEMPTS", "5")
+    faults = {}
+    with proxy(s3, lambda method, _: faults.get(method)) as (url, seen):
+        opened = Opened(module, "Cells", url)
+        opened("put", 0, "a")
+        for key, fault in enumerate(
+            [
+                "drop",
+                (409, "ConditionalRequestConflict"),
+                (500, "InternalError"),
+                (503, "SlowDown"),
+                (301, "PermanentRedirect"),
+                (307, "TemporaryRedirect"),
+                (403, "AccessDenied"),
+                (404, "NoSuchBucket"),
+                (412, "FromSomeProxy"),
+            ],
+            start=1,
+        ):
+            for call, requests in [
+                (("put_if_absent", key, "b"), ["PUT"]),
+                (("put_if_match", 0, "a", "a"), ["GET", "PUT"]),
+                (("put", 0, "a"), ["PUT"]),
+                (("get", 0), ["GET"]),
+                (("next_key", None), ["GET"]),
+            ]:
+                faults = {requests[-1]: fault}
+                seen.clear()
+                with pytest.raises(Unknown):
+                    opened(*call)
+                assert seen == requests, (fault, call)
+        faults = {}
+        assert opened.objects() == {0: "a", 1: "b"}
+
+
+@pytest.mark.ci
+def test_a_tag_is_the_content_whatever_the_etag(module, s3):
+    encrypted, between = s3.server.new_bucket(encrypted=True), []
+
+    def rule(method, _):
+        return between.pop()() if between and method == "PUT" else None
+
+    def deleted():
+        (name,) = (name for name in encrypted.names() if "/objects/" in name)
+        s3.server.client.delete_object(Bucket=encrypted.name, Key=name)
+        return 404, "NoSuchKey"  # as S3 answers
+
+    with proxy(encrypted, rule) as (url, seen):
+        opened, other = Opened(module, "Cells", url), Opened(module, "Cells", encrypted.url())
+        other("put", 0, 1)
+        between.append(lambda: other("put", 0, 1))
+        seen.clear()
+        assert opened("put_if_match", 0, 1.0, "b") is True
+        assert seen.count("PUT") == 2
+        between.extend([lambda: other("put", 0, "b")] * 5)
+        with pytest.raises(Unknown, match="rewritten"):
+            opened("put_if_match", 0, "b", "c")
+        between.append(lambda: other("put", 0, "c"))
+        assert opened("put_if_match", 0, "b", "d") is False
+        between.append(deleted)
+        assert opened("put_if_match", 0, "c", "e") is False
+        assert opened.objects() == {}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("header", ["If-None-Match", "If-Match"])
+def test_a_store_that_ignores_a_condition_is_refused(s3, header):
+    with proxy(s3, lambda _, headers: headers.__delitem__(header)) as (url, _):
+        assert f"does not honour {header}," in refusal(bucket_log, "Log", url)
+    assert s3.names() == []
+
+
+@pytest.mark.ci
+def test_a_store_that_would_undo_a_deletion_is_refused(module, s3):
+    last = [None]
+
+    def store(revives: bool):
+        def rule(method, headers):
+            missing, last[0] = last[0] == "DELETE", method
+            if missing and "If-Match" in headers:
+                return headers.__delitem__("If-Match") if revives else (404, "NoSuchKey")
+            return None
+
+        return proxy(s3, rule)
+
+    with store(revives=True) as (url, _):
+        assert "If-Match on a missing object" in refusal(module, "Numbers", url)
+    with store(revives=False) as (url, _):
+        assert Opened(module, "Numbers", url).objects() == {}
+    assert s3.names() == ["data/Numbers/identity.json"]
+
+
+@pytest.mark.slow
+def test_missing_rights_stop_the_start(s3, monkeypatch):
+    Opened(bucket_log, "Log", s3.url())
+    for denied in ("GET", "PUT", "DELETE"):
+        with proxy(s3, lambda m, _, d=denied: (403, "AccessDenied") if m == d else None) as (
+            url,
+            _,
+        ):
+            assert "s3:DeleteObject" in refusal(bucket_log, "Log", url)
+    assert "create the bucket" in refusal(bucket_log, "Log", s3.url().replace("test-", "none-"))
+    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", PASSWORD + "x")
+    assert "check the credentials" in refusal(bucket_log, "Log", s3.url())
+    monkeypatch.delenv("AWS_SECRET_ACCESS_KEY")
+    assert "no credentials" in refusal(bucket_log, "Log", s3.url())
+    monkeypatch.delenv("AWS_ACCESS_KEY_ID")
+    assert "no credentials" in refusal(bucket_log, "Log", s3.url())
+
+
+@pytest.mark.slow
+def test_a_start_survives_lost_answers(module, s3):
+    with proxy(s3, lambda *_: "drop" if len(seen) % 3 == 1 else None) as (url, seen):
+        instance = Opened(module, "Cells", url).connection.instance
+    assert instance == Opened(module, "Cells", s3.url()).connection.instance
+    assert s3.names() == ["data/Cells/identity.json"]
+
+
+@pytest.mark.slow
+def test_calls_resume_after_a_restart_of_the_server(s3):
+    opened, fence = Opened(bucket_log, "Log", s3.url()), bucket_log.Fence("s")
+    assert opened("put_if_absent", 0, fence)
+    s3.server.kill()
+    with pytest.raises(Unknown):
+        opened("get", 0)
+    assert "check the URL's endpoint" in refusal(bucket_log, "Log", s3.url())
+    s3.server.start()
+    assert opened("get", 0) == fence
+
+
+@pytest.mark.slow
+def test_a_cancelled_call_holds_up_nothing(s3):
+    arrived, released, holding = threading.Event(), threading.Event(), []
+
+    def rule(*_):
+        if holding:
+            arrived.set()
+            released.wait()
+
+    async def cancel(connection) -> None:
+        call = asyncio.create_task(connection.call("get", (0,)))
+        await asyncio.to_thread(arrived.wait)
+        call.cancel()
+        await connection.close()
+        with pytest.raises(asyncio.CancelledError):
+            await call
+
+    with proxy(s3, rule) as (url, _):
+        opened = Opened(bucket_log, "Log", url)
+        holding.append(True)
+        asyncio.run(cancel(opened.connection))
+        released.set()
+
+
+# --- identity ---
+
+
+def test_wrong_urls_are_refused(tmp_path):
+    (tmp_path / "file").touch()
+    endpoint = "endpoint=http://127.0.0.1:1"
+    for url, advice in [
+        ("file:", "file:DIRECTORY"),
+        ("file://host/x", "file:DIRECTORY"),
+        ("file:file", "can write"),
+        ("file:missing/store", "can write"),
+        (f"s3:bucket?{endpoint}", "s3://BUCKET/PREFIX"),
+        (f"s3://bucket/a/../b?{endpoint}", "s3://BUCKET/PREFIX"),
+        (f"s3://user:{PASSWORD}@bucket/a?{endpoint}", "takes no credentials"),
+        (f"s3://bucket/a?{endpoint}&secret={PASSWORD}", "takes no credentials"),
+        (f"s3://bucket/a?endpoint=http://user:{PASSWORD}@127.0.0.1:1", "takes no credentials"),
+    ]:
+        assert advice in refusal(bucket_log, "Log", url, directory=tmp_path)
+    assert "not a `Bucket`" in refusal(bucket_log, "Manifest", "file:store", directory=tmp_path)
+    assert os.listdir(tmp_path) == ["file"]
+
+
+@pytest.mark.ci
+def test_a_place_keeps_to_its_service_and_instance(url, tmp_path):
+    assert "no state" in refusal(bucket_log, "Log", url, instance="lost")
+    assert not (tmp_path / "store").exists()
+    log, archive = Opened(bucket_log, "Log", url), Opened(bucket_log, "Archive", url)
+    assert log("put_if_absent", 0, bucket_log.Fence("s"))
+    assert archive("get", 0) is None
+    assert "the state" in refusal(bucket_log, "Log", url, instance=archive.connection.instance)
+    again = Opened(bucket_log, "Log", url, instance=log.connection.instance)
+    assert again.objects() == {0: bucket_log.Fence("s")}
+
+    store = log.connection._store
+    identity = json.loads(store.read("identity.json"))
+    for change, advice in [({"protocol": "Other"}, "Other.Log"), ({"layout": 2}, "newer")]:
+        store.write("identity.json", json.dumps(identity | change).encode())
+        assert advice in refusal(bucket_log, "Log", url)
+    store.write("identity.json", None)
+    assert "objects but no identity.json" in refusal(bucket_log, "Log", url)
+
+
+@pytest.mark.ci
+def test_foreign_objects_are_reported(module, tmp_path):
+    opened, objects = Opened(module, "Numbers", f"file:{tmp_path}"), tmp_path / "Numbers/objects"
+    (objects / f"{1:020}").write_text('"7"\n')
+    (objects / "2").write_text("7\n")
+    for call in [("get", 1), ("put_if_match", 1, 7, 8), ("next_key", 1)]:
+        with pytest.raises(ServiceError, match="was not written by Numbers"):
+            opened(*call)
+    with pytest.raises(ServiceError, match="was not written by Numbers"):
+        opened.state()
+    with pytest.raises(Unknown, match="too large"):
+        opened("put", 10**200, 0)
+    assert opened("next_key", -(10**300)) == 1
+
+
+@pytest.fixture(scope="module")
+def versions(tmp_path_factory):
+    """An old module, and new ones by what is recorded as proved about the upgrade."""
+    folder = tmp_path_factory.mktemp("versions")
+    old, new = (
+        compile_text(spec({"Cells": ("int", "int", f"get put {more}")}))
+        for more in ("delete", "put_if_match")
+    )
+    modules = {}
+    for name in ("old", "unproved", "stop", "rolling"):
+        proved = None if name == "unproved" else name
+        upgrades = [] if name == "old" else [previous(old, new, proved=proved)]
+        protocol = (old if name == "old" else new).protocol
+        text = emit(protocol, spec_path="b.accord", proved=False, upgrades=upgrades)
+        (folder / f"{name}.py").write_text(text)
+        modules[name] = load(folder / f"{name}.py")
+    return modules
+
+
+@pytest.mark.ci
+def test_an_upgrade_keeps_the_old_version_out(versions, tmp_path, monkeypatch):
+    monkeypatch.setattr(bucket, "LEASE", 0.3)
+    url = f"file:{tmp_path}"
+    idle, busy = (Opened(versions["old"], "Cells", url) for _ in "ab")
+    idle("put", 0, 1)
+    assert "Prove the upgrade" in refusal(versions["unproved"], "Cells", url)
+    read, new = busy.connection._store.read, []
+
+    def upgraded_meanwhile(name):
+        if name.startswith("objects/"):
+            new.append(Opened(versions["stop"], "Cells", url))
+            assert new[0]("put_if_match", 0, 1, 2)
+        return read(name)
+
+    monkeypatch.setattr(busy.connection._store, "read", upgraded_meanwhile)
+    with pytest.raises(ServiceError, match="use the newer module"):
+        busy("get", 0)
+    with pytest.raises(ServiceError, match="use the newer module"):
+        idle("put", 0, 3)
+    assert "use the newer module" in refusal(versions["old"], "Cells", url)
+    assert new[0].objects() == {0: 2}
+
+
+@pytest.mark.ci
+def test_a_rolling_upgrade_admits_both_versions(versions, tmp_path, monkeypatch):
+    monkeypatch.setattr(bucket, "LEASE", 0)
+    old = Opened(versions["old"], "Cells", f"file:{tmp_path}")
+    new = Opened(versions["rolling"], "Cells", f"file:{tmp_path}")
+    old("put", 0, 1)
+    assert new("put_if_match", 0, 1, 2)
+    assert old("get", 0) == 2
+    identity = json.loads((tmp_path / "Cells/identity.json").read_text())
+    assert {"delete", "put_if_match"} <= set(identity["operations"])
