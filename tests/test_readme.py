@@ -13,15 +13,18 @@ import re
 import shlex
 import shutil
 import signal
+import sqlite3
 import subprocess
 import sys
 from collections.abc import Callable
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
 import pytest
 from accordant.command.main import main
 
+from tests.examples.test_web import until
 from tests.manual import Shell, block, blocks, shell_in
 from tests.processes import started
 
@@ -81,10 +84,28 @@ def finish_the_tutorial(shell: Shell) -> None:
     assert "passed" in shell.run(test)
 
 
+def run_the_job_queue(shell: Shell) -> None:
+    """Enqueue a job as the tutorial on services does, and see a worker finish it."""
+    page = "docs/services.md"
+    enqueue, work = blocks(page, "sh")
+    Path("run.py").write_text(block(page, "python", "jobs.Enqueue"))
+    assert "Queued(job='order 17')" in shell.run(enqueue)
+    worker = shell.start(work, '"started"')
+    until(lambda: "order 17" in dump("Jobs.Payments.db"))
+    worker.stop()
+    program = block("docs/running-services.md", "python", "commit.Publish")
+    assert "Committed(version=0" in shell.run(shlex.join(["python", "-c", program]))
+
+
+def dump(database: str) -> str:
+    with closing(sqlite3.connect(database)) as connection:
+        return "".join(connection.iterdump())
+
+
 AFTERWARDS: dict[str, Callable[[Shell], None] | None] = {
     "README.md": None,
     "docs/tutorial.md": finish_the_tutorial,
-    "docs/services.md": None,
+    "docs/services.md": run_the_job_queue,
     "docs/coming-from.md": None,
     "docs/upgrades.md": None,
     "docs/generated-code.md": None,
