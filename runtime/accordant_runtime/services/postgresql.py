@@ -128,7 +128,7 @@ class _PostgreSQL:
         new, sent = dict[str, bytes](), list[str | None]()
         for text, values in statements:
             if (name := self._prepared.get(text) or new.get(text)) is None:
-                name = new[text] = b"s%d" % (len(self._prepared) + len(new))
+                name = new[text] = f"{text.split()[0]}_{len(self._prepared) + len(new)}".encode()
                 server.send_prepare(name, text.encode())
                 sent.append(text)
             # The texts are JSON, so only quotes and backslashes are escaped, as arrays need it.
