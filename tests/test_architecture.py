@@ -235,6 +235,12 @@ def test_what_is_to_be_on_the_disk_is_synced_in_one_way() -> None:
 
 
 RENAMES = {
+    # Its renames take a lock, or are fenced by it.
+    "accordant_runtime.services.directory": {
+        "(own / _DRAFT).rename",
+        "path.rename",
+        "prepared.rename",
+    },
     "accordant_common.files": {"os.replace"},
     # These move what exists already: whole directories, and SQLite's log.
     "accordant_runtime.cluster.backup": {

@@ -19,6 +19,7 @@ from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 from accordant.emit import emit
@@ -679,7 +680,9 @@ def versions(tmp_path_factory):
 
 @pytest.mark.ci
 def test_an_upgrade_keeps_the_old_version_out(versions, tmp_path, monkeypatch):
-    monkeypatch.setattr(bucket, "LEASE", 0.3)
+    slept = []  # time passes only while somebody waits
+    clock = SimpleNamespace(sleep=slept.append, monotonic=lambda: sum(slept))
+    monkeypatch.setattr(bucket, "time", clock)
     url = f"file:{tmp_path}"
     idle, busy = (Opened(versions["old"], "Cells", url) for _ in "ab")
     idle("put", 0, 1)
