@@ -178,6 +178,7 @@ class Endless(Struct, frozen=True):
     raised: tuple[str, ...] = ()
     stable: bool = False
     faster: Faster | None = None
+    row: tuple[Value, ...] = ()  # the `values`, by the columns of the variables
 
 
 class Reachable(Struct, frozen=True):

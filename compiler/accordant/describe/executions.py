@@ -13,7 +13,7 @@ from typing import TypeAlias, assert_never, cast
 
 from msgspec import to_builtins
 
-from accordant.describe import calls
+from accordant.describe import calls, common
 from accordant.describe.clocks import milliseconds
 from accordant.describe.histories import history_lines
 from accordant.describe.links import duplicated
@@ -445,7 +445,11 @@ def trace_data(model: Model, trace: Trace, found: Reachable | None = None) -> Da
         changed: dict[str, Data] = {"variables": variables, "records": [*one.records]}
         if implied := [change.place for change in one.changes if change not in one.told]:
             changed["implied"] = [*dict.fromkeys(implied)]
-        steps.append(data | {"changed": changed})
+        changed["previous"] = {change.place: change.before for change in reversed(one.changes)}
+        action = trace.steps[one.steps[-1]].action
+        at = common.place(action.span) if action.handler.startswith("on_") else None
+        at = at if one.call is None else one.call.place
+        steps.append(data | {"changed": changed, "place": to_builtins(at)})
     return {
         "elements": _elements(painter, trace.states[0]),
         "parameters": dict(trace.parameters),

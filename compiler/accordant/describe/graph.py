@@ -59,16 +59,16 @@ def proof_graph(report: Report) -> dict[str, Node]:
             status if one.status == "unknown" else one.status,
             again.get(name, one).depends_on or one.depends_on,
             tuple(failed.get(name, ())),
-            _text(lemmas, name, one.property.span),
+            claim_text(lemmas, name, one.property.span),
             one.property.span,
             name in lemmas,
         )
     for name, fact in declared.items():
         status = "proved" if isinstance(fact.verdict, FactProved) else "open"
-        text = _text(lemmas, name, fact.span)
+        text = claim_text(lemmas, name, fact.span)
         nodes[name] = Node(name, "fact", status, (), (), text, fact.span, name in lemmas)
     for name in [name for name in lemmas if name not in nodes and report.inferred.reason]:
-        text = _text(lemmas, name, None)  # proved by inference, with no time to find its cores
+        text = claim_text(lemmas, name, None)  # proved by inference, with no time for its cores
         kind: Kind = "fact" if text.startswith("fact ") else "invariant"
         nodes[name] = Node(name, kind, "proved", text=text, inferred=True)
     for name in sorted(failed.keys() - nodes.keys()):  # obligations that the compiler adds
@@ -95,7 +95,7 @@ def _by_name(report: Report) -> dict[str, PropertyResult]:
     return {result.property.name: result for result in results_of(report)}
 
 
-def _text(lemmas: Mapping[str, str], name: str, span: Span | None) -> str:
+def claim_text(lemmas: Mapping[str, str], name: str, span: Span | None) -> str:
     """Return a claim as it is written, in one line and without docstring or comments."""
     if name in lemmas:
         lines = lemmas[name].splitlines()

@@ -1,7 +1,8 @@
-"""A counterexample to induction with only the state that the violation depends on."""
+"""Counterexamples with only the state that the violation depends on."""
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
@@ -10,16 +11,21 @@ from typing import cast
 
 from msgspec.structs import replace
 
+from accordant.describe import common
 from accordant.describe.clocks import deadlines, milliseconds, readings
 from accordant.describe.executions import describe_step, integer_parameters
+from accordant.describe.graph import claim_text
 from accordant.describe.states import Painter, added, changes, stated
+from accordant.diagnostics import Span
+from accordant.document.common import Witness
+from accordant.finite.evaluate import evaluate
 from accordant.finite.slicing import Cell, slice_of
-from accordant.finite.structure import Structure
+from accordant.finite.structure import Structure, Value
 from accordant.model.clocks import stamp_symbol
 from accordant.model.sorts import OpaqueSort
 from accordant.model.system import Model
-from accordant.model.term import FALSE, Sort, Term
-from accordant.verdict import Counterexample, Obligation
+from accordant.model.term import FALSE, Sort, Term, Var, free_variables
+from accordant.verdict import Counterexample, Obligation, Reachable
 
 _ABSENT = 2
 """Up to so many absent records of one message are listed; more are summarised."""
@@ -61,6 +67,41 @@ def relevant(model: Model, obligation: Obligation, found: Counterexample) -> Rel
         "" if step is None else str(describe_step(painter, step, state)),
         tuple(after),
         tuple(instance),
+    )
+
+
+def witness(model: Model, found: Reachable) -> Witness | None:
+    """Return the claim that an execution violates, with its values in the last state.
+
+    Linearizability has none: the history of the execution shows its violation.
+    """
+    trace, endless = found.trace, found.endless
+    state, given = trace.states[-1], dict[Var, Value]()
+    claims: dict[str, tuple[Term, Span | None]]
+    claims = {c.name: (c.formula, c.span) for c in model.properties}
+    claims |= {c.name: (c.formula, c.span) for c in model.possibilities}
+    claims |= {c.name: (c.after, c.span) for c in model.eventualities}
+    for step in trace.steps[-1:] if found.name not in claims else ():
+        claims = {a.name: (a.formula, a.span) for a in step.action.assertions}
+        state, given = trace.states[-2], dict(step.arguments)
+    if found.name not in claims or any(c.name == found.name for c in model.linearizabilities):
+        return None
+    (formula, span), naming = claims[found.name], Painter(model, state, trace.named).naming
+    instance = {} if endless is None else {name: str(value) for name, value in endless.values}
+    if endless is not None:
+        (claim,) = (one for one in model.eventualities if one.name == found.name)
+        given = dict(zip(claim.variables, endless.row, strict=False))
+    values: list[str] = []
+    if free_variables(formula) <= given.keys() and not evaluate(formula, state, given):
+        cells = slice_of(formula, state, None, given, None)
+        shown = (v for v in cells.instance if v.sort != model.positions)
+        instance |= {v.name: naming(v.sort, cells.instance[v]) for v in shown}
+        values += _state(Painter(model, state, trace.named, cells.before), state, cells.before)
+    words = {*re.findall(r"\w+", " ".join((*instance.values(), *values)))}
+    nodes = (naming(r.sort, n) for r in model.roles if r.sort for n in state.carriers[r.sort])
+    text = claim_text({}, found.name, span)
+    return Witness(
+        text, common.place(span), instance, values, [node for node in nodes if node in words]
     )
 
 

@@ -12,6 +12,7 @@ from accordant.describe.calls import part_of
 from accordant.describe.common import place as _place
 from accordant.describe.executions import shown_steps, step_numbers, trace_data
 from accordant.describe.histories import history_lines
+from accordant.describe.relevant import witness
 from accordant.diagnostics import Span
 from accordant.document.common import Call
 from accordant.document.proofs import UpgradeExecution
@@ -37,10 +38,11 @@ def upgrade_execution(model: Model, execution: Reachable, of: Composed | str) ->
     actions = [trace.steps[one.steps[-1]].action for one in shown_steps(model, trace)]
     roles = {node: role.name for role in model.roles for node in data["elements"][role.name]}
     where = data["text"].partition("\nsteps")[0].splitlines()
+    data["witness"] = witness(model, execution)
     if isinstance(of, str):
         data["versions"] = {node: of for node, role in roles.items() if role not in model.services}
-        for step, action in zip(data["steps"], actions, strict=True):
-            step |= {"version": of, "place": _place(action.span) if _is_handler(action) else None}
+        for step in data["steps"]:
+            step["version"] = of
     else:
         where = _Translation(of, roles, data).apply(actions, where)
     spans = {claim.name: claim.span for action in model.actions for claim in action.assertions}
@@ -80,6 +82,9 @@ class _Translation:
         final = data["final"]
         final |= {"variables": self._variables(final["variables"])}
         final["records"] = [self._words(record) for record in final["records"]]
+        if (found := data["witness"]) is not None:
+            values = [shown for value in found.values for shown in self._phrase(value)]
+            data["witness"] = structs.replace(found, values=values)
         return [line for line in where if line.split()[0] not in born]
 
     def _index(self, node: str) -> int:
@@ -88,9 +93,16 @@ class _Translation:
     def _words(self, text: str) -> str:
         return re.sub(r"\w+", lambda word: self._own.get(word[0], word[0]), text)
 
+    def _phrase(self, text: str) -> list[str]:
+        """Translate a record or `place = value`; there is none for another version's variable."""
+        place, equals, value = text.partition(" = ")
+        own = self._variables({place: value}) if equals else {}
+        return [f"{p} = {v}" for p, v in own.items()] if equals else [self._words(text)]
+
     def _step(self, step: dict[str, Any], action: Action) -> None:
         node, changed = step["node"], step["changed"]
         index = self._index(node)
+        changed["previous"] = self._variables(changed["previous"])
         self._now |= changed["variables"]
         step["version"], step["event"] = self._labels[index], self._words(step["event"])
         step["place"] = _place(_own_span(self._composed.versions[index], action))
@@ -161,10 +173,6 @@ class _Translation:
 def _variables_of(version: Version, role: str) -> dict[str, str]:
     pairs = version.names.items()
     return {name: own for (kind, of, own), name in pairs if (kind, of) == ("variable", role)}
-
-
-def _is_handler(action: Action) -> bool:
-    return action.handler.startswith("on_")
 
 
 def _own_span(version: Version, action: Action) -> Span | None:

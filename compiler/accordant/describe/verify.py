@@ -17,7 +17,7 @@ from accordant.describe.graph import proof_graph
 from accordant.describe.liveness_proof import liveness_proof
 from accordant.diagnostics import Diagnostic, Span
 from accordant.document import proofs as doc
-from accordant.document.common import Exclusion, Execution, Place
+from accordant.document.common import Exclusion, Execution, Place, Witness
 from accordant.model.layout import symbols_in
 from accordant.model.system import Axiom, Eventuality, Linearizability, Model, Possibility
 from accordant.model.term import Symbol, symbols_of
@@ -127,6 +127,14 @@ def _execution(model: Model, found: Reachable) -> Execution:
     from accordant.describe.executions import trace_data  # a proof needs none of this
 
     return convert(trace_data(model, found.trace, found), Execution)
+
+
+def _witness(model: Model, found: object) -> Witness | None:
+    if not isinstance(found, Reachable):
+        return None
+    from accordant.describe.relevant import witness
+
+    return witness(model, found)
 
 
 def excluded_by(model: Model, found: object) -> list[Exclusion]:
@@ -315,6 +323,7 @@ def _property(model: Model, result: PropertyResult) -> doc.Property:
         searched=None if found is None else found.bound,
         checked=_searched(found),
         notes=list(_needs(model, found)) if isinstance(found, Reachable) and model.calls else [],
+        witness=_witness(model, found),
     )
 
 
@@ -406,6 +415,7 @@ def _checked(
         assumes=list(_assumes(model, result)),
         warning=warning,
         provisos=claim.provisos if isinstance(claim, Eventuality) else "",
+        witness=_witness(model, verdict),
     )
 
 

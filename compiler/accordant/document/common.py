@@ -94,12 +94,14 @@ class Action(Record, frozen=True):
 class State(Record, frozen=True):
     """The `variables` that differ from before, and `records` of messages, requests and outputs.
 
-    The changes that are `implied` only say where a task waits, and with which locals.
+    The changes that are `implied` only say where a task waits, and with which locals. A step of an
+    execution also has the `previous` value of each variable, such as one that a crash has erased.
     """
 
     variables: dict[str, str]
     records: list[str]
     implied: list[str] = []
+    previous: dict[str, str] = {}
 
 
 class Call(Record, frozen=True, kw_only=True):
@@ -140,9 +142,24 @@ class Event(Record, frozen=True, kw_only=True, omit_defaults=False):
 
 
 class Step(Event, frozen=True, kw_only=True):
-    """A step of an execution, with what it has `changed`."""
+    """A step of an execution, with what it has `changed`, and the `place` of its handler."""
 
     changed: State
+    place: Place | None = None
+
+
+class Witness(Record, frozen=True):
+    """Why a claim, whose `text` is as in the spec, is false at the end of an execution.
+
+    It is false for the `instance` of its variables, given these `values` of the state. `nodes` are
+    the nodes that either mentions.
+    """
+
+    text: str
+    place: Place | None
+    instance: dict[str, str]
+    values: list[str]
+    nodes: list[str]
 
 
 class Exclusion(Record, frozen=True):

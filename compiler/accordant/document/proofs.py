@@ -15,6 +15,7 @@ from accordant.document.common import (
     Record,
     State,
     Step,
+    Witness,
 )
 from accordant.document.common import Finding as Finding
 
@@ -118,6 +119,7 @@ class Property(Record, frozen=True):
     searched: str | None
     checked: Searched | None
     notes: list[str] = []
+    witness: Witness | None = None
 
 
 class Lasso(Record, frozen=True):
@@ -157,7 +159,7 @@ class LivenessProof(Record, frozen=True):
     counterexample: str | None
 
 
-class ModelChecked(Record, frozen=True):
+class ModelChecked(Record, frozen=True, kw_only=True):
     """The verdict on a `possible` or an `eventually`. `endless` is the same as `lasso`.
 
     `next` is a command that may decide it. `provisos`: the clauses after an `eventually`'s name.
@@ -180,6 +182,7 @@ class ModelChecked(Record, frozen=True):
     warning: LossWarning | None
     proof: LivenessProof | None
     provisos: str
+    witness: Witness | None = None
 
     @property
     def title(self) -> str:
@@ -350,7 +353,6 @@ class UpgradeStep(Step, frozen=True, kw_only=True):
     """A step of a node in some `version`, whose handler is at `place`."""
 
     version: str
-    place: Place | None
 
 
 class UpgradeExecution(Execution, frozen=True):
@@ -361,6 +363,7 @@ class UpgradeExecution(Execution, frozen=True):
     violates: str
     place: Place | None
     searched: str
+    witness: Witness | None = None
 
 
 class UpgradeMode(Record, frozen=True):
@@ -459,7 +462,7 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
     `selected` is `--only`, and `given` are the properties that it assumed. `inferred` names the
     inferred invariants. A proof holds for any number of nodes of the `roles`. `cycles` take it out
     of the decidable fragment, and are listed if the solver gave up. `rests_on` is the same as
-    `depends_on_assumptions`.
+    `depends_on_assumptions`. A run that was interrupted lists the claims that are `not_decided`.
     """
 
     selected: list[str]
@@ -491,6 +494,7 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
     upgrade: Upgrade | None = None
     upgrade_skipped: bool = False
     check: Checks | None = None
+    not_decided: list[str] | None = None
 
     @property
     def liveness(self) -> list[ModelChecked]:

@@ -54,7 +54,7 @@ def refutation(
     begins, ends = states[again].relations, states[-1].relations
     new = (sort.name for sort, used in used_symbols(model).items() if begins[used] != ends[used])
     endless = replace(
-        endless, since=first, again=again, values=values, raised=(*endless.raised, *new)
+        endless, since=first, again=again, values=values, row=row, raised=(*endless.raised, *new)
     )
     trace = replace(trace, parameters=scope.parameters)
     return Reachable(claim.name, trace, instance.describe(sizes), endless)
