@@ -73,6 +73,16 @@ def spend(work: float) -> None:
         own.pause()
 
 
+ACTIVITY: Final[ContextVar[Callable[[str], None] | None]] = ContextVar("activity", default=None)
+"""Where `working_on` reports."""
+
+
+def working_on(text: str) -> None:
+    """Say how far a long search has come, for a progress bar."""
+    if (report := ACTIVITY.get()) is not None:
+        report(text)
+
+
 class Deadline:
     """A point in time to stop at; `seconds` None is never."""
 

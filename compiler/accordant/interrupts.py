@@ -12,7 +12,7 @@ import signal
 import sys
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from types import FrameType
 from typing import Final
 
@@ -31,7 +31,32 @@ def end_now(message: str, code: int) -> None:
     os._exit(code)
 
 
+_last_words: list[Callable[[], None]] = []
+_speaking: Final = threading.Lock()
+
+
+@contextmanager
+def on_interrupt(report: Callable[[], None]) -> Iterator[None]:
+    """Call `report` once if the body is interrupted: from another thread, if the body is stuck."""
+    _last_words.append(report)
+    try:
+        yield
+    except KeyboardInterrupt:
+        _speak()
+        raise
+    finally:
+        _last_words.clear()
+
+
+def _speak() -> None:
+    with _speaking:
+        while _last_words:
+            _last_words.pop()()
+
+
 def _end() -> None:
+    with suppress(Exception):  # the process has to end all the same
+        _speak()
     end_now("interrupted", INTERRUPTED)
 
 

@@ -85,7 +85,9 @@ class Parser(argparse.ArgumentParser):
     def error(self, message: str) -> NoReturn:
         """Raise `UsageError`, which `main` reports; argparse would end the process."""
         if match := re.fullmatch(r".*invalid choice: '?(.*?)'? \(choose from (.*)\)", message):
-            message += _meant(match[1], re.findall(r"[\w-]+", match[2]))
+            known = re.findall(r"[\w-]+", match[2])
+            message = message.rpartition(" (choose")[0] if known[12:] else message
+            message += _meant(match[1], known)
         raise UsageError(f"{message}\nrun `{self.prog} --help` for usage")
 
 

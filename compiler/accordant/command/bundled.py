@@ -13,7 +13,8 @@ from pathlib import Path
 from accordant import library
 from accordant.errors import UsageError
 
-_TITLE = re.compile(r'^protocol \w+\s+"""(.*?)(?:\.?"""|\.?$|\. )', re.MULTILINE)
+_TITLE = re.compile(r'(?ms)^protocol \w+\s+"""(.*?)(?:\.?"""|\.?\n\n|(?<!\b[A-Z])\.\s)')
+"""The first sentence of a protocol's docstring. An initial does not end it."""
 
 
 def run_library(options: argparse.Namespace) -> int:
@@ -22,9 +23,11 @@ def run_library(options: argparse.Namespace) -> int:
         for name in options.copy:
             _copy(name, options.to)
         return 0
-    for path in sorted((library.ROOT / "specs").glob("*.accord")):
+    paths = sorted((library.ROOT / "specs").glob("*.accord"))
+    width = max(len(path.stem) for path in paths) + 2
+    for path in paths:
         title = _TITLE.search(path.read_text("utf-8"))
-        print(f"{path.stem:<22}{title[1] if title else ''}")
+        print(f"{path.stem:<{width}}{' '.join(title[1].split()) if title else ''}")
     return 0
 
 

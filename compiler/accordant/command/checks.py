@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 from accordant.api.calls import run
 from accordant.api.functions import verify_all
 from accordant.command.arguments import settings_of
+from accordant.command.console import color
 from accordant.command.output import output
 from accordant.errors import UsageError
 from accordant.interrupts import INTERRUPTED, interruptible
@@ -31,6 +32,18 @@ def _run(
     with output(options, command) as shown, interruptible():
         run(pipeline, given, settings_of(kind, options), shown)
     return shown.exit_code
+
+
+def check(options: Namespace) -> int:
+    """Run `accordant check`."""
+    from accordant.diagnostics.render import render
+    from accordant.frontend import compile_file
+
+    for path in options.files:
+        if warnings := compile_file(path).warnings:
+            sys.stderr.write(render(warnings, color=color(sys.stderr)))
+        print(f"{path}: no errors; its claims were not checked", flush=True)
+    return 0
 
 
 def verify(options: Namespace) -> int:
@@ -97,6 +110,8 @@ def simulate(options: Namespace) -> int:
 
     with output(options, "simulate") as shown:
         play, save = _players(getattr(options, "play", ())), getattr(options, "save", True)
+        if "maelstrom" in options:
+            vars(options).setdefault("seeds", 2)  # they run in real time
         chosen = settings_of(settings.SimulateSettings, options, play=play, save=save)
         run(simulate, options.module, chosen, shown)
     return shown.exit_code

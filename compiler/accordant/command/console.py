@@ -3,18 +3,41 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, TextIO
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final, TextIO
+
+from accordant_common.text_files import printable
+
+from accordant.document.status import EXIT_CODES
 
 if TYPE_CHECKING:
-    from rich.progress import Progress
+    from rich.text import Text
+
+_GREEN, _RED, _YELLOW = 32, 31, 33
+_COLOURS: Final = {
+    **{status: {0: _GREEN, 1: _RED}.get(code, _YELLOW) for status, code in EXIT_CODES.items()},
+    "happens": _GREEN,
+    "happen": _GREEN,
+    "does not happen": _RED,
+    **dict.fromkeys(("holds", "not proved", "not checked", "nothing violated"), _YELLOW),
+}
+_VERDICT: Final = rf"(?m)^(| {{4}}\S.{{41}} | {{4}}\S.{{41,}}?  )({'|'.join(_COLOURS)})(?=[:,; ]|$)"
+"""A verdict begins a line, or is in the second column of a list of claims."""
 
 
 def color(stream: TextIO) -> bool:
     """Whether to colour what is written to `stream`: a terminal whose user has not said no."""
-    return stream.isatty() and "NO_COLOR" not in os.environ
+    return stream.isatty() and "NO_COLOR" not in os.environ and os.environ.get("TERM") != "dumb"
+
+
+def with_colours(report: str) -> str:
+    """Return lines of a report with their verdicts in colour."""
+    return re.sub(_VERDICT, lambda m: f"{m[1]}\x1b[1;{_COLOURS[m[2]]}m{m[2]}\x1b[0m", report)
 
 
 class Silent:
@@ -29,22 +52,44 @@ class Silent:
 
 
 class Bar(Silent):
-    """A progress bar on standard error. It makes room for what is written meanwhile."""
+    """A line of progress on standard error. It makes room for what is written meanwhile."""
 
-    def __init__(self, progress: Progress, title: str) -> None:
-        self._progress = progress
-        self._task = progress.add_task(title, total=None, text="")
+    def __init__(self, title: str) -> None:
+        # Imported here: a command whose output is piped shows no bar and need not load it.
+        from rich.console import Console
+        from rich.live import Live
+
+        self._title, self._start = title, time.monotonic()
+        self._state: tuple[int, int | None, str] = 0, None, ""
+        # The result goes to standard output all the same, which may be a file.
+        self.live = Live(
+            console=Console(stderr=True),
+            get_renderable=self._line,
+            transient=True,
+            redirect_stdout=False,
+        )
 
     def __call__(self, done: int, total: int | None, text: str, title: str | None = None) -> None:
         """Show how much is done, of how much, and a word on what is being done."""
-        self._progress.update(self._task, completed=done, total=total, text=text, description=title)
+        self._title, self._state = title or self._title, (done, total, text)
+
+    def _line(self) -> Text:
+        from rich.text import Text
+
+        (done, total, text), seconds = self._state, int(time.monotonic() - self._start)
+        count = f"{done:,} " if done and total is None else ""
+        if total is not None and total > 1:  # a phase with one part has nothing to count
+            count = f"{'━' * (12 * min(done, total) // total):─<12} {done:,}/{total:,} "
+        clock = f" {timedelta(seconds=seconds)} ", "yellow"
+        parts = self._title, clock, (count, "green"), printable(text)
+        return Text.assemble(*parts, no_wrap=True, overflow="ellipsis")
 
     def write(self, text: str, stream: TextIO | None = None) -> None:
         """Write a part of the result, to standard output by default."""
         if text:
-            self._progress.stop()
+            self.live.stop()
             super().write(text, stream)
-            self._progress.start()
+            self.live.start()
 
 
 @contextmanager
@@ -53,18 +98,5 @@ def progress(title: str, *, enabled: bool = True) -> Iterator[Silent]:
     if not enabled or not sys.stderr.isatty():
         yield Silent()
         return
-    # Imported here: a command whose output is piped shows no bar and need not load it.
-    from rich.console import Console
-    from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
-
-    columns = (
-        TextColumn("{task.description}"),
-        BarColumn(),
-        MofNCompleteColumn(),
-        TimeElapsedColumn(),
-        TextColumn("{task.fields[text]}"),
-    )
-    console = Console(stderr=True)
-    # The result goes to standard output all the same, which may be a file.
-    with Progress(*columns, console=console, transient=True, redirect_stdout=False) as bar:
-        yield Bar(bar, title)
+    with (bar := Bar(title)).live:
+        yield bar

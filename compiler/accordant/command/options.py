@@ -10,7 +10,8 @@ import argparse
 from collections.abc import Callable
 from importlib import import_module
 from pathlib import Path
-from typing import Any
+from textwrap import fill
+from typing import Any, NoReturn
 
 from accordant_runtime.node_command.options import DESCRIPTION, add_options
 
@@ -22,7 +23,41 @@ from accordant.command.cluster_options import (
     override_options,
 )
 from accordant.command.members_options import add_members
+from accordant.errors import UsageError
 from accordant.options import settings
+
+_GROUPS = {
+    "start here": "init check verify simulate build",
+    "learn": "guide explain library example",
+    "explore and prove": "explore step infer show export check-proof validate",
+    "run": "cluster node members certs",
+    "test real systems": "torture check-trace check-history check-adapter",
+}
+"""The commands in the order of the help. The others are listed as tools."""
+
+
+class _Overview(Parser):
+    """The parser of the whole command line, whose help lists the commands in groups."""
+
+    def format_help(self) -> str:
+        """Return the help."""
+        (commands,) = (a for a in self._actions if isinstance(a, argparse._SubParsersAction))
+        helps = {one.dest: one.help for one in commands._get_subactions()}
+        lines = ["usage: accordant COMMAND …", "", fill(self.description or "", 100)]
+        for title, names in (*_GROUPS.items(), ("tools", " ".join(helps))):
+            lines += ["", f"{title}:"]
+            lines += (f"  {n:<15}{helps.pop(n)}" for n in names.split() if n in helps)
+        lines += [
+            "",
+            "`accordant COMMAND --help` lists a command's options; `--version` prints the version.",
+        ]
+        return "\n".join(lines) + "\n"
+
+    def error(self, message: str) -> NoReturn:
+        """Raise `UsageError`. Without a command, its message is the help."""
+        if message.endswith("required: COMMAND"):
+            raise UsageError(f"{message}\n{self.format_help().rstrip()}")
+        super().error(message)
 
 
 def lazily(module: str, function: str = "run") -> Callable[[argparse.Namespace], int]:
@@ -37,7 +72,7 @@ def lazily(module: str, function: str = "run") -> Callable[[argparse.Namespace],
 
 def command_line() -> argparse.ArgumentParser:
     """Return the parser of the whole command line."""
-    parser = Parser(
+    parser = _Overview(
         prog="accordant",
         description=(
             "A compiler for distributed protocols: SMT proofs with inductive invariants, "
@@ -76,6 +111,13 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         parser.set_defaults(run=lazily("checks", name.replace("-", "_")))
         return parser
 
+    check = commands.add_parser(
+        "check",
+        help="compile specs and report their errors, without verifying them",
+        description="Parse and type-check specs. Exit code 0: no errors; 2: invalid input.",
+    )
+    check.add_argument("files", nargs="+", type=library.spec, metavar="SPEC")
+    check.set_defaults(run=lazily("checks", "check"))
     add(
         "verify",
         help="prove safety with an SMT solver and inductive invariants; model check liveness",
@@ -145,7 +187,7 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
     ).add_argument("files", nargs="+", type=library.module, metavar="MODULE")
     add(
         "simulate",
-        help="run a generated module in the deterministic simulator, with fault injection",
+        help="run a spec or its module in the deterministic simulator, with fault injection",
         description=(
             "Simulate a cluster of generated code with many random seeds. The spec's properties "
             "are evaluated, and every step is checked for conformance to the model. Exit code 0: "
@@ -154,7 +196,7 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         ),
         kinds=[settings.SimulateSettings],
         html=True,
-    ).add_argument("module", type=library.module, metavar="MODULE")
+    ).add_argument("module", type=library.module, metavar="MODULE", help="a module, or a spec")
     add(
         "check-trace",
         help="trace validation: check a recorded run against the model",

@@ -12,7 +12,7 @@ from itertools import takewhile
 from typing import Any
 
 from accordant.api.results import Progress, Result, outcomes_of, part_of
-from accordant.command.console import Silent, color, progress
+from accordant.command.console import Silent, color, progress, with_colours
 from accordant.deadline import OutOfTime
 from accordant.diagnostics import SpecError
 from accordant.document.status import EXIT_CODES, UNFINISHED
@@ -46,7 +46,8 @@ class Output:
             before = "" if self.unfinished is None else self.unfinished.text
             printed = _shared_lines(before, result.text)
             gap = self._command == "verify" and self.results and self.unfinished is None
-            self._bar.write(("\n" if gap else "") + result.text[printed:])
+            text = ("\n" if gap else "") + result.text[printed:]
+            self._bar.write(with_colours(text) if color(sys.stdout) else text)
         if result.status == UNFINISHED:
             self.unfinished = result
             self._page.show(partial(part_of, result))

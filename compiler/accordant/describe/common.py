@@ -86,9 +86,12 @@ def on_demand(model: Model | None, path: str | None = None) -> list[doc.Finding]
 
     def note(name: str, span: Span) -> doc.Finding:
         advice = "run again with --on-demand"
-        if path is not None:
-            advice = f"run `{command('verify', path, '--only', name)}`"
-            advice += ", or `simulate --on-demand` if that is undecided"
+        if path is not None and model is not None:
+            check = command("verify", path, "--only", name)
+            advice = f"run `{check}` to check its proof"
+            if name not in model.proved_on_demand:  # large instances often exceed the limits
+                advice = f"run `{command('simulate', path, '--on-demand')}` to test it, "
+                advice += f"or try `{check}`, which may end undecided"
         message = f"{name} is `on demand`, and was not checked; {advice}"
         return doc.Finding("note", "on_demand", name, message, place(span), False)
 

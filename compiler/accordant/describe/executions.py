@@ -43,8 +43,8 @@ from accordant.model.system import (
 )
 from accordant.model.term import Var, symbols_of
 from accordant.report.text.calls import call_arrow, call_node, call_text
-from accordant.report.text.sequence_diagram import Event, diagram
-from accordant.verdict import Counterexample, Reachable, Step, Trace
+from accordant.report.text.sequence_diagram import Event, diagram, lasso_marks
+from accordant.verdict import Counterexample, Endless, Reachable, Step, Trace
 
 Data: TypeAlias = "bool | int | str | list[Data] | dict[str, Data] | None"
 
@@ -396,7 +396,13 @@ def trace_diagram(model: Model, trace: Trace, width: int = 100) -> str:
     return _diagram(model, trace, shown_steps(model, trace), width)
 
 
-def _diagram(model: Model, trace: Trace, steps: Sequence[Shown], width: int = 100) -> str:
+def _diagram(
+    model: Model,
+    trace: Trace,
+    steps: Sequence[Shown],
+    width: int = 100,
+    endless: Endless | None = None,
+) -> str:
     naming, events = Naming.of(model, trace.states[0], trace.named), []
     for step in steps:
         text, crash = step.text, isinstance(trace.steps[step.steps[0]].action.trigger, Crashed)
@@ -413,7 +419,11 @@ def _diagram(model: Model, trace: Trace, steps: Sequence[Shown], width: int = 10
         for node in trace.states[0].carriers[role.sort]
     ]
     nodes += model.enums.get(REAL_TIME, ())
-    return diagram([node for node in nodes if node in taking_part], events, width)
+    marks: dict[int, list[str]] = {}
+    if endless is not None:
+        since, again = (shown_before(_numbers(steps), n) for n in (endless.since, endless.again))
+        marks = lasso_marks(since, again, len(steps), endless.stable)
+    return diagram([node for node in nodes if node in taking_part], events, width, marks)
 
 
 def _counts_events(model: Model) -> bool:
@@ -450,6 +460,7 @@ def trace_data(model: Model, trace: Trace, found: Reachable | None = None) -> Da
         at = common.place(action.span) if action.handler.startswith("on_") else None
         at = at if one.call is None else one.call.place
         steps.append(data | {"changed": changed, "place": to_builtins(at)})
+    drawn = _diagram(model, trace, shown, endless=endless)
     return {
         "elements": _elements(painter, trace.states[0]),
         "parameters": dict(trace.parameters),
@@ -457,7 +468,7 @@ def trace_data(model: Model, trace: Trace, found: Reachable | None = None) -> Da
         "initial": _initial(painter, trace.states),
         "steps": steps,
         "final": _state(painter, trace.states[-1]),
-        "text": f"{_listing(model, trace, shown, stable)}\n\n{_diagram(model, trace, shown)}",
+        "text": f"{_listing(model, trace, shown, stable)}\n\n{drawn}",
     }
 
 

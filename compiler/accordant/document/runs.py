@@ -221,7 +221,7 @@ class RealTime(Record, frozen=True):
     """The runs of `--maelstrom`: their requests, and all `messages`, of which some were `lost`.
 
     The command `rerun` repeats the requests and partitions of a violation, but not what is
-    `not_replayable`.
+    `not_replayable`. A run that does not pass has the end of each node's `stderr`.
     """
 
     updates: int
@@ -230,6 +230,8 @@ class RealTime(Record, frozen=True):
     lost: int
     not_replayable: list[str]
     rerun: str | None
+    stderr: dict[str, str] = {}
+    saved_stderr: str | None = None
 
 
 class ModelBasedTest(Run, frozen=True, kw_only=True, tag="play"):

@@ -188,6 +188,7 @@ def lower(protocol: checked.Protocol) -> Model:
             if p.kind == "eventually" and not p.on_demand
         ),
         on_demand=tuple((p.name, p.span) for p in protocol.properties if p.on_demand),
+        proved_on_demand=tuple(p.name for p in protocol.properties if p.on_demand and p.proof),
         scenarios=tuple(lower_scenario(storage, actions, s) for s in protocol.scenarios),
         byzantine=tuple(lower_faults(byzantine) for byzantine in protocol.byzantine),
         timers=tuple(timer for role in protocol.roles for timer in _Timers(storage, role).all),

@@ -557,6 +557,7 @@ class Model(Struct, frozen=True):
     clocks: ClockLayout | None = None
     linearizabilities: tuple[Linearizability, ...] = ()
     on_demand: tuple[tuple[str, Span], ...] = ()  # the claims that are left out
+    proved_on_demand: tuple[str, ...] = ()  # those of them that have a written proof
     imports: Imports = Imports()
     questions: tuple[tuple[str, Span], ...] = ()  # the declarations of `ask`, and the `draws`
     services: tuple[str, ...] = ()  # among the roles

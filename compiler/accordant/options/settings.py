@@ -142,7 +142,9 @@ class VerifySettings(ProofSettings):
         FLAG, "prove without the cache, and report where the solver spends its time", False
     )
     details: bool = option(
-        FLAG, "if the proof fails, print all verdicts and whole states, not a summary", False
+        FLAG,
+        "print all verdicts, instances and counterexamples, with whole states and diagrams",
+        False,
     )
     save_executions: Path | None = _save_executions()
     itf: Path | None = _itf()
@@ -251,7 +253,7 @@ class SimulateSettings(Settings):
         "the values of constants: a TOML table for each role or node, and `[constants]` for shared "
         "ones (default: random for each seed)",
     )
-    seeds: int = option(COUNT, "number of seeds to run", 100)
+    seeds: int = option(COUNT, "number of seeds to run; with `--maelstrom` the default is 2", 100)
     steps: int = option(COUNT, "handler steps per seed", 200)
     first_seed: int = option(INTEGER, "the first seed", 0)
     check: Literal["every", "end", "off"] = option(

@@ -188,6 +188,7 @@ def verify_with_found(
     seconds: float,
     on_verdict: Callable[[Result], None] = lambda result: None,
     announce: Callable[[str], None] = lambda text: None,
+    reached: Tell = lambda result: None,
 ) -> Report:
     """Verify a spec; where its own invariants do not suffice, with those that are found.
 
@@ -195,7 +196,8 @@ def verify_with_found(
     a quick look for one first. For what is neither proved nor refuted then, invariants are looked
     for, so many `seconds` at most, and executions beside that, as long as the options say. What is
     found first ends the other search. Inference that gives up early starts again with another seed.
-    `announce` is called when inference has ended, and the other search goes on.
+    `announce` is called when inference has ended, and the other search goes on. `reached` gets the
+    verdicts that are held back from `on_verdict`, since inference may add to them.
     """
     if one.model.linearizabilities and options.objects:
 
@@ -203,14 +205,14 @@ def verify_with_found(
             model: Model, inner: VerifyOptions, progress: Progress, on_verdict: Tell
         ) -> Report:
             return verify_with_found(
-                replace(one, model=model), inner, progress, seconds, on_verdict, announce
+                replace(one, model=model), inner, progress, seconds, on_verdict, announce, reached
             )
 
         return with_objects(one.model, options, progress, on_verdict, rest)
     start, options = time.monotonic(), replace(options, advisor=_advice)
 
     def work(progress: Progress, on_verdict: Callable[[Result], None]) -> Report:
-        return _verify_with_found(one, options, progress, seconds, on_verdict, announce)
+        return _verify_with_found(one, options, progress, seconds, on_verdict, announce, reached)
 
     report = report_in_time(one.model, options.timeout, options.only, progress, on_verdict, work)
     return structs.replace(report, seconds=time.monotonic() - start)
@@ -231,6 +233,7 @@ def _verify_with_found(
     seconds: float,
     on_verdict: Callable[[Result], None],
     announce: Callable[[str], None],
+    reached: Tell,
 ) -> Report:
     wanted = sum(p.kind == "safety" for p in one.model.properties)
     claimed = wanted or any(action.assertions for action in one.model.actions)
@@ -240,17 +243,17 @@ def _verify_with_found(
     if seconds >= _LEAST:
         quick = replace(options, claim_search_seconds=max(_LEAST, _FIRST_SEARCH / max(1, wanted)))
         if known := remembered(one, options.cache):
-            report = _verify_with(one, known, quick, progress)
+            report = _verify_with(one, known, quick, progress, reached)
             if _is_proved(report):
                 return _report_rest(report, on_verdict)
-    waiting = _Waiting(on_verdict)
+    waiting = _Waiting(on_verdict, reached)
     report = verify(one.model, quick, progress, waiting)
     is_hurried = quick.before_inference and all(r.status != "refuted" for r in report.properties)
     facts = missing_facts_of(one, (), report, options)
     if facts and seconds >= _LEAST:
         complete = _verify_with(one, facts, replace(options, search=False), progress)
         if _is_proved(complete):
-            complete = _verify_with(one, facts, options, progress)
+            complete = _verify_with(one, facts, options, progress, reached)
         if _is_proved(complete):
             keep(one.model, facts, options.cache)
             return _report_rest(complete, on_verdict, waiting.reported)
@@ -277,7 +280,7 @@ def _verify_with_found(
                 found = _attempts(one, options, search, progress, left, open_, simplify)
                 found = found and compiling(one, found)
                 if found is not None and (found.complete or open_ <= {*found.proved}):
-                    complete = _verify_with(one, found.invariants, quick, progress)
+                    complete = _verify_with(one, found.invariants, quick, progress, reached)
                     if _is_proved(complete):
                         keep(one.model, found.invariants, options.cache)
                         return _report_rest(complete, on_verdict, waiting.reported)
@@ -581,15 +584,17 @@ def _until_found(search: Beside, progress: Progress) -> Progress:
 class _Waiting:
     """Reports verdicts until one comes that invariants may still change."""
 
-    def __init__(self, on_verdict: Callable[[Result], None]) -> None:
-        self._on_verdict = on_verdict
+    def __init__(self, on_verdict: Tell, reached: Tell) -> None:
+        self._on_verdict, self._reached = on_verdict, reached
         self._waits = False
         self.reported: set[object] = set()
 
     def __call__(self, result: Result) -> None:
         # With inferred invariants more is said of a safety property that is proved already.
         self._waits |= isinstance(result, PropertyResult)
-        if not self._waits:
+        if self._waits:
+            self._reached(result)
+        else:
             self._on_verdict(result)
             self.reported.add(_name(result))
 
@@ -625,10 +630,14 @@ def _find(
 
 
 def _verify_with(
-    one: Compiled, invariants: Sequence[Declaration], options: VerifyOptions, progress: Progress
+    one: Compiled,
+    invariants: Sequence[Declaration],
+    options: VerifyOptions,
+    progress: Progress,
+    reached: Tell = lambda result: None,
 ) -> Report:
     """Verify a spec with some invariants more, like any other."""
-    report = verify(extended(one, invariants).model, options, progress)
+    report = verify(extended(one, invariants).model, options, progress, reached)
     names = tuple(declaration.name for declaration in claims(invariants))
     number = sum(property_.name in names for property_ in report.model.properties)
     there = {property_.name for property_ in report.model.properties}

@@ -41,6 +41,8 @@ _POLL: Final = 0.004
 _MESSAGES: Final = re.compile(rb'\A\{"time": [\d.]+, "lost": ')
 """How every saved log of messages begins."""
 
+_STDERR: Final = re.compile(rb"\A==> standard error of ")
+
 _NOT_REPLAYABLE: Final = (
     "when the programs' timers fire",
     "their threads and random choices",
@@ -77,6 +79,9 @@ def maelstrom(path: Path, settings: SimulateSettings, call: Call) -> runs.ModelB
     undecided = {f"seed {seed}": last.undecided} if last.undecided else {}
     status = "violation" if violation else "unknown" if undecided else "no violation"
     saved = _save(last, settings.save, call) if violation else None
+    stderr = last.network.stderr() if violation or undecided else {}
+    detail = "" if violation is None else violation.detail  # it quotes a node that has died
+    ends = {n: text[-4000:] for n, text in stderr.items() if not detail.startswith(f"{n} ")}
     document = runs.ModelBasedTest(
         **header(path, one.protocol.name, status),
         verdict=status,
@@ -112,6 +117,8 @@ def maelstrom(path: Path, settings: SimulateSettings, call: Call) -> runs.ModelB
             totals.lost,
             list(_NOT_REPLAYABLE),
             _command(path, programs, settings, seed) if violation else None,
+            ends,
+            _save_stderr(stderr, saved, call),
         ),
     )
     steps = partial(maelstrom_execution, last, one.protocol.roles[0].type.name, workload.nodes)
@@ -202,8 +209,21 @@ def _save(run: Run, save: bool | Path, call: Call) -> Path | None:
         return None
     file = schedule_path(Path(f"violation-{run.seed}.jsonl"), _MESSAGES) if save is True else save
     entries = ({"time": round(at, 3), "lost": lost, **sent} for at, sent, lost in run.network.log)
+    return _write(file, "".join(f"{json.dumps(entry)}\n" for entry in entries), call)
+
+
+def _save_stderr(stderr: Mapping[str, str], messages: Path | None, call: Call) -> str | None:
+    """Write the nodes' standard error beside the file of messages. Return the file, if any."""
+    if not stderr or messages is None or not messages.is_file():
+        return None
+    file = schedule_path(messages.with_suffix(".stderr.txt"), _STDERR)
+    text = "".join(f"==> standard error of {node} <==\n{log}\n" for node, log in stderr.items())
+    return str(file) if _write(file, text, call) else None
+
+
+def _write(file: Path, text: str, call: Call) -> Path | None:
     try:
-        file.write_text("".join(f"{json.dumps(entry)}\n" for entry in entries), "utf-8")
+        file.write_text(text, "utf-8")
     except OSError as error:  # the result is still worth having
         call.warn(f"accordant: cannot write {file}: {error.strerror}\n")
         return None

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
@@ -31,13 +33,20 @@ def load(module: PathLike | ModuleType) -> Any:
 
 def module_of(protocol: checked.Protocol) -> Module:
     """Emit the protocol and load it; nothing is left on disk."""
+    with emitted(protocol) as path:
+        return load_file(path)
+
+
+@contextmanager
+def emitted(protocol: checked.Protocol) -> Iterator[Path]:
+    """Yield a temporary file with the protocol's module, which is marked as not proved."""
     from accordant.emit import emit
 
     text = emit(protocol, spec_path=Path(protocol.source.path).name, proved=False)
     with tempfile.TemporaryDirectory() as directory:
         path = Path(directory) / "module.py"
-        path.write_text(text)
-        return load_file(path)
+        path.write_text(text, "utf-8")
+        yield path
 
 
 def refuse_services(model: Model, command: str, fresh: bool = False) -> None:

@@ -3,21 +3,21 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
 from accordant.cache import Cache, default_directory
-from accordant.deadline import OutOfTime, budget, limited
+from accordant.deadline import ACTIVITY, OutOfTime, budget, limited
 from accordant.frontend import Compiled
 from accordant.interrupts import interruptible
 from accordant.model.claims import selects_all
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, processes
-from accordant.pipeline.claims import VerifyOptions, names_of
+from accordant.pipeline.claims import Progress, VerifyOptions, names_of
 from accordant.pipeline.delays import with_delays
 from accordant.pipeline.lemmas import INFER_SECONDS, verify_with_found
 from accordant.pipeline.sizes import checked_sizes
@@ -37,17 +37,23 @@ def prove(
     pool: WorkerPool | None,
     call: Call,
     on_verdict: Callable[[Result], None] = lambda result: None,
+    reached: Callable[[Result], None] = lambda result: None,
     *,
     search: bool = True,
 ) -> Report:
-    """Verify one spec. Without `search`, no counterexamples are looked for."""
+    """Verify one spec. Without `search`, no counterexamples are looked for.
+
+    `reached` also gets the verdicts that `on_verdict` has to wait for.
+    """
     only = tuple(name for name in settings.only if name in names_of(one.model))
     options = options_of(settings, pool, only, search)
     options = dataclasses.replace(options, sizes=checked_sizes(one.model, settings))
     with interruptible(give_up=None):
-        with budget(settings.timeout) as deadline:
+        with budget(settings.timeout) as deadline, _progress(call) as advance:
             seconds = infer_seconds(settings, settings.timeout)
-            report = verify_with_found(one, options, call.advance, seconds, on_verdict, call.warn)
+            report = verify_with_found(
+                one, options, advance, seconds, on_verdict, call.warn, reached
+            )
             if not options.only or report.rests_on:
                 call.advance(1, 1, "checking the delays against the assumptions")
                 report = with_delays(report, one, options.cache)
@@ -59,6 +65,23 @@ def prove(
             note = "Invariants are not inferred with --only; verify the whole spec to infer them."
             report = replace(report, inferred=replace(report.inferred, notes=(note,)))
         return _with_more(report, settings, partial(call.advance, 0, 1))
+
+
+@contextmanager
+def _progress(call: Call) -> Iterator[Progress]:
+    """Yield a callback for phases. What a search is `working_on` is added to the latest phase."""
+    phase = ""
+
+    def advance(done: int, total: int, text: str) -> None:
+        nonlocal phase
+        phase = text
+        call.advance(done, total, text)
+
+    token = ACTIVITY.set(lambda text: call.advance(0, 1, f"{phase}: {text}"))
+    try:
+        yield advance
+    finally:
+        ACTIVITY.reset(token)
 
 
 def options_of(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from functools import partial
 from itertools import islice
 from pathlib import Path
@@ -18,6 +18,7 @@ from accordant_runtime.schedule import Schedule
 from accordant_runtime.simulation.faults import PRESETS
 from accordant_runtime.simulation.mixed import mixture_of
 
+from accordant import library
 from accordant.conformance import CheckingError
 from accordant.conformance.coverage import unfired
 from accordant.deadline import Deadline, OutOfTime, limited, time_left
@@ -30,8 +31,9 @@ from accordant.frontend import Compiled, compile_file, compile_spec_of, demandin
 from accordant.model.system import Model
 from accordant.options.kinds import path_of, sizes_of
 from accordant.options.settings import Mode, SimulateSettings
-from accordant.pipeline.calls import Call, Extras, processes, worker_pool
+from accordant.pipeline.calls import Call, Extras, Warnings, processes, worker_pool
 from accordant.pipeline.constants import constants_of
+from accordant.pipeline.modules import emitted
 from accordant.pipeline.replay import run_schedule, save_schedule
 from accordant.pipeline.timing import has_other_timing
 from accordant.report.html.document import Execution
@@ -60,10 +62,13 @@ _CHOOSING = 10.0
 
 
 def simulate(given: Path, settings: SimulateSettings, call: Call) -> runs.Run:
-    """Run a generated module under faults, and check every step against the spec's model."""
-    work = partial(_maelstrom if settings.maelstrom else _simulate, locate(given), settings, call)
+    """Run a generated module, or that of a spec, under faults; check every step by the model."""
+    path = library.spec(str(locate(given)))
     try:
-        return work() if settings.timeout is None else limited(settings.timeout, work)
+        with ExitStack() as files:
+            run = _maelstrom if settings.maelstrom else partial(_simulate, files=files)
+            work = partial(run, path, settings, call)
+            return work() if settings.timeout is None else limited(settings.timeout, work)
     except CheckingError as error:
         advice = "" if settings.play else ", or run without checks with --check off"
         raise UsageError(f"{error}{advice}") from None
@@ -77,7 +82,7 @@ def _maelstrom(path: Path, settings: SimulateSettings, call: Call) -> runs.Run:
     return maelstrom(path, settings, call)
 
 
-def _simulate(path: Path, settings: SimulateSettings, call: Call) -> runs.Run:
+def _simulate(path: Path, settings: SimulateSettings, call: Call, files: ExitStack) -> runs.Run:
     check, replay, test = settings.check, settings.replay, None
     if not (replay is None or isinstance(replay, Schedule)):
         replay = path_of("replay", replay)
@@ -88,11 +93,15 @@ def _simulate(path: Path, settings: SimulateSettings, call: Call) -> runs.Run:
         one = None if check == "off" else mixed.composed
         call.begin(code.PROTOCOL)
     else:
-        code, file, named = load(path), path, str(path)
-        call.begin(code.PROTOCOL)
+        given = compile_file(path) if path.suffix == ".accord" else None
+        if given is not None and settings.spec is not None:
+            raise UsageError(f"--spec names the spec of a module, but {path} is a spec")
+        file = path if given is None else files.enter_context(emitted(given.protocol))
+        code, named = load(file), str(path)
+        call.begin(code.PROTOCOL, Warnings.of(() if given is None else given.warnings))
         if check != "off":
             advice = "restore the spec" if settings.play else "run without checks with --check off"
-            one = compile_spec_of(code, path, settings.spec, advice)
+            one = given or compile_spec_of(code, path, settings.spec, advice)
             if settings.on_demand or replay is not None:
                 one = demanding(one, dict(one.model.on_demand))
     if settings.play is not None:
@@ -120,7 +129,7 @@ def _simulate(path: Path, settings: SimulateSettings, call: Call) -> runs.Run:
         invariants=not settings.safety_only,
     )
     stale = {}
-    if one is not None and plan.liveness(code) and has_other_timing(path, one):
+    if one and path.suffix != ".accord" and plan.liveness(code) and has_other_timing(path, one):
         stale["liveness"] = f"the timers of {path} are not those of its spec; build it again"
         call.warn(f"warning: {stale['liveness']}")
     if test is not None:

@@ -77,13 +77,14 @@ def _undecided(model: Model, known: Sequence[Result], only: Sequence[str]) -> It
         *(EventualityResult(claim, late) for claim in model.eventualities),
         *(ScenarioResult(scenario, late) for scenario in model.scenarios),
     ]
-    decided = {(type(result), _name(result)) for result in known}
+    decided = {(type(result), name_of(result)) for result in known}
     for result in results:
-        if (type(result), _name(result)) not in decided and (not only or _name(result) in only):
+        if (type(result), name_of(result)) not in decided and (not only or name_of(result) in only):
             yield result
 
 
-def _name(result: Result) -> str:
+def name_of(result: Result) -> str:
+    """Return the name of the claim that a verdict is about."""
     match result:
         case FactResult():
             return result.name

@@ -19,14 +19,25 @@ from accordant.document.proofs import Verification
 from accordant.document.status import UNFINISHED
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_within, demanding
+from accordant.interrupts import on_interrupt
 from accordant.model.claims import names_of
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
 from accordant.pipeline.proof import prove
 from accordant.pipeline.saved_executions import save_executions
 from accordant.pipeline.sizes import sized_for
+from accordant.pipeline.time_limit import name_of
 from accordant.pipeline.upgrade_plan import Plan, plan_of
-from accordant.verdict import NotReached, Reachable, Report, Result, Unknown, report_so_far
+from accordant.verdict import (
+    FactResult,
+    NotReached,
+    PropertyResult,
+    Reachable,
+    Report,
+    Result,
+    Unknown,
+    report_so_far,
+)
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
@@ -59,8 +70,9 @@ def verify(
             call.begin(one.model.name, Warnings.of(() if settings.previous else one.warnings))
             if not settings.only or {*settings.only} & {*names_of(one.model)}:
                 own = sized_for(one.model, settings, models)
-                with budget(settings.timeout):
-                    documents.append(_verify(one, plan, own, pool, call, keep))
+                stream = _Stream(one, own, call)
+                with budget(settings.timeout), on_interrupt(stream.stop):
+                    documents.append(_verify(one, plan, own, pool, call, keep, stream))
     return documents
 
 
@@ -71,9 +83,10 @@ def _verify(
     pool: WorkerPool | None,
     call: Call,
     keep: Keep,
+    stream: _Stream,
 ) -> Verification:
     # Prove; for what remains open, search for counterexamples and infer invariants.
-    stream, upgrade, warnings = _Stream(one, settings, call), None, one.warnings
+    upgrade, warnings = None, one.warnings
     if plan is None:
         report = stream.prove(settings, pool)
         document = verification(report, one.source.path, warnings)
@@ -96,6 +109,7 @@ def _verify(
         document = with_checks(document, one, report, upgrade, settings, call)
 
     extras = Extras(one.source, Warnings.of(warnings), stream.details)
+    stream.ended = True
     call.report(document, extras)
     if _is_settled(report) and (upgrade is None or upgrade.is_settled):
         cached = [replace(o, by="cache") if o.by == "solver" else o for o in document.obligations]
@@ -110,17 +124,32 @@ class _Stream:
     def __init__(self, one: Compiled, settings: VerifySettings, call: Call) -> None:
         self.details = settings.details or settings.profile
         self._one, self._call, self._known = one, call, list[Result]()
+        self._only, self._reached, self.ended = settings.only, list[Result](), False
         empty = verification(report_so_far(one.model, ()), one.source.path)
-        self._document = replace(empty, status=UNFINISHED)
+        self._document = self._empty = replace(empty, status=UNFINISHED)
 
     def prove(self, settings: VerifySettings, pool: WorkerPool | None) -> Report:
-        """Return the report. After an interrupt, show the verdicts that were held back."""
-        try:
-            return prove(self._one, settings, pool, self._call, self._add)
-        except KeyboardInterrupt:
-            if self._known:
-                self._call.report(self._document, Extras(self._one.source, details=True))
-            raise
+        """Return the report."""
+        return prove(self._one, settings, pool, self._call, self._add, self._reached.append)
+
+    def stop(self) -> None:
+        """Report all verdicts that were reached before an interrupt, and the claims without one."""
+        if self.ended:
+            return
+        model, document, decided = self._one.model, self._empty, dict[object, Result]()
+        others = {one.name for one in (*model.actions, *model.linearizabilities)}
+        own = [name for name in names_of(model) if name not in others]
+        for one in (*self._reached, *self._known):  # the former have inferred claims and marks too
+            open_ = isinstance(one, PropertyResult) and one.status == "unknown"
+            if not open_ and (name_of(one) in own or one in self._known):
+                decided[one.kind if isinstance(one, FactResult) else "", name_of(one)] = one
+        results = [*decided.values()]
+        for count in range(len(results)):
+            document = with_verdict(document, model, results[: count + 1])
+        asked = dict.fromkeys((*own, *(claim.name for claim in model.linearizabilities)))
+        left = [n for n in asked if n not in map(name_of, results) and n in (self._only or asked)]
+        extras = Extras(self._one.source, details=self.details)
+        self._call.report(replace(document, not_decided=left), extras)
 
     def _add(self, result: Result) -> None:
         self._known.append(result)

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 
 from msgspec import structs
 
-from accordant.deadline import Deadline, OutOfTime
+from accordant.deadline import Deadline, OutOfTime, working_on
 from accordant.finite.structure import Structure
 from accordant.model.system import Model
 from accordant.modelcheck.agenda import Agenda
@@ -294,6 +294,7 @@ class Sweep:
         visit.deadline, begun = latest, instance.begun
         assert begun is not None
         while True:
+            working_on(f"{visit.progress.all_states:,} states with {scope.describe(self.model)}")
             stop, broken = visit.run(deadline.remaining)
             for claim, trace in broken:
                 narrowed = visit.progress.narrowed

@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
-from accordant.deadline import Deadline, OutOfTime, limited
+from accordant.deadline import Deadline, OutOfTime, limited, working_on
 from accordant.finite.histories import History
 from accordant.finite.structure import Structure
 from accordant.finite.successors import initial_structure, machine
@@ -247,6 +247,7 @@ class _Survey:
         self, model: Model, scope: Scope, count: int, large: bool, last: bool
     ) -> Reachable | _Outcome:
         """Visit an instance unless it is known to be too `large`; else search a part of it."""
+        working_on(f"with {scope.describe(self._model)}")
         begun, missing = begin(model, scope, deadline=self._deadline)
         whole = _Outcome(reason="it includes an instance with too many states")
         if not large:

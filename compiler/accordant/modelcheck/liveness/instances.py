@@ -17,7 +17,7 @@ from typing import TypeAlias
 from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
-from accordant.deadline import Deadline, OutOfTime
+from accordant.deadline import Deadline, OutOfTime, working_on
 from accordant.finite.integers import inputs
 from accordant.finite.links import burst
 from accordant.finite.rigid import all_sets, constants
@@ -241,6 +241,7 @@ class Survey:
     ) -> Explored | Skipped | Reachable | Unknown:
         """Check one instance. `until_open`: stop as soon as it cannot decide the property."""
         model, sizes = self.model, scope.describe(self.model)
+        working_on(f"with {sizes}")
         known = with_sets(model, scope)
         if known is None:
             return Skipped(sizes, f"there are more than {SETS} sets that a message can carry")
@@ -256,6 +257,7 @@ class Survey:
             for _ in instance.stages(
                 limit, 1 if needed else _EVALUATED, self.deadline, self.factor
             ):
+                working_on(f"{count + len(instance.space.marks):,} states with {sizes}")
                 if not isinstance(found := self.check(instance, scope, needed), set):
                     return found
                 lacks |= found

@@ -27,7 +27,7 @@ _HINT: Final = (
 
 
 @dataclass(slots=True)
-class _Block:
+class Block:
     """A label and its items, which fill at most `height` lines. An empty `separator` is a break."""
 
     label: str
@@ -38,43 +38,46 @@ class _Block:
     def lines(self, width: int) -> list[str]:
         """Return the lines. If the items do not fit, the last line counts those left out."""
         room = width - _LABEL
-        lines = self._packed(self.items, room)
+        lines = packed(self.items, room, self.separator)
         for kept in range(min(len(self.items) - 1, self.height * room), 0, -1):
             if len(lines) <= self.height:
                 break
-            lines = self._packed([*self.items[:kept], f"and {len(self.items) - kept} more"], room)
+            more = f"and {len(self.items) - kept} more"
+            lines = packed([*self.items[:kept], more], room, self.separator)
         if len(lines) > self.height:  # one item is too long
             lines = lines[: self.height]
             lines[-1] = f"{lines[-1][: room - 2]} …"
         labels = [self.label, *[""] * len(lines)]
         return [f"  {a:<{_LABEL - 2}}{line}" for a, line in zip(labels, lines, strict=False)]
 
-    def _packed(self, items: Sequence[str], room: int) -> list[str]:
-        lines: list[str] = []
-        separator = self.separator and (";" if any(", " in x for x in items) else self.separator)
-        for number, item in enumerate(items, 1):
-            item += separator * (number < len(items))
-            if lines and self.separator and len(lines[-1]) + len(item) < room:
-                lines[-1] += f" {item}"
-            else:
-                lines += wrap(item, room, break_on_hyphens=False)
-        return lines
+
+def packed(items: Sequence[str], room: int, separator: str = ";") -> list[str]:
+    """Return the items in lines of some width. An empty `separator` is a line break."""
+    lines: list[str] = []
+    separator = separator and (";" if any(", " in x for x in items) else separator)
+    for number, item in enumerate(items, 1):
+        item += separator * (number < len(items))
+        if lines and separator and len(lines[-1]) + len(item) < room:
+            lines[-1] += f" {item}"
+        else:
+            lines += wrap(item, room, break_on_hyphens=False)
+    return lines
 
 
 def failure_lines(
     report: Verification, failure: Failure, width: int = WIDTH, hint: bool = False
 ) -> list[str]:
     """Return the summary. With `hint`, it names the options of `verify` that show the rest."""
-    parts: list[_Block | str] = [*_status(report, failure)]
+    parts: list[Block | str] = [*_status(report, failure)]
     if failure.obligation is not None:
         parts += ["", *_obligation(report, failure, failure.obligation, width)]
     parts += ["", *wrap(f"Next: {failure.advice}", width), f"    {failure.command}"]
     parts += [_HINT] * hint
 
-    def lines(part: _Block | str) -> list[str]:
+    def lines(part: Block | str) -> list[str]:
         return [part] if isinstance(part, str) else part.lines(width)
 
-    blocks = [part for part in parts if isinstance(part, _Block)]
+    blocks = [part for part in parts if isinstance(part, Block)]
     while sum(len(lines(part)) for part in parts) > HEIGHT:
         # The state before the step is what the reader has to judge, so it is shortened last.
         tallest = max(blocks, key=lambda b: len(lines(b)) / (3 if b.label == "before" else 1))
@@ -90,13 +93,13 @@ def addition_lines(failure: Failure | None, margin: str = "") -> Iterator[str]:
         yield from ("", *(margin + line for line in one.text.splitlines()))
 
 
-def _status(report: Verification, failure: Failure) -> Iterator[_Block]:
+def _status(report: Verification, failure: Failure) -> Iterator[Block]:
     nodes = sorted(report.graph, key=_importance)
-    yield _Block("proved", [*_proved(report, nodes)] or ["nothing"], 2, ",")
+    yield Block("proved", [*_proved(report, nodes)] or ["nothing"], 2, ",")
     if lines := sorted({one.place.line for one in report.rests_on}):
-        yield _Block("assuming", [f"line {line}" for line in lines], 1, ",")
-    yield _Block("open", [_open(node) for node in nodes if node.status == "open"], 2, ",")
-    yield _Block("blocked", [node.name for node in nodes if node.status == "blocked"], 2, ",")
+        yield Block("assuming", [f"line {line}" for line in lines], 1, ",")
+    yield Block("open", [_open(node) for node in nodes if node.status == "open"], 2, ",")
+    yield Block("blocked", [node.name for node in nodes if node.status == "blocked"], 2, ",")
     others = [
         *((r.name, r.status) for r in report.linearizabilities if r.status != "proved"),
         *((r.name, "lossless" if r.warning else r.status) for r in report.liveness),
@@ -105,19 +108,19 @@ def _status(report: Verification, failure: Failure) -> Iterator[_Block]:
     words = {"holds": "holds in small instances", "unknown": "is undecided"}
     words["lossless"] = "holds in small instances, unless messages are lost"
     others.sort(key=lambda other: other[1] not in ("unknown", "lossless"))
-    yield _Block("also", [f"{name} {words.get(s, s)}" for name, s in others], 1)
+    yield Block("also", [f"{name} {words.get(s, s)}" for name, s in others], 1)
     if failure.inference:
-        yield _Block("inference", [f"gave up: {failure.inference}"], 2)
+        yield Block("inference", [f"gave up: {failure.inference}"], 2)
     else:
-        yield _Block("inference", report.inference_notes, 2)
-    yield _Block("checked", [*_checked(failure)], 4, "")
+        yield Block("inference", report.inference_notes, 2)
+    yield Block("checked", [*_checked(failure)], 4, "")
     notes = [f.message for f in report.findings if f.undecided or f.severity == "error"]
     notes += (
         f"the marks of {one.name} do not explain an execution"
         for one in report.linearizabilities
         if one.misplaced is not None
     )
-    yield _Block("note", notes, 2)
+    yield Block("note", notes, 2)
 
 
 def _importance(node: Node) -> int:
@@ -173,21 +176,21 @@ def _checked(failure: Failure) -> Iterator[str]:
 
 def _obligation(
     report: Verification, failure: Failure, obligation: Obligation, width: int
-) -> Iterator[_Block | str]:
+) -> Iterator[Block | str]:
     node = next(node for node in report.graph if node.name == obligation.name)
     undecided = obligation.status == "unknown"
     yield from wrap(question(obligation) if undecided else f"{violation(obligation)}:", width)
     if claim := node.text.removeprefix(f"{node.kind} {node.name}:").strip():
-        yield _Block("inferred" if node.line is None else f"line {node.line}", [claim], 5)
+        yield Block("inferred" if node.line is None else f"line {node.line}", [claim], 5)
     if undecided:
-        yield _Block("", [f"not decided: {obligation.reason}"], 2)
+        yield Block("", [f"not decided: {obligation.reason}"], 2)
     if (shown := failure.relevant) is None:
         return
-    yield _Block("where", shown.where, 3)
-    yield _Block("before" if shown.step else "state", shown.before or ["any state"], 12)
+    yield Block("where", shown.where, 3)
+    yield Block("before" if shown.step else "state", shown.before or ["any state"], 12)
     if obligation.action is not None:
         handlers = {a.name: a.place for a in report.actions if ".on_" in a.name}
         place = handlers.get(obligation.action)
-        yield _Block("step", [shown.step + ("" if place is None else f"  (line {place.line})")], 2)
-    yield _Block("after", shown.after, 4)
-    yield _Block("false for", shown.instance, 2, ",")
+        yield Block("step", [shown.step + ("" if place is None else f"  (line {place.line})")], 2)
+    yield Block("after", shown.after, 4)
+    yield Block("false for", shown.instance, 2, ",")

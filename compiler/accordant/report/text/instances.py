@@ -20,6 +20,9 @@ from accordant.report.text.plurals import plural
 
 MONOTONE: Final = "every superset of a quorum is a quorum"
 
+STOP: Final = "full stop of all nodes"
+"""The one step of an upgrade that belongs to no node."""
+
 _PASSING: Final = ("proved", "as expected", "kept")
 
 
@@ -50,6 +53,21 @@ def not_checked(on_demand: list[Finding]) -> str:
     """Return `; 2 liveness claims not checked (on demand)`, or nothing if there are none."""
     count = plural(len(on_demand), "liveness claim")
     return f"; {count} not checked (on demand)" if on_demand else ""
+
+
+def note_texts(on_demand: list[Finding]) -> list[str]:
+    """Return the notes on claims that were not checked. Three or more alike are joined."""
+    groups: dict[str, list[Finding]] = {}
+    for one in on_demand:
+        advice = one.message.partition("; ")[2].replace(f"--only {one.name}`", "--only NAME`")
+        groups.setdefault(advice, []).append(one)
+    texts: list[str] = []
+    for advice, group in groups.items():
+        joined = (
+            f"{listed([o.name for o in group])} are `on demand`, and were not checked; {advice}"
+        )
+        texts += [joined] if group[2:] else (one.message for one in group)
+    return texts
 
 
 def with_lemmas(count: int) -> str:

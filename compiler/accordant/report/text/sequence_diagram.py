@@ -9,7 +9,7 @@ over several lines.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from textwrap import wrap
 from typing import Literal
@@ -28,11 +28,24 @@ class Event:
     sender: str | None = None
 
 
-def diagram(nodes: Sequence[str], events: Sequence[Event], width: int = 100) -> str:
+def lasso_marks(since: int, again: int, steps: int, stable: bool) -> dict[int, list[str]]:
+    """Return the lines that mark a lasso, by the number of steps before them."""
+    marks = {again: ["-- the network is stable from here on"] * stable}
+    marks[again] += ["-- the steps from here on repeat forever"] * (again < steps)
+    marks[since] = ["-- the premise holds here", *marks.get(since, ())]
+    return marks
+
+
+def diagram(
+    nodes: Sequence[str],
+    events: Sequence[Event],
+    width: int = 100,
+    marks: Mapping[int, Sequence[str]] = {},
+) -> str:
     """Return the diagram of `events` between `nodes`, at most `width` columns wide.
 
     With more nodes than fit even closely, as many as fit are drawn and the events of the
-    others stand at the left margin as text.
+    others stand at the left margin as text. `marks` are lines to follow so many events.
     """
     if not nodes:
         return ""
@@ -43,11 +56,12 @@ def diagram(nodes: Sequence[str], events: Sequence[Event], width: int = 100) -> 
     shown = nodes[: max(1, room // spacing + 1)]
     columns = {node: margin + index * spacing for index, node in enumerate(shown)}
     lines = [_put(" " * width, [(column, node) for node, column in columns.items()])]
+    lines += (" " * margin + mark for mark in marks.get(0, ()))
     for number, event in enumerate(events, 1):
         body = _draw(event, columns, width)
         first = f"{number}".rjust(margin - 2)
         lines.append(_put(body[0], [(0, first)]))
-        lines.extend(body[1:])
+        lines += (*body[1:], *(" " * margin + mark for mark in marks.get(number, ())))
     return "\n".join(line.rstrip() for line in lines)
 
 

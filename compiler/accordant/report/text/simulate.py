@@ -6,6 +6,8 @@ import json
 from collections.abc import Iterator, Mapping
 from typing import Final
 
+from accordant_common.text_files import printable
+
 from accordant.document.runs import (
     Distribution,
     Listing,
@@ -15,7 +17,8 @@ from accordant.document.runs import (
     Replay,
     Simulation,
 )
-from accordant.report.text.instances import not_checked
+from accordant.report.text.failure import WIDTH, packed
+from accordant.report.text.instances import not_checked, note_texts
 from accordant.report.text.plurals import plural
 
 _CHECKED: Final = {
@@ -23,6 +26,15 @@ _CHECKED: Final = {
     "end": "every step checked against the model, properties evaluated at the end",
     "off": "nothing (--check off)",
 }
+_FAULTS: Final = {
+    **{kind: f"messages {kind}" for kind in ("delayed", "duplicated", "forged", "lost")},
+    "cut": "messages lost in partitions",
+    "down": "messages to crashed nodes",
+    "torn": "crashes within a step",
+    "jumps": "skips to a timeout",
+}
+"""What reports call the faults whose keys in JSON are not plain."""
+
 _UNDECIDED: Final = "unknown: the stable phase is undecided; raise its `steps` in the schedule"
 
 
@@ -44,7 +56,9 @@ def simulation_lines(run: Simulation) -> Iterator[str]:
         yield f"  versions  {run.versions}"
     yield f"  repeated  {plural(run.repeated, 'seed')} run twice and compared"
     yield f"  outputs   {tally(run.outputs)} (in {plural(run.seeds_with_output, 'seed')})"
-    yield f"  faults    {tally(run.faults)}"
+    faults = sorted(f"{_FAULTS.get(name, name)} {count:,}" for name, count in run.faults.items())
+    for number, line in enumerate(packed(faults or ["none"], WIDTH - 12, ",")):
+        yield f"  {'' if number else 'faults':<10}{line}"
     yield from _liveness(run)
     for one in run.delayed:
         times = "once" if one.times == 1 else f"{one.times:,} times"
@@ -72,9 +86,11 @@ def simulation_lines(run: Simulation) -> Iterator[str]:
 def outcomes(claim: Liveness) -> str:
     """Return what came of the stable phases of a claim."""
     stuck = f", {claim.stuck:,} stuck" * bool(claim.stuck)
+    early = claim.premise_held - claim.recovered - claim.stuck - claim.undecided
+    met = f"{early:,} met the goal before the phase, " * (early > 0)
     return (
         f"{plural(claim.runs, 'stable phase')}, the premise held in {claim.premise_held:,}: "
-        f"{claim.recovered:,} recovered{stuck}, {claim.undecided:,} undecided"
+        f"{met}{claim.recovered:,} recovered{stuck}, {claim.undecided:,} undecided"
     )
 
 
@@ -93,7 +109,7 @@ def _liveness(run: Simulation | Replay | ModelBasedTest) -> Iterator[str]:
         yield from (f"            {line}" for line in recovery(claim))
     if run.liveness and run.status == "no violation":
         yield "            a stable network hides livelocks in which timers always fire together"
-    yield from (f"  note      {one.message}" for one in run.on_demand)
+    yield from (f"  note      {text}" for text in note_texts(run.on_demand))
 
 
 def _unchecked(run: Simulation | ModelBasedTest) -> Iterator[str]:
@@ -168,6 +184,7 @@ def _in_real_time(run: ModelBasedTest, real: RealTime) -> Iterator[str]:
     yield "  unchecked messages between nodes, the spec's properties, crashes and duplicates"
     yield "  real time a seed repeats the requests and partitions, and a failure is not shrunk"
     yield f"            not replayable: {'; '.join(real.not_replayable)}"
+    yield from _standard_error(real)
     yield from (f"unknown: in {origin}, {reason}" for origin, reason in run.unchecked.items())
     if run.violation is not None:
         yield f"violation in {run.violation.origin}: `{run.violation.name}`: {run.violation.detail}"
@@ -175,9 +192,20 @@ def _in_real_time(run: ModelBasedTest, real: RealTime) -> Iterator[str]:
             yield "updates and partitions:"
             yield from (f"  {line}" for line in run.listing.steps)
         yield from [f"all messages: {run.saved}"] if run.saved else ()
+        yield from [f"standard error: {real.saved_stderr}"] if real.saved_stderr else ()
         yield f"to run the seed again: {real.rerun}"
     elif not run.unchecked:
         yield "no violation"
+
+
+def _standard_error(real: RealTime) -> Iterator[str]:
+    """Yield the last lines that the programs wrote; the same lines of several nodes once."""
+    nodes: dict[tuple[str, ...], list[str]] = {}
+    for node, text in real.stderr.items():
+        nodes.setdefault(tuple(text.splitlines()[-8:]), []).append(node)
+    for lines, names in nodes.items():
+        yield f"  stderr    of {', '.join(names)} ends with"
+        yield from (f"    | {printable(line):.200}" for line in lines)
 
 
 def _without_failure(run: ModelBasedTest) -> Iterator[str]:

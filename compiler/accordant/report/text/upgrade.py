@@ -6,23 +6,22 @@ from collections.abc import Iterator
 from typing import Final
 
 from accordant.document.proofs import Upgrade, UpgradeMode, UpgradeStep, Verification
+from accordant.report.text.counterexample import HINT, short_lines
+from accordant.report.text.instances import STOP as STOP
 from accordant.report.text.instances import event_text, limits, under
 
 TITLES: Final = {"stop": "full stop", "rolling": "rolling upgrade", "rollback": "rolling back"}
 """What reports call the modes."""
 
-STOP: Final = "full stop of all nodes"
-"""The one step that belongs to no node."""
-
 _BACK: Final = {"proved": "is safe", "refuted": "is NOT safe", "unknown": "is not proved"}
 
 
-def upgrade_lines(data: Verification, upgrade: Upgrade) -> Iterator[str]:
+def upgrade_lines(data: Verification, upgrade: Upgrade, details: bool = True) -> Iterator[str]:
     """Yield the report; its last line is the verdict."""
-    return (line.rstrip() for line in _lines(data, upgrade))
+    return (line.rstrip() for line in _lines(data, upgrade, details))
 
 
-def _lines(data: Verification, upgrade: Upgrade) -> Iterator[str]:
+def _lines(data: Verification, upgrade: Upgrade, details: bool) -> Iterator[str]:
     yield f"{data.file}: {data.protocol}"
     yield "  versions, each by itself"
     for version in upgrade.versions:
@@ -44,7 +43,8 @@ def _lines(data: Verification, upgrade: Upgrade) -> Iterator[str]:
             yield ""
             name, bound = execution.violates, execution.searched
             yield f"{title}: {name} is violated by this execution ({bound}):"
-            yield from execution.text.splitlines()
+            short = short_lines(execution, data.file, [execution.witness])
+            yield from execution.text.splitlines() if details else (*short, "", HINT)
         elif upgrade.modes[mode].details:
             yield from ("", f"{title} is not proved:")
             yield from (f"  {line}" for line in upgrade.modes[mode].details)

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
-from textwrap import wrap
-from typing import Final
+from itertools import groupby
+from textwrap import shorten, wrap
+from typing import Final, TypeAlias
 
+from accordant.document.common import Execution
 from accordant.document.proofs import (
     Assumption,
     Counterexample,
@@ -19,7 +21,8 @@ from accordant.document.proofs import (
     Verification,
 )
 from accordant.report.text import independent_checks
-from accordant.report.text.failure import addition_lines, failure_lines
+from accordant.report.text.counterexample import HINT, short_lines
+from accordant.report.text.failure import WIDTH, Block, addition_lines, failure_lines
 from accordant.report.text.instances import (
     MONOTONE,
     execution_lines,
@@ -27,6 +30,7 @@ from accordant.report.text.instances import (
     linearizability_text,
     listed,
     note_lines,
+    note_texts,
     seen,
     skipped,
     under,
@@ -58,26 +62,43 @@ _RESEND: Final = (
 _SHOWN: Final = 3
 """How many failed obligations are shown in full; the others are listed."""
 
+_FOLDED: Final = ("quorums", "invariants", "assertions", "scenarios")
+_LONG: Final = 8
+"""Without details, these sections count the claims that need no attention, if they are longer."""
+
+_Verdict: TypeAlias = Fact | Property | ModelChecked | Scenario
+
 
 def verify_lines(document: Verification, details: bool = False) -> list[str]:
     """Return the report, whose last line is the verdict. Each unfinished one extends the last.
 
     Without `details`, a failed proof gets a summary of one screen in place of the list of verdicts.
-    So that list is held back until a claim is refuted or all properties are proved.
+    So that list is held back until a claim is refuted or all properties are proved. Long lists are
+    folded, and one counterexample is shown, in short.
     """
     lines, upgrade = [f"{document.file}: {document.protocol}"], document.upgrade
     held = not details and not is_refuted(document) and _has_unproved(document)
+    if (open_ := document.not_decided) is not None:
+        lines += (*_verdicts(document, details), *Block("not decided", open_, 4, ",").lines(WIDTH))
+        left = f"; {plural(len(open_), 'claim')} not decided" * bool(open_)
+        last = f"unknown: the check of {document.protocol} was interrupted{left}"
+        return [*lines, *_executions(document, details), "", last]
     if document.status == "unfinished":
-        return lines if held else [*lines, *_verdicts(document)]
+        return lines if held else [*lines, *_verdicts(document, details)]
     if upgrade is not None and not upgrade.declared:
         lines = []
     elif held and document.failure is not None:
         lines += failure_lines(document, document.failure, hint=True)
         lines += (*addition_lines(document.failure), "", _conclusion(document))
     else:
-        lines += (*_verdicts(document), *_rest(document, details), "", _conclusion(document))
+        lines += (
+            *_verdicts(document, details),
+            *_rest(document, details),
+            "",
+            _conclusion(document),
+        )
     if upgrade is not None:
-        lines += (*[""] * upgrade.declared, *upgrade_lines(document, upgrade))
+        lines += (*[""] * upgrade.declared, *upgrade_lines(document, upgrade, details))
     lines += ["The upgrade was not checked."] * document.upgrade_skipped
     if (check := document.check) is not None:
         *lines, last = lines
@@ -97,24 +118,41 @@ def _has_unproved(document: Verification) -> bool:
     return any(claim.name not in proved for claim in document.claims)
 
 
-def _verdicts(document: Verification) -> Iterator[str]:
+def _verdicts(document: Verification, details: bool) -> Iterator[str]:
     """Yield the lines on each verdict, under the heading of its section."""
-    last = ""
-    for one in document.verdicts():
-        match one:
-            case Fact():
-                section, lines = "quorums", _fact(one, document.quorums)
-            case Property():
-                section, lines = _SECTIONS[one.kind], _property(one)
-            case ModelChecked():
-                section = "possible" if one in document.possibilities else "eventually"
-                section = "linearizable" if isinstance(one, Linearizability) else section
-                lines = _model_checked(one)
-            case Scenario():
-                section, lines = "scenarios", _scenario(one)
-        yield from [f"  {section}"] * (section != last)
-        yield from (f"    {line}" for line in lines)
-        last = section
+    entries = (_entry(document, one, details) for one in document.verdicts())
+    sections = [(name, [*group]) for name, group in groupby(entries, lambda entry: entry[0])]
+    growing = document.status == "unfinished" and document.not_decided is None and not details
+    for name, group in sections:
+        folds = name in _FOLDED and not details
+        complete = name != "scenarios" and len(document.properties) >= len(document.claims) > 0
+        if folds and growing and name == sections[-1][0] and not complete:
+            return  # its length is not known yet
+        counts = Counter(words for _, words, _ in group if words and folds and len(group) > _LONG)
+        counts = Counter({words: count for words, count in counts.items() if count > 2})
+        yield f"  {name}"
+        yield from (
+            f"    {line}" for _, words, lines in group if words not in counts for line in lines
+        )
+        for words, count in counts.items():
+            label = f"all {count}" if count == len(group) else f"{count} others"
+            yield f"    {f'{label} (--details lists them)':<42} {words}"
+
+
+def _entry(document: Verification, one: _Verdict, details: bool) -> tuple[str, str, Iterable[str]]:
+    """Return a verdict's section, its words if it may be counted with others, and its lines."""
+    match one:
+        case Fact():
+            return "quorums", "proved" * (one.status == "proved"), _fact(one, document.quorums)
+        case Property():
+            words, plain = _property(one), one.status != "refuted" and not one.fails
+            return _SECTIONS[one.kind], words * plain, [f"{one.name:<42} {words}"]
+        case ModelChecked():
+            section = "possible" if one in document.possibilities else "eventually"
+            section = "linearizable" if isinstance(one, Linearizability) else section
+            return section, "", _model_checked(one, details)
+        case Scenario():
+            return "scenarios", "happen" * (one.status == "happens"), _scenario(one)
 
 
 def _fact(one: Fact, quorums: list[str]) -> Iterator[str]:
@@ -127,15 +165,26 @@ def _fact(one: Fact, quorums: list[str]) -> Iterator[str]:
         yield f"  the threshold is {one.threshold}"
 
 
-def _property(one: Property) -> Iterator[str]:
+def _property(one: Property) -> str:
     words = one.status + under(one.rests_on) + with_lemmas(one.lemmas)
     if one.status == "unknown":
         words = "not proved" if one.fails else "not proved: depends on an unproved claim"
         words += "; no violating execution was found" * (one.checked is not None)
-    yield f"{one.name:<42} {words}"
+    return words
 
 
-def _model_checked(one: ModelChecked) -> Iterator[str]:
+def _instances(one: ModelChecked, details: bool) -> Iterator[str]:
+    """Yield the instances of a verdict. Of many, those that it decides are folded by size."""
+    plain = sorted((i for i in one.instances if not i.lacks), key=lambda i: i.states)
+    small = plain[:-2] if plain[3:] and not details else []
+    yield from (seen(instance) for instance in one.instances if instance not in small)
+    yield from [f"and {len(small)} instances with fewer states"] * bool(small)
+    more = one.skipped[1:] if one.skipped[2:] and not details else []
+    yield from (skipped(instance) for instance in one.skipped if instance not in more)
+    yield from [f"skipped {len(more)} more instances"] * bool(more)
+
+
+def _model_checked(one: ModelChecked, details: bool) -> Iterator[str]:
     if isinstance(one, Linearizability):
         name, words = f"{one.name}: {one.object}", linearizability_text(one) + under(one.rests_on)
         remarks = one.remarks
@@ -144,7 +193,7 @@ def _model_checked(one: ModelChecked) -> Iterator[str]:
         words = one.status if one.reason is None else f"{one.status}: {one.reason}"
         if one.status == "holds":
             words = "holds in these instances; not a proof for every number of nodes"
-        remarks = [*map(seen, one.instances), *map(skipped, one.skipped)]
+        remarks = [*_instances(one, details)]
         if one.proof is not None and one.proof.failure is None:
             words = f"proved ({plural(one.proof.obligations, 'obligation')})"
         elif one.proof is not None and one.status != "refuted":
@@ -191,21 +240,27 @@ def _rest(document: Verification, details: bool) -> Iterator[str]:
     yield f"  {plural(len(document.obligations), 'obligation')}{parts and f': {parts}'}"
     if document.profile is not None:
         yield from profile_lines(document.profile)
-    yield from (f"  {one.severity}: {one.message}" for one in document.findings)
-    yield from _executions(document)
+    if details:
+        yield from (f"  {one.severity}: {one.message}" for one in document.findings)
+    else:
+        yield from _findings(document)
+    yield from (executions := [*_executions(document, details)])
     failed = [(one, one.counterexample) for one in document.obligations if one.counterexample]
     refuted = {one.name for one in document.verdicts() if one.status == "refuted"}
     if is_refuted(document) and document.inference_notes:  # inference may yet exclude the others
         failed = [(one, state) for one, state in failed if one.name in refuted]
     if not details:  # beside an execution, a state that may be unreachable only misleads
         failed = [(one, state) for one, state in failed if one.name not in refuted]
-    for index, (one, state) in enumerate(failed[:_SHOWN]):
+    shown = 0 if HINT in executions and is_refuted(document) else _SHOWN
+    for index, (one, state) in enumerate(failed[:shown]):
         yield from ("", f"{violation(one)}:", *state.text.splitlines())
         if all(one.name != other.name for other, _ in failed[:index]):
             yield from _reachability(document, one, state)
-    if more := failed[_SHOWN:]:
+    if more := [violation(one) for one, _ in failed[shown:]]:
         yield from ("", f"  and {plural(len(more), 'more failed obligation')}:")
-        yield from (f"    {violation(one)}" for one, _ in more)
+        cut = more[_SHOWN:] if more[_SHOWN + 1 :] and not details else []
+        yield from (f"    {line}" for line in more[: len(more) - len(cut)])
+        yield from [f"    and {len(cut)} others"] * bool(cut)
     yield from undecided(document)
     if document.inference_notes:
         yield from ("", *(f"  {line}".rstrip() for line in document.inference_notes))
@@ -214,11 +269,32 @@ def _rest(document: Verification, details: bool) -> Iterator[str]:
         yield from (f"    {document.failure.command}", *addition_lines(document.failure))
 
 
-def _executions(document: Verification) -> Iterator[str]:
+def _findings(document: Verification) -> Iterator[str]:
+    """Yield the errors and notes. Those on actions that one search has not seen are joined."""
+    unseen: dict[str, list[str]] = {}
+    for one in document.findings:
+        subject, verb, bound = one.message.partition(" was never ")
+        if one.kind == "unseen_action" and verb:
+            unseen.setdefault(bound, []).append(subject)
+        elif one.kind != "on_demand":
+            yield f"  {one.severity}: {one.message}"
+    for bound, subjects in unseen.items():
+        bound = shorten(bound, 140, placeholder=" …; `--details` has the rest)")
+        text = f"note: {listed(subjects)} {'were' if subjects[1:] else 'was'} never {bound}"
+        yield from wrap(text, WIDTH, initial_indent="  ", subsequent_indent=" " * 8)
+    yield from (f"  note: {text}" for text in note_texts(document.on_demand))
+
+
+def _executions(document: Verification, details: bool) -> Iterator[str]:
     """Yield each counterexample once, and the execution of a scenario that was selected.
 
-    That of an invariant is shown only if it was selected, or if there is no other.
+    That of an invariant is shown only if it was selected, or if there is no other. Without
+    `details`, that holds for all claims but the first.
     """
+
+    def steps(execution: Execution) -> Iterator[str]:
+        return execution_lines(execution) if details else short_lines(execution, document.file, ())
+
     quiet = {p.name for p in document.properties if p.kind == "invariant"} - {*document.selected}
     groups: list[list[Property | ModelChecked]] = []
     claims: list[Property | ModelChecked] = [*document.properties, *document.linearizabilities]
@@ -228,20 +304,23 @@ def _executions(document: Verification) -> Iterator[str]:
         else:
             groups.append([one])
     shown = [g for g in groups if any(one.name not in quiet for one in g)] or groups[:1]
+    asked = {*document.selected, *(one.name for one in document.properties if one.others)}
+    if not details:
+        shown = [g for g in shown if any(one.name in asked for one in g)] or shown[:1]
     for group in shown:
-        yield from _counterexample(document, group)
+        yield from _counterexample(document, group, details)
     for goal in document.possibilities:
         if (stuck := goal.warning) is not None:
             yield (
                 f"\nwarning: if the messages in flight are lost after this execution, {goal.name} "
                 f"is unreachable ({stuck.searched}):"
             )
-            yield from execution_lines(stuck.execution)
+            yield from steps(stuck.execution)
             yield from ("", _RESEND)
     for claim in document.linearizabilities:
         if claim.misplaced is not None:
             yield f"\nthe marks of {claim.name} do not explain the last output of this execution:"
-            yield from execution_lines(claim.misplaced)
+            yield from steps(claim.misplaced)
     if hidden := [
         (o.name, o.execution) for g in groups if g not in shown for o in g if o.execution
     ]:
@@ -253,10 +332,13 @@ def _executions(document: Verification) -> Iterator[str]:
                 yield f"\n{scenario.name} is matched by the same execution"
             else:
                 yield f"\n{scenario.name} is matched by this execution ({scenario.searched}):"
-                yield from execution_lines(scenario.execution)
+                yield from steps(scenario.execution)
+    yield from ("", HINT) if shown and not details else ()
 
 
-def _counterexample(document: Verification, group: list[Property | ModelChecked]) -> Iterator[str]:
+def _counterexample(
+    document: Verification, group: list[Property | ModelChecked], details: bool
+) -> Iterator[str]:
     """Yield the execution that refutes some claims, and their further counterexamples."""
     first, names = group[0], " and ".join(one.name for one in group)
     verb = "are" if group[1:] else "is"
@@ -268,12 +350,17 @@ def _counterexample(document: Verification, group: list[Property | ModelChecked]
     else:
         yield f"\n{names} {verb} violated by this execution ({first.searched}):"
     assert first.execution is not None
-    yield from execution_lines(first.execution, first.excluded_by, lasso.text if lasso else "")
+    if details:
+        yield from execution_lines(first.execution, ending=lasso.text if lasso else "")
+    else:
+        yield from short_lines(first.execution, document.file, (o.witness for o in group), lasso)
+    yield from note_lines(one.text for one in first.excluded_by)
     yield from note_lines(first.notes if isinstance(first, Property) else ())
     for one in group:
         for other in one.others if isinstance(one, Property) else ():
             yield f"\nanother counterexample to {one.name}, {other.difference}:"
-            yield from execution_lines(other, other.excluded_by)
+            yield from execution_lines(other) if details else short_lines(other, document.file, ())
+            yield from note_lines(fault.text for fault in other.excluded_by)
 
 
 def _reachability(document: Verification, one: Obligation, state: Counterexample) -> Iterator[str]:

@@ -89,6 +89,10 @@ class Network:
         log = indent(self._processes[node].kill(), "    | ", lambda _: True)
         return Misbehaved(error.how, f"{node} {error}\n{log}".rstrip())
 
+    def stderr(self) -> dict[str, str]:
+        """Return the standard error of each node that has written any."""
+        return {node: text for node, one in self._processes.items() if (text := one.stderr)}
+
     def close(self) -> None:
         """Kill the processes."""
         for process in self._processes.values():

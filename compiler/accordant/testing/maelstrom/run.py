@@ -227,8 +227,13 @@ class Run:
             lines += (str(call) for call in stale)
             for request in dict.fromkeys(call.request for call in stale):
                 if (due := self._workload.model.apply(states[0], request)[1]) is not None:
-                    lines.append(
-                        f"the acknowledged updates give: {text_of(self._workload.body(due))}"
+                    wanted = self._workload.body(due)
+                    lines.append(f"the acknowledged updates give: {text_of(wanted)}")
+                    lines += (
+                        f"{call.node} {lack}"
+                        for call in stale
+                        if call.request == request and call.answer is not None
+                        for lack in _lacks(self._workload.body(call.answer), wanted)
                     )
             self._fail(check, "liveness", "convergence", "\n    ".join(lines), stale)
         elif not any(call.outcome == "answered" for call in self.updates):
@@ -248,6 +253,17 @@ class Run:
 
     def _report(self, kind: _Kind, name: str, detail: str) -> None:
         self.violation = Violation(kind, name, len(self._events), detail)
+
+
+def _lacks(answer: Json, wanted: Json) -> Iterator[str]:
+    """Yield the elements that an answer lacks, and by how much its numbers are off."""
+    for key, due in wanted.items():
+        got = answer.get(key)
+        if isinstance(due, list) and isinstance(got, list):
+            if missing := [json.dumps(one) for one in due if one not in got]:
+                yield f"lacks {', '.join(missing):.300} in `{key}`"
+        elif type(due) is type(got) is int and got != due:
+            yield f"has {abs(due - got)} too {'little' if got < due else 'much'} in `{key}`"
 
 
 def _are_over(calls: Sequence[Call]) -> bool:

@@ -27,6 +27,7 @@ from accordant.testing.model_based.connection import HARNESS, Misbehaved, Receiv
 
 _LONGEST_LINE: Final = 16 << 20
 _STDERR_BYTES: Final = 4000
+_KEPT_BYTES: Final = 1 << 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,6 +118,11 @@ class Process:
                     self._keep(os.read(self._pipes[2].fileno(), 1 << 20))
                 for pipe in self._pipes:
                     pipe.close()
+        return self._stderr[-_STDERR_BYTES:].decode(errors="replace").strip()
+
+    @property
+    def stderr(self) -> str:
+        """The last megabyte of the standard error."""
         return self._stderr.decode(errors="replace").strip()
 
     def _start(self) -> None:
@@ -192,7 +198,7 @@ class Process:
 
     def _keep(self, data: bytes) -> None:
         self._stderr += data
-        del self._stderr[:-_STDERR_BYTES]
+        del self._stderr[:-_KEPT_BYTES]
 
     def _ending(self) -> str:
         assert self._process is not None
