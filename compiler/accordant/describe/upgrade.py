@@ -102,7 +102,7 @@ class _Translation:
     def _step(self, step: dict[str, Any], action: Action) -> None:
         node, changed = step["node"], step["changed"]
         index = self._index(node)
-        changed["previous"] = self._variables(changed["previous"])
+        before = self._variables({**changed["previous"], **self._now})
         self._now |= changed["variables"]
         step["version"], step["event"] = self._labels[index], self._words(step["event"])
         step["place"] = _place(_own_span(self._composed.versions[index], action))
@@ -116,6 +116,12 @@ class _Translation:
             elif request == one.stop:
                 step["event"] = STOP
         changed["variables"] = self._variables(changed["variables"])
+        kept, initial = self._variables({**changed["previous"], **self._now}), self._data["initial"]
+        changed["previous"] = {
+            place: value
+            for place, value in before.items()
+            if place in changed["variables"] or (place not in kept and value != initial.get(place))
+        }
         changed["implied"] = [*self._variables(dict.fromkeys(changed.get("implied", ()), ""))]
         changed["records"] = [self._words(record) for record in changed["records"]]
 

@@ -95,7 +95,8 @@ class State(Record, frozen=True):
     """The `variables` that differ from before, and `records` of messages, requests and outputs.
 
     The changes that are `implied` only say where a task waits, and with which locals. A step of an
-    execution also has the `previous` value of each variable, such as one that a crash has erased.
+    execution also has the `previous` value of each variable, such as one that a crash has erased,
+    and of those that an upgrade drops.
     """
 
     variables: dict[str, str]

@@ -68,6 +68,9 @@ def _effects(step: Step) -> Iterator[str]:
         lost = step.place is None and name in changed.previous
         if name not in changed.implied:
             yield f"{name} = {value}" + (f" (was {changed.previous[name]})" if lost else "")
+    for name, value in changed.previous.items():
+        if name not in changed.variables:
+            yield f"{name} is dropped (was {value})"
     for record in changed.records:
         if record != f"requested {step.event.removeprefix('on request ')} at {step.node}":
             yield record.replace(f" from {step.node} to ", " to ")

@@ -87,11 +87,10 @@ def outcomes(claim: Liveness) -> str:
     """Return what came of the stable phases of a claim."""
     stuck = f", {claim.stuck:,} stuck" * bool(claim.stuck)
     early = claim.premise_held - claim.recovered - claim.stuck - claim.undecided
-    met = f"{early:,} met the goal before the phase, " * (early > 0)
     return (
         f"{plural(claim.runs, 'stable phase')}, the premise held in {claim.premise_held:,}: "
-        f"{met}{claim.recovered:,} recovered{stuck}, {claim.undecided:,} undecided"
-    )
+        f"{claim.recovered:,} recovered{stuck}, {claim.undecided:,} undecided"
+    ) + f", {early:,} with no goal due" * (early > 0)
 
 
 def recovery(claim: Liveness) -> Iterator[str]:
