@@ -1,7 +1,26 @@
 """Source locations and diagnostics. This package imports no other."""
 
 from accordant.diagnostics.catalogue import Code
-from accordant.diagnostics.diagnostic import Diagnostic, Diagnostics, Label, Severity, SpecError
+from accordant.diagnostics.diagnostic import (
+    Diagnostic,
+    Diagnostics,
+    Edit,
+    Fix,
+    Label,
+    Severity,
+    SpecError,
+)
 from accordant.diagnostics.span import Source, Span
 
-__all__ = ["Code", "Diagnostic", "Diagnostics", "Label", "Severity", "Source", "Span", "SpecError"]
+__all__ = [
+    "Code",
+    "Diagnostic",
+    "Diagnostics",
+    "Edit",
+    "Fix",
+    "Label",
+    "Severity",
+    "Source",
+    "Span",
+    "SpecError",
+]

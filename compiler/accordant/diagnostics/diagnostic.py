@@ -34,8 +34,33 @@ class Label:
 
 
 @dataclass(frozen=True, slots=True)
+class Edit:
+    """New text for a span. An empty span inserts it, and an empty text deletes."""
+
+    span: Span
+    text: str
+
+
+class Fix(str):
+    """A help text whose advice is one exact edit. It can be passed wherever help can."""
+
+    new: str
+    span: Span | None
+
+    @staticmethod
+    def of(help: str, new: str, span: Span | None = None) -> Fix:
+        """Return help that replaces `span` with `new`. The default span is the diagnostic's."""
+        fix = Fix(help)
+        fix.new, fix.span = new, span
+        return fix
+
+
+@dataclass(frozen=True, slots=True)
 class Diagnostic:
-    """One mistake: its code, what is wrong in one sentence, where, and what to do."""
+    """One mistake: its code, what is wrong in one sentence, where, and what to do.
+
+    If `help` is given as a `Fix`, it is split into its text and an `edit`.
+    """
 
     code: Code
     message: str
@@ -43,6 +68,12 @@ class Diagnostic:
     help: str | None = None
     labels: tuple[Label, ...] = ()
     severity: Severity = Severity.ERROR
+    edit: Edit | None = field(default=None, compare=False)
+
+    def __post_init__(self) -> None:
+        if isinstance(fix := self.help, Fix):
+            object.__setattr__(self, "edit", Edit(fix.span or self.span, fix.new))
+            object.__setattr__(self, "help", str(fix))
 
 
 @dataclass(slots=True)

@@ -46,6 +46,7 @@ _QUESTIONS: Final[Mapping[str, _Question]] = {
     types.TEXT_DOCUMENT_FORMATTING: lambda session, params: session.format(params),
     types.TEXT_DOCUMENT_SEMANTIC_TOKENS_FULL: lambda session, params: session.tokens(params),
     types.TEXT_DOCUMENT_CODE_LENS: lambda session, params: session.lenses(params),
+    types.TEXT_DOCUMENT_CODE_ACTION: lambda session, params: session.actions(params),
 }
 _COMMANDS: Final[Mapping[str, _Question]] = {
     VERIFY: lambda session, uri: session.verify(uri),
@@ -57,6 +58,7 @@ _OPTIONS: Final[Mapping[str, object]] = {
     types.TEXT_DOCUMENT_RENAME: types.RenameOptions(prepare_provider=True),
     types.TEXT_DOCUMENT_COMPLETION: types.CompletionOptions(trigger_characters=["."]),
     types.TEXT_DOCUMENT_SEMANTIC_TOKENS_FULL: LEGEND,
+    types.TEXT_DOCUMENT_CODE_ACTION: types.CodeActionOptions([types.CodeActionKind.QuickFix]),
 }
 
 

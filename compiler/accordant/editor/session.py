@@ -19,7 +19,7 @@ from pygls.lsp.server import LanguageServer
 from pygls.uris import from_fs_path, to_fs_path
 
 from accordant.diagnostics import Code, Diagnostic, Severity, Source
-from accordant.editor import highlighting, names
+from accordant.editor import fixes, highlighting, names
 from accordant.editor.capabilities import CANCEL, REPORT, SHOW, VERIFY
 from accordant.editor.completion import complete
 from accordant.editor.documents import Analyst, Document
@@ -173,6 +173,23 @@ class Session:
         view = await document.recent()
         found = await self.helper.do(lambda: complete(view.text, view.analysis, params.position))
         return types.CompletionList(False, found)
+
+    async def actions(self, params: types.CodeActionParams) -> list[types.CodeAction]:
+        """Return the fixes of the diagnostics on the lines of a range, for the present text."""
+        uri, only = params.text_document.uri, params.context.only
+        document = self.documents.get(uri)
+        if document is None or (only and types.CodeActionKind.QuickFix not in only):
+            return []
+        analysis = (await document.current()).analysis
+        text, first, last = analysis.text, params.range.start.line + 1, params.range.end.line + 1
+        return [
+            fixes.action(one.edit, _diagnostic(one, uri, text), uri, text)
+            for one in analysis.diagnostics[:_MOST]
+            if one.edit is not None
+            and one.edit.span.source.path == text.source.path
+            and one.span.line <= last
+            and first <= one.span.end_line
+        ]
 
     async def outline(self, params: types.DocumentSymbolParams) -> list[types.DocumentSymbol]:
         """Tell what is in a document."""

@@ -8,11 +8,11 @@ mistake has the look of the one it knows.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from lark import Token
 
-from accordant.diagnostics import Code, Diagnostic, Source, Span
+from accordant.diagnostics import Code, Diagnostic, Fix, Source, Span
 from accordant.syntax.automaton import END, Automaton, Stack
 from accordant.syntax.foreign_syntax import advice
 from accordant.syntax.indentation import CLOSING, DEDENT, INDENT, NEWLINE
@@ -123,6 +123,12 @@ def _after(place: Place) -> Span:
     return span_of(place.make("", ""), place.source)
 
 
+def _insert(place: Place, mark: str, where: str) -> Fix:
+    """Return the fix that inserts a mark after the last accepted token."""
+    span = _after(place)
+    return Fix.of(f"write `{mark}` {where}", mark, replace(span, end_column=span.column))
+
+
 def _protocol(place: Place) -> Iterator[Repair]:
     """The file does not begin with its `protocol` line, or has two."""
     token = place.token
@@ -156,7 +162,7 @@ def _assignment(place: Place) -> Iterator[Repair]:
                 Code.EQUALS_FOR_ASSIGNMENT,
                 "`=` compares; it does not assign",
                 span,
-                "assign with `:=`",
+                Fix.of("assign with `:=`", ":="),
             ),
             (_retyped(token, "ASSIGN"),),
             skip=1,
@@ -172,7 +178,7 @@ def _assignment(place: Place) -> Iterator[Repair]:
         else:
             message, help = "`:=` assigns; it does not compare", "compare with `=`"
         yield Repair(
-            Diagnostic(Code.ASSIGNMENT_FOR_EQUALS, message, span, help),
+            Diagnostic(Code.ASSIGNMENT_FOR_EQUALS, message, span, Fix.of(help, "=")),
             (_retyped(token, "EQUAL"),),
             skip=1,
         )
@@ -194,7 +200,7 @@ def _colon(place: Place) -> Iterator[Repair]:
         Code.MISSING_COLON,
         f"a colon is missing after {what}" if first is place.last else "a colon is missing here",
         _after(place),
-        "write `:` before the body" if place.token.type == NEWLINE else "write `:` here",
+        _insert(place, ":", "before the body" if place.token.type == NEWLINE else "here"),
     )
     yield Repair(diagnostic, (colon,))
 
@@ -207,7 +213,7 @@ def _else_if(place: Place) -> Iterator[Repair]:
                 Code.SYNTAX,
                 "`else if` is one word",
                 span_of(last, place.source).to(span_of(place.token, place.source)),
-                "write `elif`",
+                Fix.of("write `elif`", "elif"),
             ),
             (Token.new_borrow_pos("ELIF", "elif", last),),
             skip=1,
@@ -223,7 +229,7 @@ def _condition(place: Place) -> Iterator[Repair]:
                 Code.SYNTAX,
                 f"the condition of a handler does not begin with `{place.token}`",
                 span_of(place.token, place.source),
-                "write `when`",
+                Fix.of("write `when`", "when"),
             ),
             (_retyped(place.token, "WHEN"),),
             skip=1,
@@ -241,12 +247,15 @@ def _typed_pattern(place: Place) -> Iterator[Repair]:
         if depth < 0 or token.type == NEWLINE or (not depth and token.type == "COMMA"):
             break
         length += 1
+    colon = span_of(place.token, place.source)
+    annotation = colon.to(span_of(place.tokens[place.index + length - 1], place.source))
+    help = f"write `{place.last}` alone: its type is given in the event's declaration"
     yield Repair(
         Diagnostic(
             Code.SYNTAX,
             "an event binds names, without their types",
-            span_of(place.token, place.source),
-            f"write `{place.last}` alone: its type is given in the event's declaration",
+            colon,
+            Fix.of(help, "", annotation),
         ),
         skip=length,
     )
@@ -289,14 +298,15 @@ def _event(place: Place) -> Iterator[Repair]:
         return
     length = next(i for i, t in enumerate(place.tokens[place.index :]) if t.type in ends)
     last = place.tokens[place.index + length - 1]
-    event = span_of(place.token, place.source).to(span_of(last, place.source)).text
+    end = span_of(last, place.source)
     timer = line[1] == "timer"
+    event = "timeout " * timer + span_of(place.token, place.source).to(end).text
     yield Repair(
         Diagnostic(
             Code.SYNTAX,
             f"no event begins with `{line[1]}`",
             span_of(line[1], place.source),
-            f"write `on {'timeout ' if timer else ''}{event}`",
+            Fix.of(f"write `on {event}`", event, span_of(line[1], place.source).to(end)),
         ),
         (_retyped(line[1], "TIMEOUT"),) if timer else (),
         take_back=1,
@@ -309,7 +319,7 @@ def _misspelling(token: Token, word: str, place: Place) -> Diagnostic:
         Code.SYNTAX,
         f"`{token}` {what}",
         span_of(token, place.source),
-        f"did you mean `{word}`?",
+        Fix.of(f"did you mean `{word}`?", word),
     )
 
 
@@ -443,7 +453,7 @@ def _separators(place: Place) -> Iterator[Repair]:
                 Code.SYNTAX,
                 f"a comma is missing between `{place.last}` and `{place.token}`",
                 _after(place),
-                "write `,` here",
+                _insert(place, ",", "here"),
             ),
             (place.make("COMMA", ","),),
         )

@@ -12,7 +12,7 @@ from typing import assert_never
 
 from lark import Token
 
-from accordant.diagnostics import Code, Diagnostics, Label, Source, Span
+from accordant.diagnostics import Code, Diagnostics, Fix, Label, Source, Span
 from accordant.syntax.foreign_syntax import BOUNDS, DRIFT, DURATIONS, IMPORTS, for_bar
 from accordant.syntax.indentation import DEDENT, INDENT, NEWLINE, Problem
 from accordant.syntax.token_names import word_of
@@ -44,6 +44,9 @@ _FOREIGN: dict[str, tuple[str | None, str]] = {
     "*=": ("ASSIGN", "write `x := x * …`; only `+=` and `-=` have a short form"),
     "/=": ("UNEQUAL", "inequality is `!=`"),
 }
+
+_AMBIGUOUS = frozenset(["&", "|", "**", "^", "*=", "/="])
+"""Foreign operators whose replacement is only a guess, so that no edit is offered."""
 
 _DECIMAL = re.compile(r"[0-9]{1,9}\.[0-9]{1,9}")
 
@@ -165,6 +168,8 @@ def _report(
             )
         case Problem.FOREIGN:
             kind, help = _FOREIGN.get(str(token)) or (None, _step(str(token), lines, span.source))
+            if kind is not None and token not in _AMBIGUOUS:
+                help = Fix.of(help, word_of(kind) or str(token))
             if token == "->" and lines.line and str(lines.line[0]) in ("def", "function"):
                 kind, help = "COLON", FUNCTIONS
             if token == "->" and lines.line and lines.line[0].type in {"OPERATION", "ASYNC"}:
@@ -272,11 +277,12 @@ def _report_number(token: Token, span: Span, line: list[Token], diagnostics: Dia
 
 def _report_character(token: Token, span: Span, lines: Lines, diagnostics: Diagnostics) -> None:
     character = str(token)
+    help: str
     last = diagnostics.items[-1] if diagnostics.items else None
     if character in _LOOKALIKES:
         kind, spelling = _LOOKALIKES[character]
         lines.tokens.append(_instead(token, kind))
-        help = f"write `{spelling}`"
+        help = Fix.of(f"write `{spelling}`", spelling)
     elif (
         last is not None
         and last.code is Code.BAD_CHARACTER

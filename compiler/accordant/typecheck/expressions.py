@@ -12,7 +12,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final, assert_never
 
-from accordant.diagnostics import Code, Label
+from accordant.diagnostics import Code, Fix, Label
 from accordant.syntax import tree
 from accordant.typecheck import (
     access,
@@ -399,7 +399,7 @@ class Expressions(Context):
                 Code.UNKNOWN_NAME,
                 f"`{name}` is not defined here",
                 node.span,
-                "an option that has no value is `none`",
+                Fix.of("an option that has no value is `none`", "none"),
             )
         known = [*self.scope.names(), *self.symbols.declarations.members, "zero", "true", "false"]
         if self.role is not None:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from msgspec.structs import replace
 
-from accordant.diagnostics import Code, Label, Span
+from accordant.diagnostics import Code, Fix, Label, Span
 from accordant.syntax import tree
 from accordant.typecheck import checked
 from accordant.typecheck.bindings import Scope
@@ -252,7 +252,7 @@ class _HandlerCheck:
         if name.text in self.symbols.declarations.names:
             return None
         if name.text in self.symbols.timers.get(self.type.name, {}):
-            return f"for the timer, write `on timeout {name.text}`"
+            return Fix.of(f"for the timer, write `on timeout {name.text}`", f"timeout {name.text}")
         event = _OTHER_EVENTS.get(name.text.lower())
         return None if event is None else f"write `on {event}`"
 

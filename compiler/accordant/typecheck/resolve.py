@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import assert_never
 
-from accordant.diagnostics import Code, Diagnostics, Label, Span
+from accordant.diagnostics import Code, Diagnostics, Fix, Label, Span
 from accordant.syntax import tree
 from accordant.typecheck import checked
 from accordant.typecheck.declarations import Declarations, is_object, is_role, kind_of
@@ -188,7 +188,7 @@ class Types:
         self.declarations.uses.unknown(name, ["bool", "int", *known])
         help_ = suggest(name.text, ["bool", "int", *known])
         if name.text in _NUMBER_WORDS:
-            help_ = "write `int`"
+            help_ = Fix.of("write `int`", "int")
         elif name.text.lower() in _COLLECTIONS:
             help_ = f"write `{_COLLECTIONS[name.text.lower()]}`"
         elif name.text.lower() in _TEXT_WORDS and help_ is None:

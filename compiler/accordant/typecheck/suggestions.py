@@ -6,6 +6,8 @@ import re
 from collections.abc import Iterable
 from difflib import get_close_matches
 
+from accordant.diagnostics import Fix
+
 NOTHING = frozenset(["null", "nil", "None", "NULL", "Null", "undefined"])
 """What other languages call `none`."""
 
@@ -21,14 +23,13 @@ def suggest(name: str, candidates: Iterable[str]) -> str | None:
     """Return "did you mean `x`?" for the candidate nearest to `name`, if one is near.
 
     Names that differ only in case count as nearest, since `acceptor` for `Acceptor` is the
-    commonest slip and difflib finds short ones far apart.
+    commonest slip and difflib finds short ones far apart. The text is a `Fix`, so the diagnostic's
+    span must be that of the name.
     """
     names = list(dict.fromkeys(candidates))
-    for candidate in names:
-        if candidate.lower() == name.lower():
-            return f"did you mean `{candidate}`?"
-    near = get_close_matches(name, names, n=1, cutoff=0.6)
-    return f"did you mean `{near[0]}`?" if near else None
+    near = [candidate for candidate in names if candidate.lower() == name.lower()]
+    near = near or get_close_matches(name, names, n=1, cutoff=0.6)
+    return Fix.of(f"did you mean `{near[0]}`?", near[0]) if near else None
 
 
 def listing(names: Iterable[str]) -> str:
