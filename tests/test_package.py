@@ -13,10 +13,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.manual import read
 from tests.processes import started
 
 ROOT = Path(__file__).parents[1]
-PARTS = ("compiler", "runtime", "specs", "generated", "examples")
+PARTS = ("compiler", "runtime", "specs", "generated", "examples", "docs")
 FILES = ("pyproject.toml", "README.md", "LICENSE")
 
 STORE = (ROOT / "tests" / "command" / "once.accord").read_text("utf-8")
@@ -149,6 +150,13 @@ def test_all_is_there_in_an_empty_folder(from_wheel: Path, tmp_path: Path) -> No
         assert run(tmp_path, accordant, "--version").startswith("accordant ")
         assert "two_phase_commit" in run(tmp_path, accordant, "library")
         assert "protocol Lamp" in run(tmp_path, accordant, "explain", "E207")
+        for topic, section in (
+            ("clocks", "language.md#clocks"),
+            ("stable", "model-checking.md#the-stable-network"),
+        ):
+            assert (
+                run(tmp_path, accordant, "guide", topic).strip() == read(f"docs/{section}").strip()
+            )
         page = ("--report", "report.html")
         assert "proved: ShardTransfer" in run(
             tmp_path, accordant, "verify", "shard_transfer", *page

@@ -9,10 +9,11 @@ import accordant
 import pytest
 from accordant import library
 from accordant.document.status import EXIT_CODES
+from accordant.library.topics import topics
 
 from tests.command.running import ROOT, run
 from tests.command.test_documentation import rejected
-from tests.manual import blocks
+from tests.manual import blocks, read
 
 TEXT = library.GUIDE.read_text("utf-8")
 ELECTION, QUEUE, COMMIT = blocks(str(library.GUIDE.relative_to(ROOT)), "accord")
@@ -27,7 +28,42 @@ def spec(text: str) -> Path:
 def test_the_command_prints_it_and_it_fits_into_a_prompt() -> None:
     result = run("guide")
     assert (result.code, result.out) == (0, TEXT)
-    assert len(TEXT) < 12_000
+    assert len(TEXT) < 13_000
+
+
+def test_it_lists_exactly_the_topics_and_they_cover_the_reference() -> None:
+    listed = TEXT.partition("those after it:\n\n")[2].partition("\n\n")[0]
+    assert sorted(re.findall(r"\w[\w-]*", listed)) == sorted(topics())
+    rest = read("docs/language.md").partition("\n## ")[2]
+    for _, text in topics().values():
+        rest = rest.replace(text.removeprefix("## "), "")
+    assert not rest.strip("# \n")
+
+
+@pytest.mark.parametrize(
+    ("topic", "sections"),
+    [
+        ("clocks", ["language.md#clocks"]),
+        ("Stable networks", ["model-checking.md#the-stable-network"]),
+        ("parameters", ["language.md#parameters-and-thresholds"]),
+        ("quorum", ["language.md#quorums"]),
+        ("liveness", ["language.md#liveness-and-fairness-eventually", "liveness.md"]),
+    ],
+)
+def test_a_topic_is_the_text_of_the_manual(topic: str, sections: list[str]) -> None:
+    result = run("guide", *topic.split())
+    assert result.code == 0
+    assert result.out == "\n\n".join(read(f"docs/{one}").rstrip() for one in sections) + "\n"
+
+
+@pytest.mark.parametrize(
+    ("topic", "advice"),
+    [("durable", "these mention it: execution-model, "), ("(*", "the topics are execution-model")],
+)
+def test_an_unknown_topic_gets_advice(topic: str, advice: str) -> None:
+    result = run("guide", topic)
+    assert (result.code, result.out) == (2, "")
+    assert f"there is no topic '{topic}'; {advice}" in result.err
 
 
 def test_its_commands_and_exit_codes_exist() -> None:

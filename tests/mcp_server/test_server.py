@@ -18,10 +18,12 @@ from accordant.mcp_server import server
 from accordant_common.processes import python
 from mcp import Client, StdioServerParameters
 
-from tests.command.running import ONCE, ROOT, run
+from tests.command.running import FORGETFUL, ONCE, ROOT, WEAK, run
 from tests.manual import read
 
 SCHEMA = json.loads((ROOT / "docs/reports.schema.json").read_text("utf-8"))
+
+COMMON = ("timeout", "compact")
 
 KILLED = (-9, 255)
 """asyncio reports 255 if its own `kill` has reaped the process before its watcher does."""
@@ -71,7 +73,7 @@ def test_the_manual_lists_the_tools_and_their_arguments() -> None:
     tools = session(lambda client: client.list_tools()).tools
     assert len(tools) == 6
     for tool in tools:
-        names = [f"`{name}`" for name in tool.input_schema["properties"] if name != "timeout"]
+        names = [f"`{name}`" for name in tool.input_schema["properties"] if name not in COMMON]
         (row,) = (line for line in page.splitlines() if line.startswith(f"| `{tool.name}` |"))
         assert sorted(filter(None, row.split("|")[2].strip().split(", "))) == sorted(names)
         assert tool.description
@@ -80,13 +82,16 @@ def test_the_manual_lists_the_tools_and_their_arguments() -> None:
 def test_the_guide_and_explanations() -> None:
     assert call("guide").content[0].text == library.GUIDE.read_text("utf-8")
     assert call("guide", example="paxos").content[0].text == library.spec("paxos").read_text()
+    assert call("guide", topic="clocks").content[0].text == run("guide", "clocks").out
     assert call("explain", code="e207").content[0].text == run("explain", "E207").out
 
 
 @pytest.mark.parametrize(
     ("tool", "arguments", "message"),
     [
-        ("guide", {"example": "../x"}, "the examples are causal_broadcast, "),
+        ("guide", {"example": "../x"}, " causal_broadcast, "),
+        ("guide", {"topic": "../x"}, "the topics are execution-model, "),
+        ("guide", {"topic": "clocks", "example": "paxos"}, "not both"),
         ("explain", {"code": "E999"}, "there is no diagnostic `E999`"),
         ("verify", {}, "missing required field `spec`"),
         ("verify", {"spec": "once.accord", "report": "x"}, "unknown field `report`"),
@@ -157,6 +162,34 @@ def test_a_proof_has_no_counterexamples_although_its_scenarios_have_executions()
     assert (found["status"], found["counterexamples"]) == ("proved", [])
     assert found["document"]["obligations"] == []
     assert "Scenarios that can happen: put." in found["reach"]
+
+
+LATE = "eventually late on demand: forall s: Store: true leads to s.kept != none\n"
+ASSUMED = "const keeper: set Store\nassume one: keeper != {}\n"
+
+
+@pytest.mark.ci_cases("proved")
+@pytest.mark.parametrize(
+    ("text", "status", "kept"),
+    [
+        (ONCE + LATE + ASSUMED, "proved", ["Not checked: late", "Assumed: ", "keeper != {}"]),
+        (FORGETFUL, "refuted", ["Refuted by", "1. s1: on request Put", "2. s1: crash", "(was "]),
+        (WEAK, "not inductive", ["Neither proved nor refuted", "does not preserve", "Next: "]),
+        (
+            f"{ONCE}\neventually idle: forall s: Store: false leads to s.kept != none\n",
+            "unknown",
+            ["Neither proved nor refuted: idle", "unknown: "],
+        ),
+        (ONCE.replace("some value", "some valeu"), "error", [":13:", "did you mean `value`?"]),
+    ],
+    ids=["proved", "refuted", "not inductive", "unknown", "error"],
+)
+def test_a_compact_result_keeps_what_qualifies_it(text: str, status: str, kept: list[str]) -> None:
+    Path("x.accord").write_text(text)
+    found = answer("verify", spec="x.accord", infer=False, compact=True, timeout=600)
+    assert (list(found), found["status"]) == (["status", "reach", "report"], status)
+    assert [one for one in kept if one not in found["reach"] + found["report"]] == []
+    assert len(json.dumps(found)) < 3000
 
 
 def test_a_job_that_overruns_its_limit_is_killed(

@@ -383,11 +383,16 @@ def _explain_options(commands: argparse._SubParsersAction[Parser]) -> None:
     )
     parser.add_argument("codes", nargs="*", metavar="CODE")
     parser.set_defaults(run=lazily("explain"))
-    commands.add_parser(
+    parser = commands.add_parser(
         "guide",
-        help="print a short guide to the language",
-        description="Print a guide to the language in Markdown, short enough for a prompt.",
-    ).set_defaults(run=lazily("guide"))
+        help="print a short guide to the language, or one topic",
+        description=(
+            "Print a guide to the language in Markdown, short enough for a prompt. With a topic "
+            "that it lists, such as clocks, print that part of the language reference."
+        ),
+    )
+    parser.add_argument("topic", nargs="*", metavar="TOPIC")
+    parser.set_defaults(run=lazily("guide"))
 
 
 def _format_options(commands: argparse._SubParsersAction[Parser]) -> None:

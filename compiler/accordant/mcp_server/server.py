@@ -20,7 +20,8 @@ from mcp.server.lowlevel import Server
 
 from accordant import library
 from accordant.library.explanations import explanations
-from accordant.mcp_server.tools import TOOLS, Answer, Explain, Guide, Job, no_verdict
+from accordant.library.topics import section
+from accordant.mcp_server.tools import TOOLS, Answer, Explain, Guide, Job, fields, no_verdict
 from accordant.version import VERSION
 
 GRACE = 14.0
@@ -34,10 +35,11 @@ _LONGEST_TEXT: Final = 4096
 
 _INSTRUCTIONS: Final = (
     "Accordant finds bugs in distributed protocols, and proves them correct. Call `guide` first. "
-    "Write a spec as an .accord file in {folder}, then `check`, `explore` and `verify` it. When "
-    "you report a result, include its `reach`: only the status `proved` is a proof. Reports "
-    "advise options of the command line: give `--timeout 480` as the argument `timeout`, and so "
-    "on. Those without an argument, such as `--resume`, need the command."
+    "Write a spec as an .accord file in {folder}, then `check`, `explore` and `verify` it, with "
+    "`compact` set to true. When you report a result, include its `reach`: only the status "
+    "`proved` is a proof. Reports advise options of the command line: give `--timeout 480` as the "
+    "argument `timeout`, and so on. Those without an argument, such as `--resume`, need the "
+    "command."
 )
 
 
@@ -83,6 +85,13 @@ def server(folder: Path, jobs: int | None) -> Server[Any]:
             if (found := explanations().get(call.code.strip().upper())) is None:
                 return _result(f"there is no diagnostic `{call.code}`; codes are like E207", True)
             return _result(found.plain)
+        if isinstance(call, Guide) and call.topic:
+            if call.example:
+                return _result("give a `topic` or an `example`, not both", True)
+            try:
+                return _result(section(call.topic))
+            except LookupError as error:
+                return _result(str(error), True)
         if isinstance(call, Guide):
             specs = {path.stem: path for path in (library.ROOT / "specs").glob("*.accord")}
             if call.example and call.example not in specs:
@@ -93,9 +102,9 @@ def server(folder: Path, jobs: int | None) -> Server[Any]:
             answer = await _run(params.name, call, folder, jobs, context)
         except OSError as error:
             answer = no_verdict("error", f"cannot run in {folder}: {error.strerror}")
+        data = fields(answer, call.compact)
         # Some clients show an agent only the text, so that has all of the answer too.
-        text = msgspec.json.encode(answer).decode()
-        return _result(text, answer.status == "error", msgspec.to_builtins(answer))
+        return _result(msgspec.json.encode(data).decode(), answer.status == "error", data)
 
     return Server(
         "accordant",

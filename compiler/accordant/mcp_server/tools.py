@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated, Any, Final, TypeAlias
 
-from msgspec import Meta, Struct
+from msgspec import Meta, Struct, to_builtins
 
 _Size: TypeAlias = Annotated[int, Meta(ge=0)]
 _Count: TypeAlias = Annotated[int, Meta(ge=1)]
@@ -19,6 +19,9 @@ class Guide(Tool, frozen=True):
 
     example: Annotated[
         str, Meta(description="return this bundled spec with its proof instead, such as paxos")
+    ] = ""
+    topic: Annotated[
+        str, Meta(description="return this part of the language reference instead, such as clocks")
     ] = ""
 
 
@@ -36,6 +39,13 @@ class Job(Tool, frozen=True):
         float,
         Meta(gt=0, le=3600, description="seconds; what is undecided by then is unknown"),
     ] = 45.0  # with the time to stop, below the minute after which many clients give up
+    compact: Annotated[
+        bool,
+        Meta(
+            description="recommended: return only status, reach and report, which have every "
+            "verdict with its limits, and the counterexample"
+        ),
+    ] = False
 
 
 class Check(Job, frozen=True):
@@ -101,7 +111,7 @@ class Answer(Struct, frozen=True):
     `reach` says what the `status` establishes, and what it does not. `report` is the text that the
     command prints, and `document` what it prints with `--json`, if it got that far.
     `counterexamples` has the states of each as data, in ITF's encoding; after the first state, only
-    the variables that changed.
+    the variables that changed. A `compact` call gets neither of these two.
     """
 
     status: str
@@ -109,6 +119,12 @@ class Answer(Struct, frozen=True):
     report: str
     document: dict[str, Any] | None = None
     counterexamples: list[dict[str, Any]] = []
+
+
+def fields(answer: Answer, compact: bool) -> dict[str, Any]:
+    """Return an answer as data. A compact one omits keys: `[]` would mean no counterexample."""
+    data = to_builtins(answer)
+    return {key: data[key] for key in (("status", "reach", "report") if compact else data)}
 
 
 def no_verdict(status: str, report: str, document: dict[str, Any] | None = None) -> Answer:
