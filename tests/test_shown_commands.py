@@ -159,6 +159,19 @@ def shell(tmp_path: Path, proofs: Path) -> Iterator[Shell]:
         yield opened
 
 
+def client_ports(shell: Shell) -> Iterator[str]:
+    config = tomllib.loads((shell.directory / ".accordant/cluster/cluster.toml").read_text("utf-8"))
+    return (node["clients"].rpartition(":")[2] for node in config["nodes"].values())
+
+
+def store_example(shell: Shell) -> str:
+    """Return the README's use of the store, with the ports of the running cluster."""
+    ports = client_ports(shell)
+    return re.sub(
+        r"-p \d+", lambda _: f"-p {next(ports)}", block("README.md", "sh", "cluster kill")
+    )
+
+
 def needs(*programs: str) -> pytest.MarkDecorator:
     missing = [program for program in programs if shutil.which(program) is None]
     return pytest.mark.skipif(bool(missing), reason=f"not on the PATH: {', '.join(missing)}")
@@ -202,7 +215,7 @@ def test_the_snapshot_benchmark_reads_a_snapshot_that_is_one_value(shell: Shell)
 
 
 @pytest.mark.slow
-@needs("actionlint")
+@needs("actionlint", "redis-cli")
 def test_a_new_user_on_the_newest_python(shell: Shell, tmp_path: Path) -> None:
     """One installation, by the README's first command, serves all that the manual says of one."""
     python = Path(os.environ.get("NEWEST_PYTHON", sys.executable)).resolve()
@@ -216,7 +229,7 @@ def test_a_new_user_on_the_newest_python(shell: Shell, tmp_path: Path) -> None:
     assert shell.run("python --version") == shell.run(f"{shlex.quote(str(python))} --version")
 
     cluster = shell.start(block("README.md", "sh", "cluster up"), "up: ")
-    shell.run(block("README.md", "sh", "cluster kill"))
+    assert shell.run(store_example(shell)).splitlines().count("hello") == 1
     assert shell.run("accordant cluster status --json").count('"process": "up"') == 3
     cluster.stop()
 
@@ -232,8 +245,7 @@ def test_a_new_user_on_the_newest_python(shell: Shell, tmp_path: Path) -> None:
 @needs("redis-cli")
 def test_redis_cli_prints_what_is_shown(shell: Shell) -> None:
     cluster = shell.start(block("docs/kv.md", "sh", "cluster up"), "up: ")
-    config = tomllib.loads((shell.directory / ".accordant/cluster/cluster.toml").read_text("utf-8"))
-    ports = (node["clients"].rpartition(":")[2] for node in config["nodes"].values())
+    ports = client_ports(shell)
     for command, shown in session(block("docs/kv.md", "console", "redis-cli")):
         # --no-raw selects the format that a terminal gets.
         printed = shell.run(re.sub(r"-p \d+", f"--no-raw -p {next(ports)}", command))
