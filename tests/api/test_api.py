@@ -218,7 +218,7 @@ def test_check_trace(work):
         ("explore", "once.accord", {"size": {"Store": -1}}, "NAME=NUMBER"),
         ("simulate", "paxos", {"nodes": 3}, "does not map names to numbers"),
         ("simulate", "paxos", {"check": "sometimes"}, "not one of every, end, off"),
-        ("simulate", "once.accord", {}, "is a spec"),
+        ("simulate", "once.accord", {"spec": "once.accord"}, "is a spec"),
         ("check_trace", "nowhere", {"spec": "paxos"}, "nowhere"),
         ("load", "once.accord", {}, "is a spec"),
     ],

@@ -10,7 +10,8 @@ SPEC = Path(__file__).parent / "specs" / "duplicate.accord"
 
 
 def test_in_text():
-    out = run("verify", SPEC).out
+    assert "from c1 (duplicate of step 2)  (line " in run("verify", SPEC).out
+    out = run("verify", SPEC, "--details").out
     assert "  2. s1: on Take from c1\n" in out
     assert "  3. s1: on Take from c1 (duplicate of step 2)\n" in out
     assert out.count("Take (duplicate)") == 1

@@ -23,8 +23,8 @@ def test_it_is_told_with_what_repeats() -> None:
     assert told.code == 1
     assert "ended is violated by this fair execution (72 reachable states" in told.out
     # A message that was sent before is told again: it is what happens in the loop.
-    last = told.out.split("  4. p1: on timeout inquire(t0)\n")[1].splitlines()
-    assert [line.strip() for line in last[:2]] == ["sent Inquire(t0) from p1 to c1", ENDING]
+    last = told.out.split("  4. p1: on timeout inquire(t0)  (line ")[1].splitlines()[1:]
+    assert [line.strip() for line in last[:2]] == ["sent Inquire(t0) to c1", ENDING]
     (execution,) = part()["executions"]
     check(execution)
     assert execution["title"] == "ended is violated by a fair execution"

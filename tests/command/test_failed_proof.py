@@ -224,8 +224,8 @@ def test_long_names_and_a_large_state_still_fit():
 
 
 def test_verdicts_that_were_held_back_are_printed_on_interrupt(monkeypatch):
-    def interrupted(one, settings, pool, call, tell):
-        tell(verify(one.model, VerifyOptions()).properties[0])
+    def interrupted(one, settings, pool, call, tell, reached):
+        reached(verify(one.model, VerifyOptions()).properties[0])
         raise KeyboardInterrupt
 
     monkeypatch.setattr("accordant.pipeline.verify.prove", interrupted)

@@ -154,7 +154,7 @@ def test_modules_that_are_not_ours(work: Path, content: str | None, message: str
 
 
 def test_a_spec_where_its_module_is_meant() -> None:
-    result = run("simulate", "once.accord")
+    result = run("torture", "once.accord")
     assert (result.code, result.out) == (2, "")
     assert "once.accord: is a spec; `accordant build once.accord` makes a module" in result.err
 

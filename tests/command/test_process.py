@@ -90,11 +90,12 @@ def on_terminal(command: list[str], env: dict[str, str]) -> tuple[int, str]:
 
 def test_a_terminal_sees_progress_and_then_the_result(proofs: Path) -> None:
     env = environment(proofs) | {"TERM": "xterm-256color", "COLUMNS": "100"}
+    env.pop("NO_COLOR", None)
     code, written = on_terminal([*COMMAND, "verify", "--no-cache", "once.accord"], env)
     assert code == 0
     assert "\x1b[" in written
-    assert "Once \x1b[38;5;" in written  # the bar
-    assert "proved: Once, for any number of Store nodes" in written
+    assert "Once\x1b[33m 0:0" in written  # the bar
+    assert "\x1b[0m: Once, for any number of Store nodes" in written
 
 
 def test_colour_can_be_declined(proofs: Path, work: Path) -> None:

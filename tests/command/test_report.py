@@ -147,6 +147,7 @@ def test_a_run_that_is_interrupted_says_so(monkeypatch: pytest.MonkeyPatch) -> N
         seconds: float,
         tell: Callable[[Result], None],
         announce: object,
+        reached: object,
     ) -> Report:
         def counted(result: Result) -> None:
             tell(result)

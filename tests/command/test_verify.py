@@ -173,7 +173,7 @@ def test_delays_that_contradict_what_is_assumed(work: Path) -> None:
 def test_an_execution_comes_with_its_constants() -> None:
     result = run("verify", SPECS / "const_hidden.accord", "--save-executions", "found")
     assert result.code == 1
-    assert "  n1.mode = Solo\n  n1.boss = n2\n" in result.out
+    assert "n1.mode = Solo; n1.boss = n2;" in " ".join(result.out.split())
     (report,) = json.loads(run("verify", SPECS / "const_hidden.accord", "--json").out)
     execution = report["properties"][0]["execution"]
     assert execution["constants"]["n1.mode"] == "Solo"
@@ -397,12 +397,15 @@ scenario goes:
 
 def test_each_execution_is_told_once(work: Path) -> None:
     (work / "broken.accord").write_text(BROKEN)
-    told = run("verify", "broken.accord", "--jobs", "1").out
+    short = run("verify", "broken.accord", "--jobs", "1").out
+    assert short.count("violated by this execution") == 1
+    assert "  never_halts (1 step)\n" in short.partition("also violated")[2]
+    told = run("verify", "broken.accord", "--jobs", "1", "--details").out
     for name in ("never_goes", "never_halts", "assert at line 11"):
         assert told.count(f"{name} is violated by this execution") == 1
     assert "shows the counterexample):\n  not_alone (1 step)\n" in told
     only = run("verify", "broken.accord", "--only", "goes", "--only", "never_goes").out
-    assert only.count("on request Go\n       n.went = true") == 1
+    assert only.count("\n       n.went = true") == 1
     assert "goes is matched by the same execution\n" in only
     only = run("verify", "broken.accord", "--only", "not_alone").out
     assert "never_goes and not_alone are violated by this execution" in only

@@ -53,6 +53,39 @@ def test_replicas_must_converge(tmp_path):
     assert result.violation.name == "convergence"
     first = (tmp_path / "messages.jsonl").read_text().splitlines()[0]
     assert json.loads(first)["body"]["type"] == "init"
+    assert re.search(r"\n    n\d lacks [-\d, ]+ in `messages`\n", result.text)
+
+
+STUCK = """
+import json, sys, threading, time
+threading.Thread(target=time.sleep, args=(600,)).start()
+for line in sys.stdin:
+    request = json.loads(line)
+    body = request["body"]
+    if body["type"] == "add":
+        print("first words", "filler\\n" * 1000, file=sys.stderr)
+        raise ValueError("the \\x1b[2Jcause")
+    answer = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"], "value": 0}
+    print(json.dumps({"src": request["dest"], "dest": request["src"], "body": answer}), flush=True)
+"""
+
+
+@pytest.mark.slow
+def test_standard_error_is_shown_and_saved(tmp_path):
+    (tmp_path / "stuck.py").write_text(STUCK)
+    result = accordant.simulate(
+        "maelstrom/g_counter",
+        maelstrom=True,
+        play={"Node": [sys.executable, str(tmp_path / "stuck.py")]},
+        seeds=1,
+        duration=2,
+        play_timeout=2,
+        save=tmp_path / "messages.jsonl",
+    )
+    assert result.status == "violation"
+    assert "    | ValueError: the \\x1b[2Jcause\n" in result.text
+    assert "first words" not in result.text
+    assert "first words" in (tmp_path / "messages.stderr.txt").read_text()
 
 
 def drawn(result):

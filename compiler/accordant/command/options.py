@@ -49,7 +49,7 @@ class _Overview(Parser):
             lines += (f"  {n:<15}{helps.pop(n)}" for n in names.split() if n in helps)
         lines += [
             "",
-            "`accordant COMMAND --help` lists a command's options; `--version` prints the version.",
+            "Run `accordant COMMAND --help` for usage, and `accordant --version` for the version.",
         ]
         return "\n".join(lines) + "\n"
 

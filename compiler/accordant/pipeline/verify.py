@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from difflib import get_close_matches
+from functools import partial
 from pathlib import Path
 from textwrap import fill
 from typing import TYPE_CHECKING
@@ -71,7 +72,8 @@ def verify(
             if not settings.only or {*settings.only} & {*names_of(one.model)}:
                 own = sized_for(one.model, settings, models)
                 stream = _Stream(one, own, call)
-                with budget(settings.timeout), on_interrupt(stream.stop):
+                stop = partial(stream.stop, upgrade=plan is not None)
+                with budget(settings.timeout), on_interrupt(stop):
                     documents.append(_verify(one, plan, own, pool, call, keep, stream))
     return documents
 
@@ -132,7 +134,7 @@ class _Stream:
         """Return the report."""
         return prove(self._one, settings, pool, self._call, self._add, self._reached.append)
 
-    def stop(self) -> None:
+    def stop(self, upgrade: bool) -> None:
         """Report all verdicts that were reached before an interrupt, and the claims without one."""
         if self.ended:
             return
@@ -148,6 +150,7 @@ class _Stream:
             document = with_verdict(document, model, results[: count + 1])
         asked = dict.fromkeys((*own, *(claim.name for claim in model.linearizabilities)))
         left = [n for n in asked if n not in map(name_of, results) and n in (self._only or asked)]
+        left += ["the upgrade"] * upgrade
         extras = Extras(self._one.source, details=self.details)
         self._call.report(replace(document, not_decided=left), extras)
 
