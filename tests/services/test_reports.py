@@ -211,7 +211,7 @@ role Client never crashes:
     operations = re.findall(r"(\w+): Add -> Added\(true\) in steps (\d+) to (\d+)", out)
     assert len(operations) == 2
     for node, first, last in operations:
-        assert shown[int(first) - 1] == f"{node}: on request Add"
+        assert shown[int(first) - 1].startswith(f"{node}: on request Add  (line ")
         assert shown[int(last) - 1].startswith(f"{node}: line 18: await Cell.put()")
 
 

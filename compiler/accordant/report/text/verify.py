@@ -332,7 +332,7 @@ def _executions(document: Verification, details: bool) -> Iterator[str]:
                 yield f"\n{scenario.name} is matched by the same execution"
             else:
                 yield f"\n{scenario.name} is matched by this execution ({scenario.searched}):"
-                yield from steps(scenario.execution)
+                yield from execution_lines(scenario.execution)
     yield from ("", HINT) if shown and not details else ()
 
 
