@@ -110,6 +110,7 @@ class Controlled:
         self.pause_on_stop = not forgets(self._inner)
         self.answers: dict[str, object] = {}
         self.awaited: Collection[str] = getattr(self._inner, "awaited", ())
+        self.operations = getattr(self._inner, "operations", {})
         self.peers_changed = getattr(self._inner, "peers_changed", lambda: None)
         self.line: Line
 

@@ -127,6 +127,8 @@ class Application(Protocol):
     and those that a crash swallows are told to nobody: for one that can do without, or finds out
     by itself what has happened when it starts.
 
+    It may have an attribute `operations`, which it adds to the client protocol (sessions.py).
+
     It may have a method `peers_changed()`, which is called after nodes have joined or left.
 
     It may have an attribute `pause_on_stop`, formerly `goes_on`. True declares that it remembers

@@ -141,7 +141,7 @@ class Host:
         self._data = data
         self._application: Application = NoApplication() if application is None else application
         self.bridge = Bridge(module, self._application)
-        self._sessions = Sessions(self, OPERATIONS)
+        self._sessions = Sessions(self, OPERATIONS, getattr(application, "operations", {}))
         self._listener = listener
         self._open_store = open_store
         self._random = random

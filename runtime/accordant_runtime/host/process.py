@@ -14,7 +14,7 @@ from importlib.machinery import PathFinder
 from importlib.util import module_from_spec
 from pathlib import Path
 from types import FrameType, ModuleType
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypeVar, cast
 
 from accordant_common import hangups
 
@@ -36,7 +36,11 @@ def application_factory(name: str) -> Callable[[], Application]:
     """Return what `package.module:factory` names; `ConfigError` if it names nothing.
 
     The factory is called without arguments, once a process, and returns the application.
+    `service:MODULE:SERVICE` is the one that runs a spec's service on Raft.
     """
+    if name.startswith("service:") and name.count(":") > 1:
+        declared = importlib.import_module("accordant_runtime.replicated.declared")
+        return cast(Callable[[], Application], declared.factory(name))
     place, colon, attribute = name.partition(":")
     if not colon or not place or not attribute:
         raise ConfigError(f"`{name}` is not of the form package.module:factory")

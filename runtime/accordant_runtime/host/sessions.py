@@ -3,6 +3,7 @@
 Under TLS the certificate decides. Without TLS, a caller on this machine is an administrator, as it
 could pose as any peer anyway, and any other caller is a client. Clients are served only by a node
 that was started with `serve_clients`: their certificates may have been issued for the application.
+The application's own operations are open to them in any case.
 """
 
 from __future__ import annotations
@@ -68,11 +69,13 @@ class Call:
 
 
 class Sessions:
-    """The connections of a host's clients."""
+    """The connections of a host's clients; `added` has the operations of its application."""
 
-    def __init__(self, host: Any, operations: Mapping[str, Operation]) -> None:
+    def __init__(
+        self, host: Any, operations: Mapping[str, Operation], added: Mapping[str, Operation]
+    ) -> None:
         self.host = host
-        self.operations = operations
+        self.operations, self.added = {**operations, **added}, added
         self.open: set[Session] = set()
 
     def adopt(self, transport: asyncio.Transport, hello: bytes) -> None:
@@ -94,7 +97,7 @@ class Sessions:
             error = ClientError(f"{host.id} speaks version {calls.VERSION} of the client protocol")
         elif access is None:
             error = AccessDenied("the certificate was not made by `accordant certs`")
-        elif access == CLIENT and not host.options.serve_clients:
+        elif access == CLIENT and not (host.options.serve_clients or self.added):
             advice = "use a certificate from `accordant certs admin`"
             if said.get("spec"):  # a client of the protocol; the option grants no administration
                 advice = f"start it with --serve-clients (`serve_clients=True`), or {advice}"
@@ -221,7 +224,9 @@ class Session(asyncio.Protocol):
         operations = self._sessions.operations
         if not isinstance(name, str) or name not in operations:
             raise ClientError(f"no operation {name!r:.80}; there are: {', '.join(operations)}")
-        if self._access != ADMIN and self._access not in operations[name].access:
+        served = self._sessions.host.options.serve_clients or name in self._sessions.added
+        allowed = self._access in operations[name].access and (served or self._access != CLIENT)
+        if self._access != ADMIN and not allowed:
             raise AccessDenied(f"`{name}` needs a certificate from `accordant certs admin`")
         if len(self.tasks) > MOST_OPERATIONS:
             raise Unavailable(f"more than {MOST_OPERATIONS} operations are in progress")

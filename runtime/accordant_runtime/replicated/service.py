@@ -180,6 +180,10 @@ class Service(ABC, Generic[M]):
     def _applying(self, index: int, header: Header, body: object) -> None:
         """Prepare for a batch that is about to be applied."""
 
+    def _time(self) -> int:
+        """Return the time for a batch that this node submits."""
+        return self.clock.now()
+
     # --- the application -----------------------------------------------------------------------
 
     async def start(self, node: Node) -> None:
@@ -206,7 +210,7 @@ class Service(ABC, Generic[M]):
         self._pace = Pace(self.loop, self.options, self._go_on)
         submit_type = node.module.REQUESTS["Submit"]
         self._submissions = Submissions(
-            lambda body: node.request(submit_type(stamp(body, self.clock.now()))),
+            lambda body: node.request(submit_type(stamp(body, self._time()))),
             lambda: node.code.term,  # type: ignore[attr-defined]  # any Raft's has one
             self.options.submitted_bytes,
         )
