@@ -63,6 +63,7 @@ CLAIMS = {
     "tests/kv/test_moving.py": {"docs/kv.md": "python=1"},
     "tests/testing/test_javascript.py": {"docs/existing-code.md#model-based-testing": "sh=1"},
     "tests/testing/test_objects.py": {"docs/existing-code.md#model-based-testing": "python=1"},
+    "tests/services/test_raft.py": {"docs/raft-services.md": "python=1 sh=2"},
     "tests/replicated/test_documentation.py": {"docs/embedding.md#replicated-classes": "python=4"},
 }
 """For each test file: the pages or sections that it reads, and the kinds of block that it tests.

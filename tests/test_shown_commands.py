@@ -54,6 +54,7 @@ ARGUMENTS = {
     "python -m benchmarks.checking": "--baseline . --rounds 1 --seeds 8",
     "python -m benchmarks.streams": "raft multi_paxos",
     "python -m benchmarks.logs": "40",
+    "python -m benchmarks.raft_service": "--keys 10 --seconds 0.02 --rounds 1",
     "python -m benchmarks.history": "200",
     "python -m benchmarks.commuting": "two_phase_commit",
     "python -m benchmarks.links --in-flight 1,50,500,2000": "--rounds 2 --seconds 0.1",

@@ -116,7 +116,7 @@ def test_specs_have_the_layout(path: Path) -> None:
 @pytest.mark.default_cases(
     "fast_paxos_majorities", "flexible_paxos_touching_quorums", "bucket_log_deletes_first"
 )
-@pytest.mark.parametrize("path", SPECS[:12], ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", SPECS[:14], ids=lambda path: path.stem)
 def test_only_white_space_changes(path: Path) -> None:
     """However a spec is spaced, its tree stays, and formatting again changes nothing."""
     random = Random(path.stem)

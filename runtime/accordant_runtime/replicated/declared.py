@@ -44,6 +44,8 @@ LOG_VARIABLE: Final = "ACCORDANT_SERVICE_LOG_BYTES"
 _VERSIONS: Final = b"V"
 """A message: the hashes of the modules that a server has."""
 _TICK: Final = 0.5
+_SPARE: Final = 200
+"""A command must parse with so much more nesting, or it might exhaust the replicas' stacks."""
 _PIECE: Final = 1024 * 1024
 
 
@@ -103,6 +105,7 @@ class Server(Service[Machine]):
             raise ClientError(f"{self.node.id} runs another version of Accordant")
         if self._stopping or (writes and self.disk.full):
             raise Unavailable("it is stopping" if self._stopping else "a server's disk is full")
+        json.loads(f"{'[' * _SPARE}{data}{']' * _SPARE}")
         if command[1] == ADOPT:
             self._check_version(*msgspec.json.decode(data, type=tuple[About | None, About]))
         done = self.loop.create_future()

@@ -81,7 +81,7 @@ class _Client:
         self._failed: dict[NodeId, float] = {}
         self._channels: dict[NodeId, asyncio.Task[Channel]] = {}
         self._queued: dict[bytes, _Queued] = {}
-        self._size = 0
+        self._size, self._closed = 0, False
         self._sending: set[asyncio.Task[None]] = set()
 
     async def open(self) -> None:
@@ -166,8 +166,9 @@ class _Client:
             except (ClientError, TimeoutError) as error:
                 self._failed[id], reason = monotonic(), f"{id}: {str(error) or 'no answer'}"
                 if self.instance is None and not isinstance(error, OSError):
-                    advice = f"; start it with --app service:MODULE:{name}" * ("no oper" in reason)
-                    raise ServiceError(f"{name}: {reason}{advice}") from None
+                    if "no operation 'service'" in reason or "administrators only" in reason:
+                        reason = f"{id} has no service; start it with --app service:MODULE:{name}"
+                    raise ServiceError(f"{name}: {reason}") from None
                 if channel is None or isinstance(error, Unavailable):
                     refusals.append(reason)
                     continue
@@ -185,8 +186,8 @@ class _Client:
     async def _channel(self, id: NodeId) -> Channel:
         task = self._channels.get(id)
         if task is None or (task.done() and (task.exception() or not task.result().usable)):
-            if id not in self._servers:
-                raise Unavailable("it was removed")
+            if self._closed or id not in self._servers:
+                raise Unavailable("the connection was closed")
             opening = Channel.open(self._servers[id].address, self._tls, id)
             task = self._channels[id] = asyncio.create_task(opening)
         return await asyncio.shield(task)
@@ -205,7 +206,7 @@ class _Client:
 
     async def close(self) -> None:
         """Close the connections; open calls are unknown."""
-        self._servers, opened = {}, list(self._channels.values())
+        self._closed, opened = True, list(self._channels.values())
         self._channels.clear()
         for task in opened:
             task.cancel()

@@ -46,9 +46,11 @@ class _Capture:
 
     async def write(self, files: Files, previous: bytes | None, most: int) -> tuple[bytes, int]:
         head, part, size, slices = self._head, bytearray(), 0, Slices(_SLICE, 0.001)
-        for line in self._lines:
-            part += json.dumps(line, separators=(",", ":")).encode() + b"\n"
-            if len(part) >= most:
+        for line in chain(self._lines, [None]):
+            if line is not None:
+                part += json.dumps(line, separators=(",", ":")).encode() + b"\n"
+            # The host fetches no files for a large message, so a head with files has no data.
+            if len(part) >= most or (line is None and head.files and part):
                 size += len(part)
                 head.files.append(File(await files.write(bytes(part)), len(part), size))
                 part.clear()
