@@ -66,7 +66,7 @@ def add_cluster(
         "--app",
         type=library.application,
         metavar="MODULE:FACTORY",
-        help="the factory of each node's application; `kv` is the key-value store",
+        help="the factory of each node's application; or `kv`, or `service:MODULE:SERVICE` on Raft",
     )
     up.add_argument(
         "--answer",

@@ -54,7 +54,7 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
         "--app",
         type=lambda text: _APPLICATIONS.get(text, text),
         metavar="MODULE:FACTORY",
-        help="the factory of the node's application; `kv` is the key-value store",
+        help="the factory of the node's application; or `kv`, or `service:MODULE:SERVICE` on Raft",
     )
     path("--trace", "FILE", "append every step to this trace file")
     add(
