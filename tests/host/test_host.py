@@ -469,6 +469,31 @@ def test_small_messages_keep_arriving_while_a_large_one_travels(
     assert max(Counter(small_before[:pieces]).values()) <= most
 
 
+@pytest.mark.parametrize("size", [10, 2 * 1024 * 1024])
+def test_a_message_of_any_size_waits_for_the_application(tmp_path: Path, size: int) -> None:
+    class Preparing(Recorder):
+        awaited = ("Transfer",)
+
+        def prepare(self, peer: str, message: Any) -> asyncio.Future[bool]:
+            asked.append(asyncio.get_running_loop().create_future())
+            return asked[-1]
+
+    async def main() -> None:
+        async with running(SHARDS, {"Node": 2}, tmp_path, lambda _: Preparing()) as hosts:
+            n1, n2 = hosts["n1"], hosts["n2"]
+            await eventually(lambda: all(n1.statistics.connected.values()))
+            key = await owned(n1)
+            await n1.request(SHARDS.Put(key, b"x" * size))
+            await n1.request(SHARDS.Move(key, "n2"))
+            await eventually(lambda: asked or n2.code.value.get(key))
+            assert not n2.code.value.get(key)
+            asked[0].set_result(True)
+            await eventually(lambda: n2.code.value.get(key))
+
+    asked: list[asyncio.Future[bool]] = []
+    asyncio.run(main())
+
+
 def test_a_large_message_that_is_repeated_does_not_pile_up(tmp_path: Path) -> None:
     async def main() -> None:
         config, sockets = configure(SHARDS, {"Node": 2})

@@ -422,6 +422,11 @@ class Translator:
             sets = [self._domain(variable, (case, *plain), scope, open_[:-1]) for case in cases]
             if None not in sets:
                 return tla.infix("\\cup", *dict.fromkeys(filter(None, sets))) if sets else tla.EMPTY
+        for part in parts:  # where two sides differ, one of them holds
+            if type(part) is t.Not and type(same := part.operand) is t.Iff:
+                rest = (other for other in parts if other != part)
+                either = self._normalizer.formula(t.disjunction((same.left, same.right)))
+                return self._domain(variable, (either, *rest), scope, open_[:-1])
         return None
 
     def _sources(

@@ -692,24 +692,28 @@ class Host:
             return
         received = self.statistics.received
         received[peer] += 1
-        if len(body) >= LARGE and (values := tuple(large_parts(message))):
-            assert self._staging is not None
-            if self._staging.takes(values):
-                self._staging.put((DELIVER, message, peer), values)
-            else:
-                self.statistics.dropped[peer] += 1
-            return
         if message.__class__ in self._admission.awaited and self._admission.holds(message, peer):
             return
-        steps.add(DELIVER, message, peer)
+        if len(body) >= LARGE:
+            self._admitted(message, peer)
+        else:
+            steps.add(DELIVER, message, peer)
 
     def _outcome(self, number: int, request: Message) -> None:
         if self._steps is not None and self._steps.running:
             self._steps.add(OUTCOME, request, number)
 
     def _admitted(self, message: Message, peer: NodeId) -> None:
-        if self._steps is not None and self._steps.running:
+        """Step a message, once its large values are on the disk."""
+        if self._steps is None or not self._steps.running:
+            return
+        assert self._staging is not None
+        if not (values := tuple(large_parts(message))):
             self._steps.add(DELIVER, message, peer)
+        elif self._staging.takes(values):
+            self._staging.put((DELIVER, message, peer), values)
+        else:
+            self.statistics.dropped[peer] += 1
 
     @property
     def busy(self) -> bool:

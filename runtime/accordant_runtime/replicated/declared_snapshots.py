@@ -49,7 +49,6 @@ class _Capture:
         for line in chain(self._lines, [None]):
             if line is not None:
                 part += json.dumps(line, separators=(",", ":")).encode() + b"\n"
-            # The host fetches no files for a large message, so a head with files has no data.
             if len(part) >= most or (line is None and head.files and part):
                 size += len(part)
                 head.files.append(File(await files.write(bytes(part)), len(part), size))
