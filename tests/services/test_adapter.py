@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import ast
 import asyncio
+import inspect
 import io
 import sys
 import threading
@@ -14,8 +16,11 @@ from types import SimpleNamespace
 
 import pytest
 from accordant.diagnostics import Source
+from accordant.emit import emit
+from accordant.emit.wrap import wrap
 from accordant.frontend import compile_source
 from accordant.pipeline.modules import module_of
+from accordant.validation import source
 from accordant_runtime.host.logger import node_logger
 from accordant_runtime.load import load
 from accordant_runtime.membership import make_cluster
@@ -188,3 +193,36 @@ def test_a_wrong_adapter_stops_the_start(place, message) -> None:
     with pytest.raises(ServiceError, match=message) as raised:
         called(place)
     assert SECRET not in "".join(traceback.format_exception(raised.value))
+
+
+def test_the_generated_interface_has_typed_methods_and_yields_to_the_specs_names() -> None:
+    interface = owners().OwnersAdapter_
+    assert interface._is_protocol
+    assert inspect.iscoroutinefunction(interface.take)
+    assert interface.take.__doc__ == "Make a client the owner, and return the previous one."
+    assert str(inspect.signature(interface.lambda_)) == (
+        "(self, key: 'Key', class_: 'bool', /) -> 'None'"
+    )
+    assert interface.take.__annotations__["return"] == "ClientId | None"
+    assert not hasattr(interface, "unused")
+
+
+def test_a_long_method_is_wrapped() -> None:
+    names = f"self, {'a' * 40}: int, {'b' * 40}: int, /"
+    assert wrap(f"async def f({names}) -> None:", 0) == [
+        "async def f(",
+        f"    {names}",
+        ") -> None:",
+    ]
+
+
+@pytest.mark.parametrize(
+    "member",
+    ["x = print()", "async def f(self, x=print()): pass", "def __init_subclass__(cls): pass"],
+)
+def test_the_validator_accepts_only_an_interface_that_does_nothing(member) -> None:
+    text = emit(compile_source(Source("owners.accord", SPEC)).protocol, spec_path="x", proved=False)
+    assert "OwnersAdapter_" in source.Source(ast.parse(text)).names
+    edited = text.replace("    async def take(", f"    {member}\n    async def take(")
+    with pytest.raises(source.Unsupported):
+        source.Source(ast.parse(edited))

@@ -8,6 +8,7 @@ from pathlib import Path, PurePosixPath
 
 from accordant.diagnostics import Span
 from accordant.emit import driver, lists, shared, types, upgrades, values
+from accordant.emit.adapters import adapters
 from accordant.emit.assumptions import assumptions
 from accordant.emit.constants import broken_assumptions
 from accordant.emit.effects import durability, given_up
@@ -53,7 +54,7 @@ _IMPORTS = {
 _PRIVATE_IMPORTS = {
     "collections.abc": ("Callable", "Sequence"),
     "dataclasses": ("field",),
-    "typing": ("TypeVar", "no_type_check"),
+    "typing": ("Protocol", "TypeVar", "no_type_check"),
     "warnings": ("warn",),
 }
 """Imported with a leading underscore, so that a spec may use these names."""
@@ -129,7 +130,8 @@ class ModuleWriter:
         for role in self.protocol.roles:
             writer = RoleWriter(self.protocol, role, self.names, self.place)
             body += ["", "", *writer.write()]
-        body += broken_assumptions(self.protocol, self.names, self.place) + self.calls()
+        body += broken_assumptions(self.protocol, self.names, self.place)
+        body += adapters(self.protocol, self.names, self.free) + self.calls()
         tables = ["", "", *self.tables(), *self.versions()]
         body += self.helpers(set(_WORD.findall("\n".join(body + tables)))) + tables
         text = "\n".join(body) + "\n"

@@ -107,7 +107,7 @@ class _Statement:
                     return concat(self.flat(target), ": ", self.optional(annotation))
                 type_ = self.expression(annotation, _Level())
                 return concat(self.flat(target), ": ", type_, " = ", self.optional(value))
-            case ast.FunctionDef():
+            case ast.FunctionDef() | ast.AsyncFunctionDef():
                 return self.signature(self.node)
             case _:
                 return self.text
@@ -116,10 +116,11 @@ class _Statement:
         """Return the text of `node` as it was written."""
         return self.source[node.col_offset : node.end_col_offset].decode()
 
-    def signature(self, node: ast.FunctionDef) -> Doc:
+    def signature(self, node: ast.FunctionDef | ast.AsyncFunctionDef) -> Doc:
         """Return the first line of a function."""
-        parameters: list[Doc] = []
         arguments = node.args
+        parameters: list[Doc] = [self.flat(argument) for argument in arguments.posonlyargs]
+        parameters += ["/"] * bool(parameters)
         defaults: list[ast.expr | None] = [None] * (len(arguments.args) - len(arguments.defaults))
         for argument, default in zip(arguments.args, [*defaults, *arguments.defaults], strict=True):
             parameters.append(self.parameter(argument, default))
@@ -130,7 +131,8 @@ class _Statement:
         returns = "" if node.returns is None else f" -> {self.flat(node.returns)}"
         separated = _separated(parameters, _TRAILING_COMMA)
         inner = Group(separated) if len(parameters) > 1 else separated
-        return concat(f"def {node.name}", _brackets("(", inner, ")", _Level()), f"{returns}:")
+        head = self.text.partition("(")[0]
+        return concat(head, _brackets("(", inner, ")", _Level()), f"{returns}:")
 
     def parameter(self, argument: ast.arg, default: ast.expr | None) -> Doc:
         """Return a parameter with its annotation and default."""

@@ -198,7 +198,7 @@ class Interpreter(Machine):
             return self._defined(self.constant(source.constants[name]), name)
         if (qualified := source.imports.get(name, name)) in builtins.NAMES:
             return builtins.builtin(self, qualified)
-        if name in source.imports or name in vars(python):
+        if name in source.names or name in vars(python):
             raise Unsupported(f"`{name}` is outside the subset of Python", foreign=True)
         return self.fail(f"NameError: `{name}`")
 

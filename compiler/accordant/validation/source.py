@@ -175,6 +175,8 @@ class Source:
                 if decorators not in ([], ["typing.no_type_check"]):
                     raise outside(node.decorator_list[0])
                 self.functions[self._bind(name, node)] = self._function(node)
+            case ast.ClassDef(name=name) if self._is_interface(node):
+                self._bind(name, node)  # it gets no meaning, so code that uses it is refused
             case ast.ClassDef(name=name):
                 class_ = self._class(node)
                 self.classes[self._bind(name, node)] = class_
@@ -186,6 +188,19 @@ class Source:
                 self.constants[self._bind(name, node)] = value
             case _:
                 raise outside(node)
+
+    def _is_interface(self, node: ast.ClassDef) -> bool:
+        """Whether a class is a `Protocol` of empty async methods: defining it evaluates nothing."""
+        bases = [self.qualified(base) for base in node.bases]
+        if bases != ["typing.Protocol"] or node.keywords or node.decorator_list:
+            return False
+        return all(
+            isinstance(one, ast.AsyncFunctionDef)
+            and not one.name.startswith("_")
+            and not (one.decorator_list or one.args.defaults or one.args.kwonlyargs)
+            and not without_docstring(one.body)
+            for one in without_docstring(node.body)
+        )
 
     def _inert(self, value: ast.expr) -> ast.expr:
         """Check an expression that the import evaluates."""

@@ -1,0 +1,38 @@
+"""The interface of each service's adapter. It is for type checkers; nothing uses it at run time."""
+
+from __future__ import annotations
+
+import keyword
+from collections.abc import Callable
+
+from accordant.emit import types
+from accordant.emit.names import Scope
+from accordant.emit.scopes import Names
+from accordant.emit.simplify import called
+from accordant.emit.text import docstring
+from accordant.emit.wrap import wrap
+from accordant.typecheck import checked
+
+
+def adapters(protocol: checked.Protocol, names: Names, free: Callable[[str], str]) -> list[str]:
+    """Return a `typing.Protocol` for each service, with the operations that are called."""
+    requests = {one.name: one.fields for one in protocol.requests}
+    outputs = {one.name: one.fields for one in protocol.outputs}
+    lines: list[str] = []
+    for role in (role for role in protocol.roles if role.service):
+        service, docs = role.type.name, {one.name: one.doc for one in called(role)[1]}
+        lines += ["", "", *wrap(f"class {free(f'{names.role(role.type)}Adapter')}(_Protocol):", 0)]
+        doc = f"Your own implementation of {service}. A method that raises has an unknown outcome."
+        lines += docstring(doc, " " * 4)
+        for name, site in {c.operation: c for c in protocol.calls if c.service == service}.items():
+            scope = Scope(["self"])
+            parameters = [
+                f"{scope.give(field.name, field.name)}: {types.fixed(field.type, names)}"
+                for field in requests[site.runs][1 + site.keys :]
+            ]
+            listed = ", ".join(["self", *parameters, *["/"] * bool(parameters)])
+            result = next((types.fixed(one.type, names) for one in outputs[site.returns]), "None")
+            method = name + "_" * keyword.iskeyword(name)
+            lines += ["", *wrap(f"async def {method}({listed}) -> {result}:", 4)]
+            lines += docstring(docs.get(name) or f"The operation {name}.", " " * 8)
+    return ["", "", "# --- what an adapter of a service implements ---", *lines] if lines else []
