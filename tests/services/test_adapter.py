@@ -208,7 +208,7 @@ def test_the_generated_interface_has_typed_methods_and_yields_to_the_specs_names
 
 
 def test_a_long_method_is_wrapped() -> None:
-    names = f"self, {'a' * 40}: int, {'b' * 40}: int, /"
+    names = f"self, {'a' * 35}: int, {'b' * 35}: int, /"
     assert wrap(f"async def f({names}) -> None:", 0) == [
         "async def f(",
         f"    {names}",
