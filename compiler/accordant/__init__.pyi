@@ -3,6 +3,7 @@ from accordant_runtime.load import LoadError
 
 from accordant.api.functions import (
     build,
+    check_adapter,
     check_history,
     check_log,
     check_proof,
@@ -14,6 +15,7 @@ from accordant.api.functions import (
     verify,
 )
 from accordant.api.results import (
+    AdapterResult,
     BuildResult,
     Claim,
     Execution,
@@ -40,6 +42,7 @@ from accordant.validation.result import Check, Difference
 
 __all__ = [
     "AccordantError",
+    "AdapterResult",
     "BuildResult",
     "Check",
     "Claim",
@@ -65,6 +68,7 @@ __all__ = [
     "ValidateResult",
     "VerifyResult",
     "build",
+    "check_adapter",
     "check_history",
     "check_log",
     "check_proof",

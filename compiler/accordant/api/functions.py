@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
+from types import ModuleType
 from typing import TYPE_CHECKING, Any, Literal, cast
 
 from accordant import library
 from accordant.api.calls import Callback, calling, run
 from accordant.api.result_cache import ResultCache
 from accordant.api.results import (
+    AdapterResult,
     BuildResult,
     ExploreResult,
     HistoryResult,
@@ -23,6 +25,7 @@ from accordant.api.results import (
 )
 from accordant.options.kinds import PathLike, path_of
 from accordant.options.settings import (
+    AdapterSettings,
     BuildSettings,
     CheckProofSettings,
     ExploreSettings,
@@ -331,6 +334,34 @@ def check_history(
     from accordant.pipeline.check_history import check_history as pipeline
 
     return cast(HistoryResult, run(pipeline, path_of("history", history), settings, progress))
+
+
+def check_adapter(
+    module: PathLike | ModuleType,
+    service: str,
+    place: object,
+    *,
+    values: Mapping[str, Callable[[], object]] | None = None,
+    rounds: int = AdapterSettings.rounds,
+    callers: int = AdapterSettings.callers,
+    seed: int = AdapterSettings.seed,
+    call_timeout: float = AdapterSettings.call_timeout,
+    search: int = AdapterSettings.search,
+    nodes: Mapping[str, int] | str | None = None,
+    constants: PathLike | None = None,
+    progress: Callback | None = None,
+) -> AdapterResult:
+    """Call a service of a module or spec concurrently, and check the history. It writes to `place`.
+
+    `place` is a URL, an adapter, or a factory that takes a caller's name. `values` has a function
+    that makes a new value for each opaque type whose values cannot be random strings.
+    """
+    settings = AdapterSettings.of(locals())
+    from accordant.pipeline.check_adapter import check_adapter as pipeline
+
+    source = module if isinstance(module, ModuleType) else _spec(module)
+    given = source, service, place, values or {}
+    return cast(AdapterResult, run(pipeline, given, settings, progress))
 
 
 def _spec(given: PathLike) -> Path:

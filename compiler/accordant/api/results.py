@@ -374,6 +374,15 @@ class HistoryResult(Result):
     drawing: str | None
 
 
+class AdapterResult(Result):
+    """The result of `check_adapter`."""
+
+    command = "check-adapter"
+    status: Literal["no violation", "violation", "unknown"]
+    calls: int
+    outputs_compared: bool
+
+
 def result_of(document: common.Document, extras: Extras) -> Result:
     """Return a document as the result of its function."""
     kind, attributes = _attributes(document, dict(extras.objects))
@@ -422,5 +431,7 @@ def _attributes(d: common.Document, own: dict[str, Any]) -> tuple[type[Result], 
         case histories.HistoryCheck():
             drawing = d.window and d.window.drawing
             return HistoryResult, dict(own, operations=d.operations, drawing=drawing)
+        case histories.AdapterCheck():
+            return AdapterResult, dict(own, calls=d.calls, outputs_compared=d.outputs_compared)
         case _:
             raise TypeError(f"no function returns a {type(d).__name__}")

@@ -147,3 +147,13 @@ def check_history(options: Namespace) -> int:
         chosen = settings_of(settings.HistorySettings, options, save=getattr(options, "save", True))
         run(check_history, options.file, chosen, shown)
     return shown.exit_code
+
+
+def check_adapter(options: Namespace) -> int:
+    """Run `accordant check-adapter`."""
+    from accordant.pipeline.check_adapter import check_adapter
+
+    with output(options, "check-adapter") as shown:
+        given = options.file, options.service, options.place, {}
+        run(check_adapter, given, settings_of(settings.AdapterSettings, options), shown)
+    return shown.exit_code

@@ -185,6 +185,21 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         kinds=[settings.HistorySettings],
         html=True,
     ).add_argument("file", type=Path, metavar="HISTORY")
+    adapter = add(
+        "check-adapter",
+        help="test an adapter of a service for linearizability",
+        description=(
+            "Call a service from several connections at once, and check that the history is "
+            "linearizable to its declaration. This WRITES to the service: use a test instance that "
+            "nobody else uses. Exit code 0: no violation; 1: a violation; 2: invalid input; "
+            "3: unknown, or the check could not have failed."
+        ),
+        kinds=[settings.AdapterSettings],
+        html=False,
+    )
+    adapter.add_argument("file", type=library.spec, metavar="SPEC", help="a spec or its module")
+    adapter.add_argument("service", metavar="SERVICE")
+    adapter.add_argument("place", metavar="URL", help="python:MODULE:FACTORY, or another URL")
 
 
 def _show_options(commands: argparse._SubParsersAction[Parser]) -> None:

@@ -45,7 +45,7 @@ class Sequential:
         if (known := self._steps.get((state, request))) is not None:
             return known
         reads = type(request) in self._read_classes
-        code = state.code if reads else _clone(state.code)
+        code = state.code if reads else cloned(state.code)
         try:
             effects = code.request(request)
         except ASSERTION_ERRORS as error:
@@ -59,7 +59,7 @@ class Sequential:
 
     def _interned(self, code: Any) -> State:
         values = (getattr(code, slot) for slot in code.__slots__ if slot != "cluster")
-        key = tuple(_frozen(value) for value in values if not _is_helper(value))
+        key = tuple(hashable(value) for value in values if not _is_helper(value))
         return self._states.setdefault(key, State(code))
 
 
@@ -68,7 +68,8 @@ def _is_helper(value: object) -> bool:
     return type(value).__name__ in ("_DurableLists", "_DurableSets")
 
 
-def _clone(code: Any) -> Any:
+def cloned(code: Any) -> Any:
+    """Return a copy of a node's code that shares nothing mutable with it."""
     clone = object.__new__(type(code))
     for slot in code.__slots__:
         setattr(clone, slot, _copied(getattr(code, slot)))
@@ -83,9 +84,10 @@ def _copied(value: Any) -> Any:
     return deepcopy(value) if _is_helper(value) else value
 
 
-def _frozen(value: Any) -> Any:
+def hashable(value: Any) -> Any:
+    """Return a variable's value in an immutable form."""
     if type(value) is dict:
-        return frozenset((key, _frozen(part)) for key, part in value.items())
+        return frozenset((key, hashable(part)) for key, part in value.items())
     if type(value) is set:
         return frozenset(value)
     return tuple(value) if type(value) is list else value

@@ -1,4 +1,4 @@
-"""The document of `check-history`."""
+"""The documents of `check-history` and `check-adapter`."""
 
 from accordant.document.common import Document, Record
 
@@ -44,3 +44,37 @@ class HistoryCheck(Document, frozen=True, kw_only=True, tag="check-history"):
     window: Window | None
     saved: str | None
     notes: list[str] = []
+
+
+class ShownCall(Record, frozen=True):
+    """A call, with the ranks of its start and end in time; `responded` is null if it is unknown.
+
+    It is `unexplained` if it cannot follow the others, which are in a valid order.
+    """
+
+    caller: str
+    text: str
+    invoked: int
+    responded: int | None
+    unexplained: bool
+
+
+class AdapterCheck(Document, frozen=True, kw_only=True, tag="check-adapter"):
+    """The result of `check-adapter`.
+
+    Of the `calls`, some were `overlapping` the previous one; `unknown` counts unknown outcomes by
+    cause. Unless `start_read`, the service was assumed to begin in its initial state. `clock` is
+    whether it reads `now`. An unknown result has a `reason`. `history` has calls without an order.
+    """
+
+    service: str
+    callers: int
+    calls: int
+    overlapping: int
+    unknown: dict[str, int]
+    outputs_compared: bool
+    start_read: bool
+    clock: bool
+    seconds: float
+    reason: str | None
+    history: list[ShownCall]

@@ -22,6 +22,7 @@ Printed: TypeAlias = (
     | runs.LogCheck
     | runs.Torture
     | histories.HistoryCheck
+    | histories.AdapterCheck
     | Error
 )
 """The documents that a command can print."""

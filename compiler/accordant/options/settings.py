@@ -415,3 +415,22 @@ class HistorySettings(Settings):
             raise UsageError("--object needs --spec")
         if self.initial is not None and self.model in (None, "store"):
             raise UsageError("--initial needs --model register, kv or mutex")
+
+
+@dataclass(frozen=True, kw_only=True)
+class AdapterSettings(Settings):
+    """The options of `check-adapter`."""
+
+    rounds: int = option(COUNT, "number of rounds, each with three calls per caller", 30)
+    callers: int = option(COUNT, "number of callers, each with its own connection and name", 4)
+    seed: int = option(INTEGER, "the random seed of the calls", 0)
+    call_timeout: float = option(SECONDS, "a call that takes longer has an unknown outcome", 10.0)
+    search: int = option(COUNT, "how many runs of operations to try", 300_000)
+    nodes: Mapping[str, int] | str | None = option(
+        unchecked("ROLE=N,…"), "parameter values, and the nodes in arguments (default 3 per role)"
+    )
+    constants: Path | None = option(FILE, "the values of shared constants, as for `simulate`")
+
+    def __post_init__(self) -> None:
+        if self.callers < 2:
+            raise UsageError("--callers must be at least 2, or no calls would overlap")

@@ -98,6 +98,19 @@ def accordant_play(tmp_path: Path) -> Callable[..., Any]:
     return partial(run_model_based_test, tmp_path)
 
 
+@pytest.fixture
+def accordant_adapter() -> Callable[..., Any]:
+    """Test an adapter: `accordant_adapter(module, "Service", factory, **options)`."""
+    from accordant.api.functions import check_adapter
+
+    def check(*arguments: Any, **options: Any) -> Any:
+        if not (result := check_adapter(*arguments, **options)).ok:
+            pytest.fail(result.text, pytrace=False)
+        return result
+
+    return check
+
+
 @pytest.fixture(params=["simulator", "cluster"])
 def accordant(request: pytest.FixtureRequest) -> Runner:
     """Run a body on both, as two tests."""

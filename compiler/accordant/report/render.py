@@ -7,7 +7,8 @@ from dataclasses import replace
 
 from accordant.document import modules, proofs, runs
 from accordant.document.common import Document
-from accordant.document.histories import HistoryCheck
+from accordant.document.histories import AdapterCheck, HistoryCheck
+from accordant.report.adapters import adapter_lines, adapter_outcome
 from accordant.report.ci.outcome import Outcome
 from accordant.report.histories import history_lines, history_outcome, history_part
 from accordant.report.html.document import Execution, Part, Spec, Tone
@@ -54,6 +55,8 @@ def text(document: Document, details: bool = False) -> str:
             lines = logs.log_lines(document)
         case HistoryCheck():
             lines = history_lines(document)
+        case AdapterCheck():
+            lines = adapter_lines(document)
         case runs.Running():
             lines = ()
         case _:
@@ -89,6 +92,8 @@ def outcomes(document: Document) -> list[Outcome]:
             found = torture.of_torture(document)
         case HistoryCheck():
             return [history_outcome(document)]
+        case AdapterCheck():
+            return [adapter_outcome(document)]
         case runs.Running():
             return []
         case _:

@@ -1,0 +1,1 @@
+"""Checking the place where a service runs against the service's declaration."""

@@ -1,0 +1,144 @@
+"""The choices of an operation: its `pick`s, its fresh values, and the readings of its clock.
+
+The clock is unknown, so `now` is a symbol, and a comparison with it can go either way. What is kept
+of the outcomes is which deadlines have passed: the clock never goes back, so they stay passed, as
+do earlier ones. Anything else about times is forgotten. That only allows more histories, so it
+cannot cause a false violation.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import Any, Final, NoReturn, TypeAlias, TypeVar
+
+Deadline: TypeAlias = tuple[int, int]
+"""The number of a reading of the clock, and milliseconds after it. Reading 0 is the time 0."""
+
+_T = TypeVar("_T")
+_CURRENT: Final[ContextVar[Choices | None]] = ContextVar("choices", default=None)
+
+
+class Undecided(Exception):
+    """The check cannot decide; the argument is `search` or `clock`."""
+
+
+def has_passed(deadline: Deadline, passed: Iterable[Deadline]) -> bool:
+    """Whether a deadline is no later than one that has passed."""
+    return any(deadline[0] <= reading and deadline[1] <= delay for reading, delay in passed)
+
+
+class Choices:
+    """One run at a `reading` of the clock. It follows `script`, and then takes first choices."""
+
+    def __init__(self, script: Sequence[int], reading: int, passed: Iterable[Deadline]) -> None:
+        self.now, self.passed = Time(frozenset({(reading, 1)}), 0), list(passed)
+        self.taken: list[tuple[int, int]] = []
+        self._script, self._reading = script, reading
+        self._ahead: list[Deadline] = []
+        self._others: dict[object, bool] = {}
+
+    def pick(self, choices: Sequence[_T]) -> _T:
+        """Return one of the choices."""
+        index = self._script[len(self.taken)] if len(self.taken) < len(self._script) else 0
+        self.taken.append((index, len(choices)))
+        return choices[index]
+
+    def is_natural(self, time: Time) -> bool:
+        """Decide whether a time is at least 0."""
+        terms = dict(time.terms)
+        sign = terms.pop(self._reading, 0)
+        if sign < 0:
+            return not self.is_natural(-time - 1)
+        if sign != 1 or [*terms.values()] not in ([], [-1]):
+            if (key := (time.terms, time.offset)) not in self._others:
+                self._others[key] = self.pick((False, True))
+            return self._others[key]
+        deadline = next(iter(terms), 0), -time.offset
+        if has_passed(deadline, [(self._reading, 0), *self.passed]):
+            return True
+        if any(has_passed(ahead, [deadline]) for ahead in self._ahead):
+            return False
+        is_past = self.pick((False, True))
+        (self.passed if is_past else self._ahead).append(deadline)
+        return is_past
+
+
+def every_run(
+    run: Callable[[Choices], _T], reading: int, passed: Iterable[Deadline]
+) -> Iterator[tuple[_T, frozenset[Deadline]]]:
+    """Yield the result of `run` for all of its choices, with the deadlines that have passed."""
+    script: list[int] = []
+    while True:
+        token = _CURRENT.set(choices := Choices(script, reading, passed))
+        try:
+            result = run(choices)
+        finally:
+            _CURRENT.reset(token)
+        yield result, frozenset(choices.passed)
+        taken = choices.taken
+        while taken and taken[-1][0] + 1 == taken[-1][1]:
+            taken.pop()
+        if not taken:
+            return
+        script = [*(index for index, _ in taken[:-1]), taken[-1][0] + 1]
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Time:
+    """A sum of readings, each with a factor, and a number. Outside a run it is plain data."""
+
+    terms: frozenset[tuple[int, int]]
+    offset: int
+
+    def __add__(self, other: Time | int) -> Any:
+        if isinstance(other, int):
+            return Time(self.terms, self.offset + other)
+        sums = Counter(dict(self.terms))
+        sums.update(dict(other.terms))
+        terms, offset = frozenset(t for t in sums.items() if t[1]), self.offset + other.offset
+        return Time(terms, offset) if terms else offset
+
+    def __mul__(self, factor: int) -> Any:
+        terms = frozenset((reading, own * factor) for reading, own in self.terms)
+        return Time(terms, self.offset * factor) if factor else 0
+
+    def __neg__(self) -> Any:
+        return self * -1
+
+    def __sub__(self, other: Time | int) -> Any:
+        return self + -other
+
+    def __rsub__(self, other: int) -> Any:
+        return -self + other
+
+    def __ge__(self, other: Time | int) -> bool:
+        difference, choices = self - other, _CURRENT.get()
+        assert choices is not None
+        return difference >= 0 if isinstance(difference, int) else choices.is_natural(difference)
+
+    def __gt__(self, other: Time | int) -> bool:
+        return self >= other + 1
+
+    def __lt__(self, other: Time | int) -> bool:
+        return not self >= other
+
+    def __le__(self, other: Time | int) -> bool:
+        return not self > other
+
+    def __eq__(self, other: object) -> bool:
+        if _CURRENT.get() is not None and isinstance(other, Time | int):
+            return self >= other and self <= other
+        return isinstance(other, Time) and (self.terms, self.offset) == (other.terms, other.offset)
+
+    def __hash__(self) -> int:
+        # In a set or as a key, it would have to find every number that it may equal.
+        return hash((self.terms, self.offset)) if _CURRENT.get() is None else self._refuse()
+
+    def _refuse(self, *_: object) -> NoReturn:
+        raise Undecided("clock")
+
+    __radd__, __rmul__ = __add__, __mul__
+    __floordiv__ = __mod__ = __abs__ = __index__ = __bool__ = _refuse

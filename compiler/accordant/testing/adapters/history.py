@@ -1,0 +1,251 @@
+"""Whether a list of calls is linearizable to a service's declaration.
+
+The search needs a deterministic model, and operations make choices. So a state of the model is the
+set of all states that the service can be in, and a call's result is one of the model's arguments.
+
+The history is cut where no answered call is open. Each segment is first searched from the state in
+which the previous order ended; if that fails, with more and more segments before it. Any order that
+is found is valid, and a violation is reported only after a search from the very start.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+from itertools import count
+from typing import Any, Final, cast
+
+from accordant_runtime.calls import Calls, draws
+from accordant_runtime.contract import Message, Role, clock_drift
+from accordant_runtime.effects import ContractError
+from accordant_runtime.history.operation import Operation
+from accordant_runtime.history.ordering import Search
+from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.step import ASSERTION_ERRORS
+from accordant_runtime.types import OpaqueShape, Shape, within
+
+from accordant.conformance.sequential import cloned, hashable
+from accordant.testing.adapters.choices import Choices, Deadline, Undecided, every_run, has_passed
+
+OUTPUTS: Final = "(outputs)"
+"""The name of a call that reads the outputs since the last such call; its result is a tuple."""
+
+FAILURES: Final = (*ASSERTION_ERRORS, ContractError)
+"""What an operation raises for a call that its `assert`s, indexes or `pick`s exclude."""
+
+_SHOWN: Final = 10
+"""How many calls are shown before one that is unexplained."""
+
+
+@dataclass(frozen=True, slots=True)
+class Unexplained:
+    """No order was found in which one of the `calls` can come next.
+
+    `before` are related calls, from the end of a longest valid order. It is a violation unless the
+    check has given up for a `reason`: that of `Undecided`, or `assert` if an answered call can
+    fail in the declaration, whose proof covers only the calls that the protocol makes.
+    """
+
+    before: Sequence[Operation]
+    calls: Sequence[Operation]
+    reason: str | None = None
+
+
+def check_calls(
+    declaration: Declaration,
+    calls: Sequence[Operation],
+    start: Role | None = None,
+    steps: int = 300_000,
+) -> Unexplained | None:
+    """Return None if the calls, whose values are packed, are linearizable.
+
+    A call without a response may take effect at any later time, or never. `start` is the service's
+    code before the calls, if not in its initial state. `steps` limits the search.
+    """
+    model = _Model(declaration, calls, start or declaration.code(), steps)
+    unchanging = {name for name, one in declaration.operations.items() if not one.changes}
+    ordered = sorted(calls, key=lambda call: call.invoked)
+    ordered = [call for call in ordered if not (call.pending and call.name in unchanging)]
+    cuts, found = [(0, model.initial, 0)], Unexplained((), ())
+    order: list[Operation] = []
+    for end in _ends(ordered):
+        for attempt in count():
+            begin, state, size = cuts[-1]
+            try:
+                after, best = model.search(state, ordered[begin:end])
+            except Undecided as error:
+                return replace(found if attempt else Unexplained((), ()), reason=error.args[0])
+            order[size:] = best
+            if after is not None:
+                cuts.append((end, after, len(order)))
+                break
+            found = _unexplained(order, ordered[begin:end])
+            if not begin:
+                return replace(found, reason="assert" if model.has_failed else None)
+            del cuts[max(1, len(cuts) - 2**attempt) :]
+    return None
+
+
+def _ends(calls: Sequence[Operation]) -> Iterator[int]:
+    """Yield the end of each segment."""
+    latest = None
+    for index, call in enumerate(calls):
+        if latest is not None and latest < call.invoked:
+            yield index
+        latest = max(call.invoked if latest is None else latest, call.responded or call.invoked)
+    yield from [len(calls)] if calls else []
+
+
+def _unexplained(order: Sequence[Operation], calls: Sequence[Operation]) -> Unexplained:
+    placed = set(map(id, order))
+    left = [call for call in calls if id(call) not in placed and not call.pending]
+    first = min(left, key=lambda call: call.responded or 0)
+    related = [
+        call
+        for index, call in enumerate(order, -len(order))
+        if index >= (-_SHOWN if first.name == OUTPUTS or not first.arguments else -2)
+        or (call.responded or 0) > first.invoked
+        or (first.arguments and call.arguments[:1] == first.arguments[:1])
+    ]
+    return Unexplained(related[-_SHOWN:], [c for c in left if c.invoked <= (first.responded or 0)])
+
+
+def values_of(declaration: Declaration, call: Operation) -> list[list[tuple[Shape, Any]]]:
+    """Return all values within a call's arguments, and within its result, with their shapes."""
+    if call.name == OUTPUTS:
+        outputs, shape_of = cast(Sequence[Message], call.result), declaration.codec.types.of_class
+        return [[], [part for one in outputs for part in within(shape_of(type(one)), one)]]
+    declared = declaration.operations[call.name]
+    given = zip(declared.parameters.values(), call.arguments, strict=True)
+    result = () if call.pending or not declared.result else within(declared.result, call.result)
+    return [[part for argument in given for part in within(*argument)], list(result)]
+
+
+@dataclass(frozen=True, slots=True)
+class _World:
+    """A state that the service can be in. It has made `outputs` that nobody has read yet."""
+
+    code: Any = field(compare=False)
+    variables: Hashable = None
+    outputs: tuple[Message, ...] = ()
+    reading: int = 1
+    drawn: frozenset[object] = frozenset()
+    passed: frozenset[Deadline] = frozenset()
+
+
+class _Model:
+    """A `SequentialModel` whose result is whether the call's own result is possible."""
+
+    def __init__(
+        self, declaration: Declaration, calls: Sequence[Operation], start: Role, steps: int
+    ) -> None:
+        self._declaration, self._left = declaration, steps
+        self._has_clock = clock_drift(module := declaration.module) is not None
+        self._has_outputs = any(call.name == OUTPUTS for call in calls)
+        self.initial: Hashable = frozenset({_World(start, _variables(start))})
+        # Where there are choices, a read narrows the set of states.
+        picks = any(s.picks for s in Calls(module).sites.values() if s.service == declaration.name)
+        plain = () if picks or draws(module) or self._has_clock else declaration.operations.values()
+        self.reads = frozenset(one.name for one in plain if not one.changes)
+        mentions = (
+            (call.responded if is_result else call.invoked, not is_result, value)
+            for call in (calls if draws(module) else ())
+            for is_result, values in enumerate(values_of(declaration, call))
+            for shape, value in values
+            if isinstance(shape, OpaqueShape)
+        )
+        self._first = {
+            value: (time or 0, is_given)
+            for time, is_given, value in sorted(mentions, key=lambda one: one[:2], reverse=True)
+        }
+        self.has_failed = False
+        self._novel: list[object] = []
+        self._known: dict[Hashable, frozenset[_World]] = {}
+
+    def search(
+        self, state: Hashable, calls: Sequence[Operation]
+    ) -> tuple[Hashable | None, list[Operation]]:
+        """Return the state after an order of the calls, and that order; or None and the longest."""
+        begin, end = calls[0].invoked, max(call.responded or 0 for call in calls)
+        # A fresh value is one that first appears in a result, or one that never appears.
+        self._novel = [
+            v for v, (at, given) in self._first.items() if begin <= at <= end and not given
+        ]
+        self.initial, self._known = state, {}
+        asked = [
+            replace(c, arguments=(c.arguments, c.pending, c.result), result=True) for c in calls
+        ]
+        search = Search(self, asked, track=True)
+        decided = search.run(max(self._left, 0))
+        self._left -= search.steps // 10  # most of them take a step that is known
+        if decided is None:
+            raise Undecided("search")
+        for index in search.order if decided else ():
+            state, _ = self.step(state, asked[index].name, asked[index].arguments)
+        order = search.order if decided else search.best
+        return state if decided else None, [calls[index] for index in order]
+
+    def part(self, name: str, arguments: tuple[object, ...]) -> Hashable:
+        return None
+
+    def step(
+        self, state: Hashable, name: str, arguments: tuple[object, ...]
+    ) -> tuple[Hashable, object]:
+        if (key := (state, name, arguments)) not in self._known:
+            joined: dict[Hashable, _World] = {}
+            for world in cast(frozenset[_World], state):
+                run = partial(self._run, world, name, arguments)
+                for after, passed in every_run(run, world.reading, world.passed):
+                    if after is not None:
+                        after = replace(after, variables=_variables(after.code), passed=passed)
+                        alike = after.variables, after.outputs, after.reading
+                        joined[alike] = _joined(joined.get(alike, after), after)
+            self._known[key] = frozenset(joined.values())
+        return self._known[key] or state, bool(self._known[key])
+
+    def _run(self, world: _World, name: str, call: Any, choices: Choices) -> _World | None:
+        """Return the state after a call with some choices; None if its result is then another."""
+        (arguments, is_pending, result), drawn = call, set(world.drawn)
+        self._left -= 1
+        if self._left < 0:
+            raise Undecided("search")
+
+        def fresh() -> object:
+            unseen = next(value for n in count() if (value := f"\0unseen {n}") not in drawn)
+            drawn.add(value := choices.pick([unseen, *(v for v in self._novel if v not in drawn)]))
+            return value
+
+        if name == OUTPUTS:
+            left = list(world.outputs)
+            try:
+                for output in result:
+                    left.remove(output)
+            except ValueError:
+                return None
+            return None if left else replace(world, outputs=())
+        code, now = cloned(world.code), cast(int, choices.now)
+        try:
+            ran = self._declaration.run(
+                code, name, arguments, now=now, pick=choices.pick, fresh=fresh
+            )
+        except FAILURES:
+            self.has_failed |= not is_pending
+            return None
+        if not is_pending and ran.result != result:
+            return None
+        outputs = sorted((*world.outputs, *ran.outputs), key=repr) if self._has_outputs else ()
+        stores_now = self._declaration.operations[name].clock and bool(ran.writes or ran.outputs)
+        reading = world.reading + (self._has_clock and stores_now)
+        return _World(code, None, tuple(outputs), reading, frozenset(drawn))
+
+
+def _variables(code: Any) -> Hashable:
+    return tuple(hashable(getattr(code, slot)) for slot in code.VARIABLES.values())
+
+
+def _joined(one: _World, other: _World) -> _World:
+    """Return a state with what is known in both, which allows all that either allows."""
+    both = {d for a, b in ((one, other), (other, one)) for d in a.passed if has_passed(d, b.passed)}
+    latest = frozenset(deadline for deadline in both if not has_passed(deadline, both - {deadline}))
+    return replace(one, drawn=one.drawn & other.drawn, passed=latest)
