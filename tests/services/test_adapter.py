@@ -106,7 +106,7 @@ def test_a_result_is_packed_and_may_name_any_node() -> None:
     async def claim():
         return {"order": 1}, 2
 
-    database = SimpleNamespace(claim=claim, enqueue=print, record=print)
+    database = SimpleNamespace(claim=claim, enqueue=print, record=print, lookup=print)
 
     async def main():
         declaration = Declaration(job_queue, "Database", make_cluster(job_queue))
@@ -126,7 +126,7 @@ def test_a_result_is_packed_and_may_name_any_node() -> None:
 
 def test_an_adapter_sees_the_classes_of_its_own_copy_of_the_module() -> None:
     class Database:
-        enqueue = claim = print
+        enqueue = claim = lookup = print
 
         def record(self, job, attempt, outcome):
             assert outcome is job_queue.Outcome.PAID
