@@ -64,6 +64,7 @@ CLAIMS = {
     "tests/testing/test_javascript.py": {"docs/existing-code.md#model-based-testing": "sh=1"},
     "tests/testing/test_objects.py": {"docs/existing-code.md#model-based-testing": "python=1"},
     "tests/replicated/test_documentation.py": {"docs/embedding.md#replicated-classes": "python=4"},
+    "tests/services/test_check_adapter.py": {"docs/adapters.md": "python=2"},
 }
 """For each test file: the pages or sections that it reads, and the kinds of block that it tests.
 

@@ -9,9 +9,11 @@ from collections import Counter
 from functools import cache, partial
 from itertools import count
 from random import Random
+from types import SimpleNamespace
 
 import accordant
 import pytest
+from accordant.conformance.sequential import cloned
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.pipeline.modules import module_of
@@ -23,6 +25,7 @@ from accordant_runtime.services.declaration import Declaration
 from generated import bucket_log, job_queue, table_commit
 from generated.job_queue import Charged, Outcome
 from tests.command.running import run
+from tests.manual import ROOT, blocks
 
 
 class Store:
@@ -73,7 +76,7 @@ class Queue:
     """The job queue with a clock that jumps. With `atomic` off, a claim reads and then writes."""
 
     def __init__(self, atomic):
-        self.open, self.done, self.attempts = {}, set(), Counter()
+        self.open, self.done, self.attempts = {}, {}, Counter()
         self.atomic, self.now, self.random = atomic, 0, Random(0)
 
     async def enqueue(self, job):
@@ -96,7 +99,11 @@ class Queue:
         await asyncio.sleep(0)
         if job in self.open and attempt == self.attempts[job]:
             del self.open[job]
-            self.done.add(job)
+            self.done[job] = outcome
+
+    async def lookup(self, job):
+        await asyncio.sleep(0)
+        return self.done.get(job)
 
 
 class Table:
@@ -173,6 +180,7 @@ def test_a_run_that_shows_too_little_does_not_pass() -> None:
 
     assert reason(job_queue, "Payments", Blocking()) == "sequential"
     assert reason(job_queue, "Payments", Hanging(), call_timeout=0.001) == "unanswered"
+    assert reason(job_queue, "Payments", Hanging(), timeout=0.01) == "time"
     assert reason(bucket_log, "Log", partial(NeverDeletes, {}, True)) == "unanswered"
     assert reason(bucket_log, "Log", partial(Store, {}, True), search=10) == "search"
 
@@ -299,3 +307,46 @@ def test_choices_clocks_and_unknown_outcomes(history, verdict) -> None:
         calls.append(Operation("c", name, arguments, 2 * index, end, result))
     found = check_calls(declaration, calls)
     assert ("legal" if found is None else found.reason or "illegal") == verdict
+
+
+def test_the_manuals_adapter(accordant_adapter, monkeypatch) -> None:
+    async def charge(order, idempotency_key):
+        await asyncio.sleep(0)
+        return idempotency_key[-1].isdigit()
+
+    names = {"connect_to_provider": lambda retries: SimpleNamespace(charge=charge)}
+    exec("\n".join(blocks("docs/adapters.md", "python")), names)
+    monkeypatch.chdir(ROOT)
+    names["test_payments"](partial(accordant_adapter, rounds=3))
+
+
+def faithful(module, service, seed):
+    """Return an adapter that runs the generated code, with random choices, times and faults."""
+    declaration, random = Declaration(module, service, make_cluster(module)), Random(seed)
+    state = SimpleNamespace(code=declaration.code(), now=0, outputs=[])
+
+    def apply(name, arguments):
+        code, state.now = cloned(state.code), state.now + random.choice((0, 1, 400))
+        ran = declaration.run(code, name, arguments, now=state.now, pick=random.choice)
+        state.code, state.outputs = code, [*state.outputs, *ran.outputs]
+        return ran.result
+
+    async def method(name, *arguments):
+        await asyncio.sleep(0)
+        if random.random() < 0.04:
+            asyncio.get_running_loop().call_later(0.002, apply, name, arguments)
+            raise ConnectionError
+        result = apply(name, arguments)
+        await asyncio.sleep(0)
+        return result
+
+    methods = {name: partial(method, name) for name in declaration.operations}
+    return SimpleNamespace(**methods, recorded_outputs=lambda: state.outputs)
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("module", "service"), [(table_commit, "Table"), (job_queue, "Payments"), (bucket_log, "Log")]
+)
+def test_the_declaration_itself_passes_with_late_calls(module, service, accordant_adapter) -> None:
+    accordant_adapter(module, service, faithful(module, service, 0), rounds=10)

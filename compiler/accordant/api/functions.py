@@ -347,6 +347,7 @@ def check_adapter(
     seed: int = AdapterSettings.seed,
     call_timeout: float = AdapterSettings.call_timeout,
     search: int = AdapterSettings.search,
+    timeout: float = AdapterSettings.timeout,
     nodes: Mapping[str, int] | str | None = None,
     constants: PathLike | None = None,
     progress: Callback | None = None,

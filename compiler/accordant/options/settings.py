@@ -426,6 +426,7 @@ class AdapterSettings(Settings):
     seed: int = option(INTEGER, "the random seed of the calls", 0)
     call_timeout: float = option(SECONDS, "a call that takes longer has an unknown outcome", 10.0)
     search: int = option(COUNT, "how many runs of operations to try", 300_000)
+    timeout: float = option(SECONDS, TIME_LIMIT, 300.0)
     nodes: Mapping[str, int] | str | None = option(
         unchecked("ROLE=N,…"), "parameter values, and the nodes in arguments (default 3 per role)"
     )

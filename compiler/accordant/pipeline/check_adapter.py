@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import is_dataclass, replace
+from functools import partial
 from itertools import pairwise
 from pathlib import Path
 from types import ModuleType
@@ -25,6 +26,7 @@ from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.shared import SHARED, decode_shared
 from accordant_runtime.types import OpaqueShape, inside
 
+from accordant.deadline import Deadline, OutOfTime, limited
 from accordant.document.histories import AdapterCheck, ShownCall
 from accordant.errors import UsageError
 from accordant.frontend import compile_file
@@ -44,6 +46,7 @@ def check_adapter(
 ) -> AdapterCheck:
     """Call a service of a spec or module at a place, and check the history."""
     (source, service, place, values), began = given, time.monotonic()
+    deadline = Deadline(settings.timeout)
     with suppress(RuntimeError):
         asyncio.get_running_loop()
         raise UsageError("the check runs its own event loop; call it through `asyncio.to_thread`")
@@ -56,13 +59,17 @@ def check_adapter(
         declaration = _declaration(module, service, values, settings)
         run = Workload(declaration, settings.seed, settings.call_timeout, values)
         logger = node_logger("check", "error")  # the report has the warnings' reasons
-        asyncio.run(run.run(place, logger, settings.callers, settings.rounds))
+        calling = run.run(place, logger, settings.callers, settings.rounds)
+        asyncio.run(asyncio.wait_for(calling, deadline.remaining))
+        call.advance(0, None, f"ordering {len(run.calls):,} calls")
+        search = partial(check_calls, declaration, run.calls, run.start, settings.search)
+        found = limited(max(deadline.remaining, 0), search)
     except (ClusterError, ConfigError, ServiceError) as error:
         raise UsageError(str(error)) from None
-    except (Unknown, TimeoutError) as error:
-        raise UsageError(f"cannot read {service}: {str(error) or 'it does not answer'}") from None
-    call.advance(0, None, f"ordering {len(run.calls):,} calls")
-    found = check_calls(declaration, run.calls, run.start, settings.search)
+    except Unknown as error:
+        raise UsageError(f"cannot read {service}: {error}") from None
+    except (TimeoutError, OutOfTime):
+        found = Unexplained((), (), "time")
     calls = sorted((one for one in run.calls if one.name != OUTPUTS), key=lambda one: one.invoked)
     answered = [one for one in calls if not one.pending]
     overlapping = sum(b.invoked < (a.responded or 0) for a, b in pairwise(answered))

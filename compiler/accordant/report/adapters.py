@@ -19,6 +19,7 @@ _REASONS: Final = {
     "assert": "no order was found, but in some a call fails an `assert`, an index or a `pick` of "
     "the declaration, which then does not say what the service does",
     "search": "the search reached its limit; raise --search, or lower --rounds or --callers",
+    "time": "the time limit was reached; raise --timeout, or lower --rounds",
     "clock": "an operation divides a time, or uses one as a key, an index or an element of a set, "
     "which this check cannot follow",
 }

@@ -149,14 +149,14 @@ class _Model:
         plain = () if picks or draws(module) or self._has_clock else declaration.operations.values()
         self.reads = frozenset(one.name for one in plain if not one.changes)
         mentions = (
-            (call.responded if is_result else call.invoked, not is_result, value)
+            ((call.responded or 0) if is_result else call.invoked, not is_result, value)
             for call in (calls if draws(module) else ())
             for is_result, values in enumerate(values_of(declaration, call))
             for shape, value in values
             if isinstance(shape, OpaqueShape)
         )
         self._first = {
-            value: (time or 0, is_given)
+            value: (time, is_given)
             for time, is_given, value in sorted(mentions, key=lambda one: one[:2], reverse=True)
         }
         self.has_failed = False
@@ -213,8 +213,8 @@ class _Model:
 
         def fresh() -> object:
             unseen = next(value for n in count() if (value := f"\0unseen {n}") not in drawn)
-            drawn.add(value := choices.pick([unseen, *(v for v in self._novel if v not in drawn)]))
-            return value
+            drawn.add(new := choices.pick([v for v in (unseen, *self._novel) if v not in drawn]))
+            return new
 
         if name == OUTPUTS:
             left = list(world.outputs)

@@ -135,19 +135,18 @@ class Workload:
         return None
 
     async def _recorded(self, connection: Connection) -> Counter[Message] | None:
-        async with asyncio.timeout(self._timeout):
-            if isinstance(connection, Adapter):
-                outputs = await connection.outputs()
-            else:
-                state = await connection.state()
-                outputs = None if state is None else state.outputs
+        if isinstance(connection, Adapter):
+            outputs = await connection.outputs()
+        else:
+            state = await connection.state()
+            outputs = None if state is None else state.outputs
         return None if outputs is None else Counter(outputs)
 
     async def _read_outputs(self, caller: str, connection: Connection) -> None:
         """Add the new outputs to the history. If they cannot be read, the next reading has them."""
         if (before := self._outputs) is not None:
             invoked = next(self._clock)
-            with suppress(Unknown, TimeoutError):
+            with suppress(Unknown):
                 self._outputs = await self._recorded(connection) or Counter()
                 new = tuple((self._outputs - before).elements())
                 self.calls.append(Operation(caller, OUTPUTS, (), invoked, next(self._clock), new))

@@ -1,0 +1,1 @@
+"""A FastAPI service on the proved job queue."""

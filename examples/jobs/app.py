@@ -1,0 +1,70 @@
+"""Payment jobs with FastAPI, on specs/job_queue.accord. Any number of processes can serve and work.
+
+    uvicorn examples.jobs.app:app --port 8001
+    curl -X PUT localhost:8001/jobs/order-17
+    curl localhost:8001/jobs/order-17
+
+`DATABASE` is a URL such as postgresql://app@db/app, in place of a SQLite file. `PAYMENTS` is the
+payment service's URL, in place of a stand-in on loopback. Each process needs its own `NODE`, and
+`DATA` names another directory than `data`.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack, asynccontextmanager
+from pathlib import Path
+from typing import Any
+
+from accordant_runtime import HostError, start
+from fastapi import FastAPI, Request
+from fastapi.responses import JSONResponse
+
+from examples.jobs.payments import HttpPayments
+from examples.jobs.stand_in import payment_server
+from generated import job_queue
+
+
+@asynccontextmanager
+async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, Any]]:
+    """Run a front node and a worker for as long as the server runs."""
+    node, data = os.environ.get("NODE", "n1"), Path(os.environ.get("DATA", "data"))
+    data.mkdir(parents=True, exist_ok=True)
+    async with AsyncExitStack() as stack:
+        url = os.environ.get("PAYMENTS") or stack.enter_context(payment_server(data / "bank.db"))
+        payments: job_queue.PaymentsAdapter = HttpPayments(url)
+        database = os.environ.get("DATABASE", f"sqlite:///{data / 'jobs.db'}")
+        services = {"Database": database, "Payments": payments}
+        nodes = {}
+        for role in ("Front", "Worker"):
+            name = f"{node}-{role.lower()}"
+            started = start(job_queue, name, role=role, data=data / name, services=services)
+            nodes[role] = await stack.enter_async_context(started)
+        yield {"front": nodes["Front"]}
+
+
+app = FastAPI(lifespan=lifespan)
+
+
+@app.exception_handler(TimeoutError)
+@app.exception_handler(HostError)
+async def unavailable(request: Request, error: Exception) -> JSONResponse:
+    """Tell the client to try again, which is safe for both routes."""
+    return JSONResponse({"detail": str(error)}, 503)
+
+
+@app.put("/jobs/{job}", status_code=202)
+async def enqueue(request: Request, job: str) -> dict[str, str]:
+    """Queue a job. However often that is repeated, it is charged at most once."""
+    await request.state.front.call(job_queue.Enqueue(job), job_queue.Queued, wait_if_ignored=True)
+    return {"job": job}
+
+
+@app.get("/jobs/{job}")
+async def status(request: Request, job: str) -> dict[str, str | None]:
+    """Show a job's outcome: Paid, Declined, or null if it has none yet."""
+    found = await request.state.front.call(
+        job_queue.Query(job), job_queue.Status, wait_if_ignored=True
+    )
+    return {"job": job, "outcome": None if found.outcome is None else found.outcome.value}

@@ -1,0 +1,40 @@
+"""The bundled places, on real servers, pass the check that a user's adapter has to pass."""
+
+from __future__ import annotations
+
+import pytest
+
+from generated import bucket_log, job_queue, table_commit
+from tests.servers import postgresql
+from tests.servers.minio import s3  # noqa: F401
+from tests.servers.raft import RaftServers, in_thread
+
+MODULES = {"Table": table_commit, "Database": job_queue, "Payments": job_queue, "Log": bucket_log}
+
+
+@pytest.mark.ci_cases("sqlite-*")
+@pytest.mark.parametrize("service", MODULES)
+@pytest.mark.parametrize("database", ["sqlite", "postgresql"])
+def test_a_database(database, service, accordant_adapter, tmp_path) -> None:
+    url = f"sqlite:///{tmp_path}/s.db" if database == "sqlite" else postgresql.shared().database()
+    for seed in range(2):  # the second run begins with the data of the first
+        result = accordant_adapter(MODULES[service], service, url, rounds=4, seed=seed)
+        assert result.outputs_compared
+        assert result.data["start_read"]
+
+
+@pytest.mark.ci
+def test_a_directory(accordant_adapter, tmp_path) -> None:
+    accordant_adapter(bucket_log, "Log", f"file:{tmp_path}", rounds=10)
+
+
+@pytest.mark.slow
+def test_s3(accordant_adapter, s3) -> None:  # noqa: F811
+    accordant_adapter(bucket_log, "Log", s3.url(), rounds=10)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("service", ["Database", "Payments"])
+def test_raft(service, accordant_adapter, tmp_path) -> None:
+    with in_thread(RaftServers("job_queue", service, tmp_path / "raft")) as servers:
+        accordant_adapter(job_queue, service, servers.url, rounds=10)
