@@ -34,6 +34,9 @@ OUTPUTS: Final = "(outputs)"
 FAILURES: Final = (*ASSERTION_ERRORS, ContractError)
 """What an operation raises for a call that its `assert`s, indexes or `pick`s exclude."""
 
+_EFFORT: Final = 20
+"""Steps per call, after which the search of some segments gives way to that of more."""
+
 _SHOWN: Final = 10
 """How many calls are shown before one that is unexplained."""
 
@@ -73,7 +76,9 @@ def check_calls(
         for attempt in count():
             begin, state, size = cuts[-1]
             try:
-                after, best = model.search(state, ordered[begin:end])
+                # Only a search from the start needs to be complete.
+                effort = _EFFORT * (end - begin) if begin and attempt else None
+                after, best = model.search(state, ordered[begin:end], effort)
             except Undecided as error:
                 return replace(found if attempt else Unexplained((), ()), reason=error.args[0])
             order[size:] = best
@@ -164,7 +169,7 @@ class _Model:
         self._known: dict[Hashable, frozenset[_World]] = {}
 
     def search(
-        self, state: Hashable, calls: Sequence[Operation]
+        self, state: Hashable, calls: Sequence[Operation], effort: int | None
     ) -> tuple[Hashable | None, list[Operation]]:
         """Return the state after an order of the calls, and that order; or None and the longest."""
         begin, end = calls[0].invoked, max(call.responded or 0 for call in calls)
@@ -177,9 +182,9 @@ class _Model:
             replace(c, arguments=(c.arguments, c.pending, c.result), result=True) for c in calls
         ]
         search = Search(self, asked, track=True)
-        decided = search.run(max(self._left, 0))
+        decided = search.run(effort or max(self._left, 0))
         self._left -= search.steps // 10  # most of them take a step that is known
-        if decided is None:
+        if decided is None and effort is None:
             raise Undecided("search")
         for index in search.order if decided else ():
             state, _ = self.step(state, asked[index].name, asked[index].arguments)
