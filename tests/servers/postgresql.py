@@ -33,7 +33,8 @@ class PostgreSQL:
     def __init__(self, **settings):
         if shutil.which("initdb") is None:
             raise RuntimeError("PostgreSQL's programs are not on PATH; see .ci/programs")
-        self.settings = {"unix_socket_directories": "", "shared_buffers": "64MB", **settings}
+        # Only a loss of power needs `fsync`, and with it a restart takes many seconds.
+        self.settings = {"unix_socket_directories": "", "fsync": "off", **settings}
         self.directory = Path(tempfile.mkdtemp(prefix="postgresql-"))
         self.data, self._numbers, self._process = self.directory / "data", count(), None
         self._options = {"cwd": self.directory}

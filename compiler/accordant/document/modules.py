@@ -51,9 +51,9 @@ class Validation(Document, frozen=True, kw_only=True, tag="validate"):
 
 
 class Growth(Record, frozen=True):
-    """A note on a variable that only grows."""
+    """A note on a variable that only grows, or that an operation of a service scans."""
 
-    kind: Literal["growth"]
+    kind: Literal["growth", "scan"]
     role: str
     variable: str
     line: int

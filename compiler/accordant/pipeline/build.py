@@ -18,6 +18,7 @@ from accordant.document.modules import Build, Growth, Renamed
 from accordant.document.proofs import Checks
 from accordant.emit import emit, module_name
 from accordant.emit.output import write_modules
+from accordant.emit.scans import scans
 from accordant.emit.scopes import renamed
 from accordant.emit.upgrades import Previous, summary
 from accordant.errors import InternalError
@@ -101,7 +102,8 @@ def _report(
         notes=[
             Growth("growth", g.role.type.name, g.variable.name, g.span.line, g.message)
             for g in growing(one.protocol)
-        ],
+        ]
+        + [Growth("scan", *found) for found in scans(one.protocol)],
         open=list(undecided),
         next=[shlex.join((*verify, "--only", name, *more)) for name in undecided],
         validation=None if proof is None else described(checks, late),

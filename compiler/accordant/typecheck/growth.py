@@ -45,6 +45,7 @@ class Growth(NamedTuple):
     def message(self) -> str:
         """The note, without the variable's location."""
         where = "in memory and on disk" if self.variable.kind == "durable" else "in memory"
+        where = "in the service's storage" if self.role.service else where
         span = self.statement.span
         adds = (
             f"line {span.line}"
