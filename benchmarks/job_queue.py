@@ -163,7 +163,9 @@ async def measure(server: PostgreSQL, options: argparse.Namespace) -> None:
     text = SPEC.read_text().partition("service Payments")[0] + DRIVER
     module = module_of(compile_source(Source(str(SPEC), text)).protocol)
     async with AsyncExitStack() as stack:
-        sizes = {n: await sides(stack, module, server.database(), n, options) for n in (1000, 10**5)}
+        sizes = {
+            n: await sides(stack, module, server.database(), n, options) for n in (1000, 10**5)
+        }
         print("tasks  finished   by hand  autocommit   service  ratio      node  ratio")
         for tasks in (1, 50):
             rates: dict[tuple[int, str], list[float]] = {}

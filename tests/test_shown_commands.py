@@ -46,6 +46,7 @@ ARGUMENTS = {
     "python -m benchmarks.certificates": "specs/causal_broadcast.accord",
     "python -m benchmarks.soundness": "pattern_inside_some",
     "python -m benchmarks.rewrites": "consensus --set all --rewrites unused_int",
+    "python -m benchmarks.job_queue": "--seconds 0.05 --rounds 1 --fsync off",
     "python -m benchmarks.kv": "--seconds 0.2 --failovers 1",
     "python -m benchmarks.kv --profile": "--seconds 0.5",
     "nice -n -5 python -m benchmarks.kv.large": "20000 100",

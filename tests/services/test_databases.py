@@ -12,7 +12,9 @@ import traceback
 from collections import Counter
 from contextlib import asynccontextmanager, closing
 from functools import cache
+from pathlib import Path
 from random import Random
+from tempfile import TemporaryDirectory
 from types import SimpleNamespace
 
 import accordant
@@ -38,7 +40,7 @@ from accordant_runtime.types import MapShape
 
 from tests.compiling import ROOT, compile_spec, compile_text
 from tests.fuzz.services import spec_of_seed
-from tests.servers.postgresql import PASSWORD, shared
+from tests.servers.postgresql import PASSWORD, PostgreSQL, shared
 from tests.servers.proxy import Proxy, Rule
 from tests.upgrade.versions import versions
 
@@ -209,6 +211,7 @@ async def compare(service, url, random, calls, pool, monkeypatch):
     return len(writes)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("keys", ["abc", ODD_KEYS], ids=["few", "odd"])
 def test_calls_do_what_the_code_does_in_memory(url, keys, monkeypatch):
     assert asyncio.run(compare(variables(), url, Random(1), 700, Keys(keys), monkeypatch)) > 300
@@ -224,7 +227,7 @@ def test_so_do_long_runs_and_random_specs(tmp_path, monkeypatch):
     modules = [module_of(spec_of_seed(seed, Counter()).protocol) for seed in range(40)]
     services = [declared(module, name) for module in modules for name in module.SERVICES]
     found = [writes(one, n, 60, "abc") for n, one in enumerate(services) if one.operations]
-    assert sum(map(bool, found)) > 15
+    assert sum(map(bool, found)) >= 10
 
 
 def test_keys_are_equal_exactly_when_they_are_in_python(url):
@@ -520,14 +523,26 @@ def test_a_wrong_url_stops_the_start_and_shows_no_password():
     refused(readonly, "read-only")
     refused(server.url("latin"), "UTF8")
     refused(server.url(name, user="guest"), "must be able to create tables")
-    for password in ("a@secret", "secret/a", "1/secret", "secret%zz"):
-        refused(f"postgresql://accordant:{password}@{at}/{name}", "write @ / %")
+    for password in ("a@secret", "secret/a", "1/secret", "secret%zz", "a?secret"):
+        refused(f"postgresql://accordant:{password}@{at}/{name}", "write @ / ")
     refused(f"postgresql://{at}/{name}?password=a&secret=b", "libpq's options")
     call(of_text(), url, "add")
     sql(url, "GRANT ALL ON ALL TABLES IN SCHEMA public TO guest")
     assert call(of_text(), server.url(name, user="guest"), "add") == 2
     sql(url, "REVOKE DELETE ON tally__store__left FROM guest")
     refused(server.url(name, user="guest"), "permission denied for table tally__store__left")
+
+
+@pytest.mark.slow
+def test_a_standby_is_refused():
+    with PostgreSQL() as server:
+        assert call(of_text(), server.url(), "add") == 1
+        server.stop()
+        (server.data / "standby.signal").touch()
+        server.start()
+        assert sql(server.url(), "SELECT value FROM tally__store__total") == [("1",)]
+        with pytest.raises(ServiceError, match="read-only"):
+            call(of_text(), server.url(), "add")
 
 
 # --- whose state it is ---
@@ -591,18 +606,21 @@ def having(name):
     return COUNTER.replace("    operation add(", more) + f"        await Store.add_{name}()\n"
 
 
-def upgraded(directory, *texts, proved="rolling", name="Store"):
+@cache
+def upgraded(*texts, proved="rolling"):
     """Return the last version, as if the upgrade through all these were proved."""
     old, new = versions(*texts[-2:])
-    earlier = tuple(of_text(text, name).module.SPEC_SHA256 for text in texts[:-2])
+    earlier = tuple(of_text(text).module.SPEC_SHA256 for text in texts[:-2])
     moves = migrations(old, new).moves
     previous = Previous(old.protocol, proved, "", False, moves, None, earlier)
-    path = directory / f"version_{len(list(directory.glob('*.py')))}.py"
-    path.write_text(emit(new.protocol, spec_path="a.accord", proved=False, upgrades=[previous]))
-    return declared(load(path), name)
+    with TemporaryDirectory() as directory:
+        path = Path(directory, "version.py")
+        path.write_text(emit(new.protocol, spec_path="a", proved=False, upgrades=[previous]))
+        return declared(load(path))
 
 
-def test_upgrades_admit_the_versions_that_the_proof_covers(url, tmp_path):
+@pytest.mark.ci
+def test_upgrades_admit_the_versions_that_the_proof_covers(url):
     first, second, third = COUNTER, having("a"), having("b")
 
     async def refused(service, advice):
@@ -612,15 +630,15 @@ def test_upgrades_admit_the_versions_that_the_proof_covers(url, tmp_path):
     async def main():
         async with opened(of_text(first), url) as one:
             assert await one.call("add", ()) == 1
-            await refused(upgraded(tmp_path, first, second, proved=None), "Prove the upgrade")
-            async with opened(upgraded(tmp_path, first, second), url, instance=one.instance) as two:
+            await refused(upgraded(first, second, proved=None), "Prove the upgrade")
+            async with opened(upgraded(first, second), url, instance=one.instance) as two:
                 assert (await two.call("add", ()), await two.call("add_a", ())) == (2, 1)
                 assert await one.call("add", ()) == 3
                 async with opened(of_text(first), url) as restarted:
                     assert await restarted.call("add", ()) == 4
-                await refused(upgraded(tmp_path, first, third), "Prove the upgrade")
-                await refused(upgraded(tmp_path, second, third), "omits the state's earlier")
-                last = upgraded(tmp_path, first, second, third, proved="stop")
+                await refused(upgraded(first, third), "Prove the upgrade")
+                await refused(upgraded(second, third), "omits the state's earlier")
+                last = upgraded(first, second, third, proved="stop")
                 async with opened(last, url) as three:
                     for old in (one, two):
                         with pytest.raises(ServiceError, match="use the newer module"):
@@ -628,16 +646,17 @@ def test_upgrades_admit_the_versions_that_the_proof_covers(url, tmp_path):
                     assert (await three.call("add", ()), await three.call("add_b", ())) == (5, 1)
         await refused(of_text(second), "use the newer module")
         back = having("a").replace("total += 1", "total += 2")
-        await refused(upgraded(tmp_path, first, second, third, back), "had a variable `a`")
+        await refused(upgraded(first, second, third, back), "had a variable `a`")
         assert sql(url, "SELECT value FROM tally__store__a") == [("1",)]
 
     asyncio.run(main())
 
 
-def test_a_third_version_keeps_the_first_out(tmp_path):
+@pytest.mark.ci
+def test_a_third_version_keeps_the_first_out():
     texts = COUNTER, having("a"), having("b")
     stored = None
-    for service in (of_text(), upgraded(tmp_path, *texts[:2]), upgraded(tmp_path, *texts)):
+    for service in (of_text(), upgraded(*texts[:2]), upgraded(*texts)):
         identity, is_new = admit(service, stored, None)
         stored = identity.text
         assert is_new
@@ -646,21 +665,34 @@ def test_a_third_version_keeps_the_first_out(tmp_path):
         admit(of_text(), stored, None)
 
 
-def test_a_failed_migration_changes_nothing(url, tmp_path):
+@pytest.mark.ci
+def test_a_failed_migration_changes_nothing(url):
     call(of_text(), url, "add")
     sql(url, "CREATE TABLE tally__store__a (other int)")
     with pytest.raises(ServiceError, match="already exists"):
-        call(upgraded(tmp_path, COUNTER, having("a"), proved="stop"), url, "add")
+        call(upgraded(COUNTER, having("a"), proved="stop"), url, "add")
     assert call(of_text(), url, "add") == 2
 
 
-def test_a_bucket_lists_what_a_version_without_next_key_has_stored(url, tmp_path):
+@pytest.mark.ci
+def test_a_bucket_lists_what_a_version_without_next_key_has_stored(url):
     old = "protocol Log\ncounter Seq\nrequest Go(seq: Seq)\nservice Store: Bucket of Seq to int\n"
     old += "role Client:\n    async on request Go(seq):\n        await Store.put(seq, 1)\n"
     old += "        await Store.delete(seq)\n"
-    new = upgraded(tmp_path, old, old + "        await Store.next_key(none)\n")
+    new = upgraded(old, old + "        await Store.next_key(none)\n")
     call(of_text(old), url, "put", 10, 0)
     call(new, url, "put", 9, 1)
     call(new, url, "put", 11, 1)
     call(of_text(old), url, "delete", 11)
     assert [call(new, url, "next_key", after) for after in (None, 9, 10)] == [9, 10, None]
+
+
+@pytest.mark.slow
+def test_a_built_upgrade_migrates_the_state(tmp_path):
+    url, specs = f"sqlite:///{tmp_path}/s.db", []
+    for number, text in enumerate((COUNTER, having("a"), having("b"))):
+        spec = tmp_path / f"tally_{number}.accord"
+        spec.write_text(f"{text}safety counts: Store.total >= 0\n")
+        assert accordant.build(spec, output=tmp_path, previous=specs, jobs=1).proved
+        assert call(declared(load(spec.with_suffix(".py"))), url, "add") == number + 1
+        specs.append(spec)

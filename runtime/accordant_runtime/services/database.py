@@ -200,9 +200,9 @@ class DatabaseConnection:
             by_operation[call.work].append(call.arguments)
             timed |= call.work in self._timed
         reads = (
-            Read(table, tuple(arguments[at] for at in positions))
+            Read(table, tuple(arguments[at] for at in positions), along)
             for name, several in by_operation.items()
-            for table, positions in self._habits.get(name, ())
+            for table, positions, along in self._habits.get(name, ())
             for arguments in several
         )
         transaction, before, clock = self._begin(reads, timed or again)
@@ -241,7 +241,6 @@ class DatabaseConnection:
             if number in failed:
                 outcomes.append(failed[number])
                 continue
-            rows.used.clear()
             try:
                 ran = declaration.run(code, name, arguments, now=now)
                 for write in ran.writes:
@@ -255,14 +254,11 @@ class DatabaseConnection:
             except Failure:
                 raise
             except Exception as error:
+                rows.habits(arguments)
                 failed[number] = Unknown(f"{declaration.name}.{name} has raised {error!r:.200}")
                 return None
             outcomes.append(ran.result)
-            habits.setdefault(name, set()).update(
-                Read(table, tuple(map(arguments.index, keys)))
-                for table, keys in rows.used
-                if all(key in arguments for key in keys)
-            )
+            habits.setdefault(name, set()).update(rows.habits(arguments))
         self._habits |= habits
         return outcomes, changes
 

@@ -40,8 +40,10 @@ _SQL: Final = SQL | {
     "AND schemaname = ANY (current_schemas(false))",
     "create": 'CREATE TABLE "{0}" (id text COLLATE "C" CONSTRAINT "id${1}" PRIMARY KEY, '
     "key text NOT NULL, value text NOT NULL)",
-    "own": 'SELECT id, value, (extract(epoch FROM clock_timestamp()) * 1e6)::int8 FROM "{0}"',
+    "own": 'SELECT id, value, (extract(epoch FROM clock_timestamp()) * 1e6)::int8 FROM "{0}" '
+    "WHERE id IN ('identity', 'clock')",
     "get": 'SELECT key, value FROM "{0}" WHERE id = ANY ($1)',
+    "along": 'SELECT key, value FROM "{0}" WHERE id = ANY (ARRAY(SELECT id FROM "{1}"))',
     "delete": 'DELETE FROM "{0}" WHERE id = ANY ($1)',
     "put": 'INSERT INTO "{0}" SELECT * FROM unnest($1::text[], $2::text[], $3::text[]) '
     "ON CONFLICT (id) DO UPDATE SET value = excluded.value",
@@ -74,7 +76,7 @@ async def connect(declaration: Declaration, place: str, caller: Caller) -> Conne
     if (options := _parse(place)) is None:
         raise ServiceError(
             f"{declaration.name}: its URL should be postgresql://USER:PASSWORD@HOST:PORT/DATABASE, "
-            "with only libpq's options after a `?`; write @ / % in a password as %40 %2F %25"
+            "with libpq's options if any; write @ / ? % in a password as %40 %2F %3F %25"
         )
     return await database.DatabaseConnection(declaration, _PostgreSQL(options), caller).opened()
 
@@ -85,7 +87,7 @@ def _parse(url: str) -> dict[str, Any] | None:
         options = conninfo_to_dict(url)
     except (psycopg.Error, ValueError):  # the message may quote the URL
         return None
-    clear = re.fullmatch(r"\w+://([^@/]*@)?[^@\0]*", url)
+    clear = re.fullmatch(r"\w+://([^@/?\0]*@)?[^@\0]*", url)
     return options if clear and re.fullmatch("[0-9,]*", str(options.get("port", ""))) else None
 
 
@@ -102,25 +104,26 @@ class _PostgreSQL:
     def run(self, statements: Sequence[Statement]) -> list[Result]:
         try:
             return self._exchange((self._connection or self._connect()).pgconn, statements)
-        except (psycopg.Error, OSError) as error:
-            advice = (
-                "" if self._connection else "; check the URL, and that this primary server runs"
-            )
-            self.close()
+        except Conflict:
+            raise
+        except Exception as error:
+            advice = "; check the URL, and that the server runs" * (self._connection is None)
+            self.close()  # unread results must not pass for those of later statements
+            if isinstance(error, Failure):
+                raise
             raise Failure(self._clean(str(error)) + advice) from None
 
     def _connect(self) -> psycopg.Connection[Any]:
-        connection = self._connection = psycopg.connect(autocommit=True, **self._options)
-        self._selector = selectors.DefaultSelector()
+        connection = psycopg.connect(autocommit=True, **self._options)
+        self._connection, self._selector = connection, selectors.DefaultSelector()
         self._selector.register(connection.fileno(), selectors.EVENT_READ)
+        if connection.info.parameter_status("server_encoding") not in ("UTF8", "SQL_ASCII"):
+            raise Unusable("its database must have the encoding UTF8")
         connection.pgconn.enter_pipeline_mode()
         try:
-            if connection.info.parameter_status("server_encoding") not in ("UTF8", "SQL_ASCII"):
-                raise Unusable("its database must have the encoding UTF8")
             self._exchange(connection.pgconn, [(_SETTINGS, ())])
-        except Failure:
-            self.close()
-            raise
+        except Conflict as error:  # the connection must not be used without them
+            raise Failure(str(error)) from None
         return connection
 
     def _exchange(self, server: PGconn, statements: Sequence[Statement]) -> list[Result]:
@@ -145,7 +148,6 @@ class _PostgreSQL:
             result = self._next(server)
             if result.status not in (ExecStatus.TUPLES_OK, ExecStatus.COMMAND_OK):
                 if not isinstance(failure := failure or self._failure(result), Conflict):
-                    self.close()
                     raise failure
             elif prepared is not None:
                 self._prepared[prepared] = new[prepared]

@@ -21,6 +21,7 @@ from accordant_runtime.types import (
     IntShape,
     ListShape,
     MapShape,
+    OpaqueShape,
     SetShape,
     Shape,
     TupleShape,
@@ -54,7 +55,7 @@ def digest(text: str) -> str:
 
 def dumps(data: Json) -> str:
     """Return JSON that is valid UTF-8 without NUL."""
-    text = _dumps(data)
+    text = str(data) if type(data) is int else _dumps(data)
     return text if text.isascii() else _SURROGATE.sub(lambda m: f"\\u{ord(m[0]):x}", text)
 
 
@@ -90,7 +91,7 @@ class Table:
         The first keys of a row give a prefix of its id, and of no other row's: each part is a whole
         JSON value or a hash, and ends with a space. Positions in a list sort by their number.
         """
-        parts = [dumps(self._codec.encode(_normal(key))) for key in keys]
+        parts = [dumps(k if type(k) is str else self._codec.encode(_normal(k))) for k in keys]
         if self.is_list and len(keys) > self.depth:
             parts[-1] = parts[-1].zfill(19)
         return "".join(f"{p} " if len(p) < 66 and p.isascii() else f"#{digest(p)} " for p in parts)
@@ -109,6 +110,8 @@ class Table:
 
     def _text(self, shape: Shape, value: object) -> str:
         """Nothing is stored that would not be read back. Few values need the positional form."""
+        if type(value) is str and isinstance(shape, OpaqueShape):
+            return dumps(value)
         with suppress(CodecError):
             if self._plain.decode(shape, data := self._plain.encode(shape, value)) == value:
                 return dumps(data)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import product
 from typing import Any, Final, NamedTuple, Protocol, TypeAlias
 
 from accordant_runtime.calls import Values
@@ -63,10 +64,11 @@ def statement(database: Database, kind: str, table: str, *values: str | list[str
 
 
 class Read(NamedTuple):
-    """A row, or all rows whose keys begin so."""
+    """A row, or all rows whose keys begin so, or those at the keys of the table `along`."""
 
     table: Table
     keys: Keys
+    along: Table | None = None
 
 
 class _Cache:
@@ -83,14 +85,14 @@ class _Cache:
 
 
 class Transaction:
-    """The rows that a transaction has read. `used` gets those that code asks for."""
+    """The rows that a transaction has read."""
 
     def __init__(self, database: Database) -> None:
         self._database = database
         self._caches: dict[Table, _Cache] = defaultdict(_Cache)
         self._seen: list[tuple[Sequence[Shape], Sequence[Values], dict[Shape, set[Any]]]] = []
         self._spans: dict[Table, range] = {}
-        self.used: list[Read] = []
+        self._used: set[Read] = set()
 
     def entry(self, table: Table, keys: Keys) -> Any:
         """Return the value of a row, or `ABSENT`."""
@@ -115,35 +117,60 @@ class Transaction:
         """Return the rows of a table that have been read."""
         return [row for row in self._caches[table].values.items() if row[1] is not ABSENT]
 
+    def habits(self, arguments: Values) -> set[Read]:
+        """Return what to read at once for the next such call, and forget what this one has used.
+
+        The keys are positions in its arguments.
+        """
+        used, self._used = self._used, set()
+        scanned = [one.table for one in used if not one.keys and len(one.table.keys) == 1]
+        found = set()
+        for table, keys, _ in used:
+            if all(key in arguments for key in keys):
+                found.add(Read(table, tuple(map(arguments.index, keys))))
+            elif not table.is_list:
+                alike = (one for one in scanned if one.keys == table.keys and not one.is_list)
+                found.update(Read(table, (), t) for t in alike if keys in self._caches[t].values)
+        return found
+
     def see(self, shapes: Sequence[Shape], rows: Sequence[Values]) -> None:
         """Note values that belong together: code that looks up one may look up all."""
         self._seen.append((shapes, rows, {}))
 
     def read(self, reads: Iterable[Read], first: Sequence[Statement] = ()) -> list[Result]:
         """Read what is not known yet, in one round trip with `first`; return their results."""
-        database, scans, points = self._database, [], defaultdict[Table, list[Keys]](list)
-        for table, keys in dict.fromkeys(reads):
-            if not self._caches[table].has(keys):
-                if len(keys) < len(table.keys):
-                    scans.append((table, keys, table.id(keys)))
-                else:
-                    points[table].append(keys)
-        statements = [
-            *first,
-            *(statement(database, "scan", t.name, at, f"{at}~") for t, _, at in scans),
-            *(statement(database, "get", t.name, [*map(t.id, at)]) for t, at in points.items()),
-        ]
+        database, statements = self._database, [*first]
+        wide, points = list[Read](), defaultdict[Table, list[Keys]](list)
+        for read in dict.fromkeys(reads):
+            table, keys, along = read
+            if self._caches[table].has(keys):
+                continue
+            if along is not None:
+                statements.append((database.sql["along"].format(table.name, along.name), ()))
+            elif len(keys) < len(table.keys):
+                prefix = table.id(keys)
+                statements.append(statement(database, "scan", table.name, prefix, f"{prefix}~"))
+            else:
+                points[table].append(keys)
+                continue
+            wide.append(read)
+        for table, wanted in points.items():
+            statements.append(statement(database, "get", table.name, [*map(table.id, wanted)]))
         results = database.run(statements) if statements else []
         rest = iter(results[len(first) :])
-        for table, prefix, _ in scans:
-            cache = self._caches[table]
-            cache.scanned.add(prefix)
-            for keys, value in self._keep(table, next(rest)):
-                for length in range(len(prefix), len(keys)):
-                    cache.below[keys[:length]][keys] = value
-        for table, wanted in points.items():
-            self._caches[table].values.update(dict.fromkeys(wanted, ABSENT))
+        for table, keys, along in wide:
+            cache, rows = self._caches[table], self._keep(table, next(rest))
+            if along is None:
+                cache.scanned.add(keys)
+                for (row, value), length in product(rows, range(len(keys), len(table.keys))):
+                    cache.below[row[:length]][row] = value
+        for table in points:
             self._keep(table, next(rest))
+        for table, _, along in wide:
+            points[table] += self._caches[along].below[()] if along else ()
+        for table, wanted in points.items():
+            for keys in wanted:
+                self._caches[table].values.setdefault(keys, ABSENT)
         return results[: len(first)]
 
     def _keep(self, table: Table, result: Result) -> list[tuple[Keys, Any]]:
@@ -158,7 +185,7 @@ class Transaction:
     def _need(self, table: Table, keys: Keys) -> _Cache:
         cache = self._caches[table]
         cache.asked += 1
-        self.used.append(Read(table, keys))
+        self._used.add(Read(table, keys))
         if not cache.has(keys):
             # Guessing stops while less than half of it has been of use.
             others = self._likely(table, keys) if cache.guessed <= 2 * cache.asked else []
