@@ -1,6 +1,6 @@
 """The job queue's service on PostgreSQL, against the same operations in SQL written by hand.
 
-    python -m benchmarks.job_queue [--seconds 0.5] [--rounds 3] [--connections 4] [--backlog 0]
+    python -m benchmarks.job_queue [--seconds 0.5] [--rounds 3] [--fsync off] [--backlog N]
 
 Each task enqueues a job, claims one and records it, in three serializable and durable transactions.
 The sides take turns, and the table has their median rates in jobs per second:
@@ -52,6 +52,7 @@ role Driver:
 """
 """Replaces the spec's roles, whose workers sleep between two jobs."""
 
+SIZES = 1000, 100_000
 NOW = "(extract(epoch FROM clock_timestamp()) * 1000)::int8"
 SCHEMA = """
     CREATE TABLE jobs (job text COLLATE "C" PRIMARY KEY, attempts int8 NOT NULL DEFAULT 0,
@@ -163,9 +164,7 @@ async def measure(server: PostgreSQL, options: argparse.Namespace) -> None:
     text = SPEC.read_text().partition("service Payments")[0] + DRIVER
     module = module_of(compile_source(Source(str(SPEC), text)).protocol)
     async with AsyncExitStack() as stack:
-        sizes = {
-            n: await sides(stack, module, server.database(), n, options) for n in (1000, 10**5)
-        }
+        sizes = {n: await sides(stack, module, server.database(), n, options) for n in SIZES}
         print("tasks  finished   by hand  autocommit   service  ratio      node  ratio")
         for tasks in (1, 50):
             rates: dict[tuple[int, str], list[float]] = {}

@@ -39,7 +39,7 @@ def _scanned(
     """Yield each variable that is scanned, whether only in one entry, and where."""
     for node in nodes:
         inner: list[checked.Statement | checked.Expression] = list(parts(node))
-        searched = None  # a collection of which only some elements are read
+        searched: checked.Expression | None = None  # only some of its elements are read
         match node:
             case checked.Read() | checked.Lookup() if variable := _variable(node):
                 if isinstance(node.type, _COLLECTIONS):

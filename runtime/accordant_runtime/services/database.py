@@ -123,11 +123,15 @@ class DatabaseConnection:
     # --- the thread ---
 
     def _serve(self) -> None:
+        limit = _BATCH
         while True:
-            jobs = [self._queue.get()]
-            while len(jobs) < _BATCH and not self._queue.empty():
+            jobs, began = [self._queue.get()], time.thread_time()
+            while len(jobs) < limit and not self._queue.empty():
                 jobs.append(self._queue.get())
             self._attempt([job for job in jobs if isinstance(job.work, str)])
+            # Many long scans in one transaction would look like a paused client.
+            slow = time.thread_time() - began > 1
+            limit = max(len(jobs) // 2, 1) if slow else min(limit + 1, _BATCH)
             for job in jobs:
                 if callable(job.work):
                     self._attempt([job])
@@ -136,7 +140,8 @@ class DatabaseConnection:
 
     def _attempt(self, jobs: list[_Job]) -> None:
         """Answer jobs. They are repeated only after an attempt that certainly had no effect."""
-        deadline, attempts, outcomes = time.monotonic() + PATIENCE, 0, None
+        deadline, attempts = time.monotonic() + PATIENCE, 0
+        outcomes: list[object] | None = None
         while outcomes is None and (jobs := [job for job in jobs if not job.future.done()]):
             self._committing, attempts = False, attempts + 1
             try:

@@ -87,7 +87,8 @@ def admit(
         raise ServiceError(f"{head}, which no proof lets run beside it; use the newer module")
     if upgrade is None or upgrade.proved is None:
         raise ServiceError(
-            f"{head}. Prove the upgrade with `accordant build NEW --from OLD`, or use another URL"
+            f"{head}. Prove the upgrade with `accordant build NEW --from OLD` and skip no "
+            "version, or use another URL"
         )
     if missing := [one[:12] for one in old.versions[:-1] if one not in upgrade.earlier]:
         raise ServiceError(

@@ -143,7 +143,8 @@ class _PostgreSQL:
             self._selector.modify(server.socket, selectors.EVENT_READ | selectors.EVENT_WRITE)
             self._wait(server)
             self._selector.modify(server.socket, selectors.EVENT_READ)
-        results, failure = list[Result](), None
+        results: list[Result] = []
+        failure: Failure | None = None
         for prepared in sent:
             result = self._next(server)
             if result.status not in (ExecStatus.TUPLES_OK, ExecStatus.COMMAND_OK):
