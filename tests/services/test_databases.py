@@ -383,7 +383,10 @@ def test_ten_start_at_once_and_lose_no_update(url):
     asyncio.run(main())
 
 
-def test_there_is_no_write_skew(url):
+@pytest.mark.ci
+def test_there_is_no_write_skew():
+    url = shared().database()
+
     async def main():
         async with opened(of_text(), url) as one, opened(of_text(), url) as other:
             gate = Gate(one)

@@ -6,7 +6,8 @@ the commit. Each of them was open during all of it, so they are linearizable if 
 A transaction first locks the service's own table, which has its identity and clock. The lock is
 shared, except for a migration, for a repetition after a conflict, which therefore ends, and for
 operations that read `now`. These store the time that they have used even if they write nothing
-else, so `now` never decreases in the order of the transactions.
+else, so `now` never decreases in the order of the transactions. And since no other transaction
+overlaps theirs, they can be said to take effect at the moment when the clock was read.
 """
 
 from __future__ import annotations
@@ -189,7 +190,7 @@ class DatabaseConnection:
     def _begin(self, reads: Iterator[Read], exclusive: bool) -> tuple[Transaction, int, int]:
         """Check the identity; return the stored clock in ms, and the database's in µs, too."""
         transaction, lock = Transaction(self._database), "exclusive" if exclusive else "shared"
-        first = [self._sql(f"begin {lock}"), self._sql(lock), self._sql("own")]
+        first = [self._sql("begin"), self._sql(lock), self._sql("own")]
         *_, own = transaction.read(reads, first)
         rows = {name: value for name, value, _ in own}
         if (stored := rows.get("identity")) != self._identity:

@@ -30,7 +30,7 @@ from accordant_runtime.services.transaction import (
 )
 
 _SQL: Final = SQL | {
-    **dict.fromkeys(("begin shared", "begin exclusive"), "BEGIN ISOLATION LEVEL SERIALIZABLE"),
+    "begin": "BEGIN ISOLATION LEVEL SERIALIZABLE",
     # `LOCK` precedes the snapshot, which therefore has all that the lock's last holder wrote.
     "shared": 'LOCK "{0}" IN ROW SHARE MODE',
     "exclusive": 'LOCK "{0}" IN EXCLUSIVE MODE',

@@ -24,10 +24,8 @@ from accordant_runtime.services.transaction import (
 )
 
 _SQL: Final = {kind: text.replace("$1", "?").replace("$2", "?") for kind, text in SQL.items()} | {
-    # A transaction without the write lock reads a snapshot, and can write only if that is current.
-    "begin shared": "BEGIN",
-    "begin exclusive": "BEGIN IMMEDIATE",
-    "setup": "BEGIN IMMEDIATE",
+    # Readers lock too: one that overtook a paused writer would make that writer's `now` stale.
+    **dict.fromkeys(("begin", "setup"), "BEGIN IMMEDIATE"),
     **dict.fromkeys(("shared", "exclusive", "alone"), ""),
     "exists": "SELECT 1 FROM sqlite_master WHERE name = ?",
     "create": 'CREATE TABLE "{0}" (id TEXT PRIMARY KEY, key TEXT NOT NULL, value TEXT NOT NULL)',
