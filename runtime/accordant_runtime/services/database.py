@@ -6,7 +6,8 @@ the commit. Each of them was open during all of it, so they are linearizable if 
 A transaction first locks the service's own table, which has its identity and clock. The lock is
 shared, except for a migration, for a repetition after a conflict, which therefore ends, and for
 operations that read `now`. These store the time that they have used even if they write nothing
-else, so `now` never decreases in the order of the transactions.
+else, so `now` never decreases in the order of the transactions. And since no other transaction
+overlaps theirs, they can be said to take effect at the moment when the clock was read.
 """
 
 from __future__ import annotations
@@ -123,11 +124,15 @@ class DatabaseConnection:
     # --- the thread ---
 
     def _serve(self) -> None:
+        limit = _BATCH
         while True:
-            jobs = [self._queue.get()]
-            while len(jobs) < _BATCH and not self._queue.empty():
+            jobs, began = [self._queue.get()], time.thread_time()
+            while len(jobs) < limit and not self._queue.empty():
                 jobs.append(self._queue.get())
             self._attempt([job for job in jobs if isinstance(job.work, str)])
+            # Many long scans in one transaction would look like a paused client.
+            slow = time.thread_time() - began > 1
+            limit = max(len(jobs) // 2, 1) if slow else min(limit + 1, _BATCH)
             for job in jobs:
                 if callable(job.work):
                     self._attempt([job])
@@ -136,7 +141,8 @@ class DatabaseConnection:
 
     def _attempt(self, jobs: list[_Job]) -> None:
         """Answer jobs. They are repeated only after an attempt that certainly had no effect."""
-        deadline, attempts, outcomes = time.monotonic() + PATIENCE, 0, None
+        deadline, attempts = time.monotonic() + PATIENCE, 0
+        outcomes: list[object] | None = None
         while outcomes is None and (jobs := [job for job in jobs if not job.future.done()]):
             self._committing, attempts = False, attempts + 1
             try:
@@ -184,7 +190,7 @@ class DatabaseConnection:
     def _begin(self, reads: Iterator[Read], exclusive: bool) -> tuple[Transaction, int, int]:
         """Check the identity; return the stored clock in ms, and the database's in µs, too."""
         transaction, lock = Transaction(self._database), "exclusive" if exclusive else "shared"
-        first = [self._sql(f"begin {lock}"), self._sql(lock), self._sql("own")]
+        first = [self._sql("begin"), self._sql(lock), self._sql("own")]
         *_, own = transaction.read(reads, first)
         rows = {name: value for name, value, _ in own}
         if (stored := rows.get("identity")) != self._identity:

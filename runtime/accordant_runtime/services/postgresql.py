@@ -30,7 +30,7 @@ from accordant_runtime.services.transaction import (
 )
 
 _SQL: Final = SQL | {
-    **dict.fromkeys(("begin shared", "begin exclusive"), "BEGIN ISOLATION LEVEL SERIALIZABLE"),
+    "begin": "BEGIN ISOLATION LEVEL SERIALIZABLE",
     # `LOCK` precedes the snapshot, which therefore has all that the lock's last holder wrote.
     "shared": 'LOCK "{0}" IN ROW SHARE MODE',
     "exclusive": 'LOCK "{0}" IN EXCLUSIVE MODE',
@@ -143,7 +143,8 @@ class _PostgreSQL:
             self._selector.modify(server.socket, selectors.EVENT_READ | selectors.EVENT_WRITE)
             self._wait(server)
             self._selector.modify(server.socket, selectors.EVENT_READ)
-        results, failure = list[Result](), None
+        results: list[Result] = []
+        failure: Failure | None = None
         for prepared in sent:
             result = self._next(server)
             if result.status not in (ExecStatus.TUPLES_OK, ExecStatus.COMMAND_OK):
