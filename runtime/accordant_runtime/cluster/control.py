@@ -16,6 +16,7 @@ from typing import Any, Final
 
 import msgspec
 
+from accordant_runtime.calls import client_requests
 from accordant_runtime.cluster.cluster import Cluster
 from accordant_runtime.cluster.driver import NodeDown, WentDown
 from accordant_runtime.cluster.errors import ClusterFailure, Unanswered
@@ -148,7 +149,7 @@ class ControlServer:
             case "request":
                 (node,) = map(cluster.node, command.nodes)
                 module = cluster.module
-                request = Codec(module).decode_message(module.REQUESTS, command.request)
+                request = Codec(module).decode_message(client_requests(module), command.request)
                 return asdict(await cluster.outcome(node, boundary_of(module).unpack(request)))
             case "kill" | "stop" | "restart" | "pause" | "resume":
                 act = cluster.shut_down if command.do == "stop" else getattr(cluster, command.do)

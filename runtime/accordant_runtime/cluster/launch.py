@@ -53,8 +53,9 @@ FORK_DESCRIPTORS: Final = 4
 class Order(msgspec.Struct, frozen=True, omit_defaults=True):
     """`do` is `status`, `variables`, `request`, `answer`, `clock`, `message faults` or `disk`.
 
-    `clock`: a shift in seconds. `message faults`: the arguments of `set_message_faults`. `disk`:
-    from now on the store cannot write beyond so many bytes more; the node dies of it.
+    `clock`: a shift in seconds. `message faults`: the arguments of `set_message_faults`, and `call
+    faults` likewise. `disk`: from now on the store cannot write beyond so many bytes more; the node
+    dies of it.
     """
 
     number: int

@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
+from accordant_runtime.calls import node_roles
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.plan import ADMIN, new_node
 from accordant_runtime.cluster.upgrade_data import refusing, write_config
@@ -94,12 +95,13 @@ async def _administer(
 async def _start(cluster: Any, role: str | None, constants: Mapping[str, object]) -> NodeId:
     """Create a joiner and start its process."""
     module, config = cluster.module, cluster.config
-    roles = sorted(open_roles(module)) or list(module.ROLES)[:1]
+    known = node_roles(module)
+    roles = sorted(open_roles(module)) or known[:1]
     if role is None and len(roles) > 1:
         raise ClusterFailure(f"name the role of the new node: {' or '.join(roles)}")
     role = role or roles[0]
-    if role not in module.ROLES:
-        raise ClusterFailure(f"no role is called `{role}`; there are: {', '.join(module.ROLES)}")
+    if role not in known:
+        raise ClusterFailure(f"no role is called `{role}`; there are: {', '.join(known)}")
     if role not in open_roles(module):
         raise ClusterFailure(refusal(module, role))
     _require_one_version(cluster)

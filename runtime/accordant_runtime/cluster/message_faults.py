@@ -5,16 +5,21 @@ injects faults before the node sees a message, so its steps and trace are those 
 
 The faults stay within the module's declarations. An at-most-once message is never duplicated. Fifo
 and reliable messages are delayed in order, or lost with their connection, which their link repairs.
+Calls to services get their faults here too, so they have them on every kind of place.
 """
 
 from __future__ import annotations
 
 import asyncio
-from random import Random
-from typing import Any, Final
+from contextlib import suppress
+from random import Random, random
+from typing import Any, Final, NamedTuple
 
-from accordant_runtime.contract import NodeId
+from accordant_runtime.calls import Call
+from accordant_runtime.contract import Message, NodeId
 from accordant_runtime.host.host import Host
+from accordant_runtime.host.service_calls import ServiceCalls
+from accordant_runtime.services.connection import ServiceError, Unknown
 from accordant_runtime.wire.messages import Body
 from accordant_runtime.wire.versions import kinds
 
@@ -22,11 +27,48 @@ _BREAKS: Final = 0.25
 """The share of the faults of a durable link that break its connection."""
 
 
+class CallFaults(NamedTuple):
+    """The arguments of `Cluster.set_call_faults`."""
+
+    lost: float = 0.0
+    late: float = 0.0
+    delay: float = 0.0
+    only: str | None = None
+
+
+class _FaultyCalls(ServiceCalls):
+    """Calls that really run on their service, although their task hears `Unknown`."""
+
+    faults = CallFaults()
+
+    async def _answer(self, call: Call) -> Message:
+        faults, drawn = self.faults, random()
+        chosen = faults.only in (None, f"{call.site.service}.{call.site.operation}")
+        if not chosen or drawn >= faults.lost + faults.late:
+            return await super()._answer(call)
+        if drawn < faults.lost:
+            await super()._answer(call)
+            raise Unknown("an injected fault has dropped the answer")
+        task = asyncio.create_task(self._land(call, faults.delay))
+        self._open.add(task)
+        task.add_done_callback(self._open.discard)
+        raise Unknown("an injected fault holds the call back")
+
+    async def _land(self, call: Call, delay: float) -> None:
+        await asyncio.sleep(delay)
+        with suppress(Unknown, ServiceError):  # the next call meets the latter too
+            await super()._answer(call)
+
+
 class MessageFaultHost(Host):
     """A host without faults until `set_message_faults` is called."""
 
     def __init__(self, *arguments: Any, **named: Any) -> None:
         super().__init__(*arguments, **named)
+        if self.service_calls.calls.sites:
+            self.registry.unregister(self.service_calls)
+            self.service_calls = self.faulty_calls = _FaultyCalls(self, self._outcome)
+            self.registry.register(self.service_calls)
         self._share = 0.0
         self._delay = 0.0
         self._fault_random = Random()

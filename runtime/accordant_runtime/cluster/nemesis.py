@@ -16,6 +16,7 @@ from random import Random
 from shutil import rmtree
 from typing import Final
 
+from accordant_runtime.calls import services
 from accordant_runtime.cluster.clients import Load
 from accordant_runtime.cluster.cluster import Cluster
 from accordant_runtime.cluster.driver import NodeDown
@@ -28,6 +29,7 @@ from accordant_runtime.roster import open_roles
 FAULTS: Final = (
     *("kill", "kill all", "pause", "partition", "clog", "disk", "clock", "weather"),
     *("restart all", "new disk", "restore", "full disk", "one-way", "members"),
+    *("lost answers", "late calls"),
 )
 _ALL: Final = frozenset({"kill all", "restart all", "restore"})
 """What is for all nodes at once."""
@@ -48,10 +50,15 @@ def fault_named(name: str) -> str:
 def possible_faults(module: Module) -> tuple[str, ...]:
     """Return the faults that stay within what a spec assumes.
 
-    A node's clock falls back on the wall clock across a reboot, and traces are aligned by it.
+    A node's clock falls back on the wall clock across a reboot, and traces are aligned by it. So are
+    calls to services, which a backup cannot cover.
     """
+    calls = bool(services(module))
     impossible = {
-        "clock": clock_drift(module) is not None,
+        **dict.fromkeys(("lost answers", "late calls"), not calls),
+        **dict.fromkeys(("partition", "clog", "one-way", "weather"), calls and not module.MESSAGES),
+        **dict.fromkeys(("restore", "new disk"), calls),
+        "clock": calls or clock_drift(module) is not None,
         "members": not (reconfigurable(module) and open_roles(module)),
     }
     return tuple(fault for fault in FAULTS if not impossible.get(fault))
@@ -198,6 +205,8 @@ class Nemesis:
                 await self._fill_disk(random, nodes)
             case "clock":
                 await self._set_clock(random, nodes)
+            case "lost answers" | "late calls":
+                await self._disturb_calls(random, nodes, late=fault == "late calls")
             case _:
                 await self._disturb(random, nodes)
 
@@ -348,6 +357,16 @@ class Nemesis:
             await self._cluster.set_clock(node, shift)
             if random.random() < 0.5:
                 await self._cluster.restart(node)
+
+    async def _disturb_calls(self, random: Random, nodes: list[NodeId], *, late: bool) -> None:
+        """Let calls to services lose their answers, or run after their tasks have gone on."""
+        for node in nodes:
+            share, delay = random.uniform(0.1, 0.5), 10 ** random.uniform(-2, 0)
+            lost = 0.0 if late else share
+            await self._cluster.set_call_faults(node, lost=lost, late=share - lost, delay=delay)
+        await self._wait(random, self._length)
+        for node in nodes:
+            await self._cluster.set_call_faults(node)
 
     async def _disturb(self, random: Random, nodes: list[NodeId]) -> None:
         """Let messages be lost, come twice, and overtake each other."""

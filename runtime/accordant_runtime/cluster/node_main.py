@@ -29,7 +29,7 @@ from accordant_runtime.cluster.launch import (
     line,
     order_decoder,
 )
-from accordant_runtime.cluster.message_faults import MessageFaultHost
+from accordant_runtime.cluster.message_faults import CallFaults, MessageFaultHost
 from accordant_runtime.cluster.variables import brief, variables
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.contract import Message, Module, NodeId
@@ -266,6 +266,8 @@ class Child:
                 self._clock.shift += argument
             case "message faults":
                 self.host.set_message_faults(*argument)
+            case "call faults":
+                self.host.faulty_calls.faults = CallFaults(*argument)
             case "disk":
                 self._disk.fail(argument)
             case "room":

@@ -7,6 +7,7 @@ from contextlib import suppress
 from random import Random
 from typing import Final
 
+from accordant_runtime.calls import application_questions
 from accordant_runtime.cluster.cluster import Cluster
 from accordant_runtime.cluster.driver import NodeDown
 from accordant_runtime.contract import Message, NodeId
@@ -56,7 +57,8 @@ class RandomLoad:
                     self._follow()
                     continue
                 node = arrival.node
-                if self._cluster.process(node).state == "up" and self._open[node] < self._clients:
+                has_room = self._open.get(node, self._clients) < self._clients  # a service has none
+                if has_room and self._cluster.process(node).state == "up":
                     self._open[node] += 1
                     group.create_task(self._request(node, arrival.request))
 
@@ -85,7 +87,7 @@ class RandomLoad:
         cluster, random = self._cluster, self._random
         while cluster.module.QUESTIONS and not await self._ends_within(_ANSWER_SECONDS):
             node = random.choice(cluster.members)
-            for name in cluster.module.QUESTIONS:
+            for name in application_questions(cluster.module):
                 if self._module is cluster.module and not cluster.reconfiguring.locked():
                     with suppress(NodeDown, TimeoutError):
                         answer = self._application.answer(node, name, None, random)

@@ -6,7 +6,7 @@ chance, and lost where a partition or a crash loses them; further faults are tho
 simulation/simulator.py, which is made for many runs and not to be driven.
 
 On fifo and reliable links, messages wait out partitions and crashes. Clocks start and drift as the
-seed decides.
+seed decides. Services are always within reach, so a call is unknown only if its caller crashes.
 """
 
 from __future__ import annotations
@@ -14,13 +14,14 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
 from heapq import heappop, heappush
 from itertools import count
 from random import Random
 from types import TracebackType
 from typing import Any, Final, Protocol
 
-from accordant_runtime.calls import draws
+from accordant_runtime.calls import draws, services
 from accordant_runtime.cluster.driver import NodeDown, NodeOutput, encode_answers, overdue
 from accordant_runtime.cluster.errors import ClusterFailure, Violated, groups_of, unknown_node
 from accordant_runtime.cluster.plan import cluster_with
@@ -45,7 +46,7 @@ from accordant_runtime.effects import Questions, carrier
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.config import ConfigError, constants_by_node, decode_constants
 from accordant_runtime.host.requests import Requests
-from accordant_runtime.load import LoadError, ModuleLike, load, runnable
+from accordant_runtime.load import LoadError, ModuleLike, load
 from accordant_runtime.membership import ClusterError
 from accordant_runtime.membership import nodes as members_of
 from accordant_runtime.node import Node
@@ -56,8 +57,9 @@ from accordant_runtime.simulation.faults import Latency
 from accordant_runtime.simulation.links import InFlight
 from accordant_runtime.simulation.network import TABLE_SIZE, latency_table
 from accordant_runtime.simulation.observer import Observer
-from accordant_runtime.simulation.open_calls import Fresh
+from accordant_runtime.simulation.open_calls import Fresh, OpenCalls
 from accordant_runtime.step import (
+    PICKS,
     Crash,
     Deliver,
     Handled,
@@ -103,7 +105,7 @@ class SimulatedCluster:
         shared: Mapping[str, object] | None = None,
     ) -> None:
         try:
-            self.module = self._code = runnable(load(module))
+            self.module = self._code = load(module)
             self._cluster = cluster_with(self.module, nodes, shared or {})
             self._roles = roles = members_of(self.module, self._cluster)
             given = constants_by_node(self.module, roles, constants or {})
@@ -115,7 +117,7 @@ class SimulatedCluster:
             decoded = self._decoded(answers or {})
         except (LoadError, ClusterError, ConfigError, RequestError) as error:
             raise ClusterFailure(str(error)) from None
-        self._world = _World(self.module, Random(seed), latency or Latency())
+        self._world = _World(self.module, self._cluster, Random(seed), latency or Latency())
         if (drift := clock_drift(self.module)) is not None:
             self._world.clocks = Clocks(
                 clock_names(self.module, roles), drift, Random(f"{seed}:clocks")
@@ -154,7 +156,7 @@ class SimulatedCluster:
     @property
     def members(self) -> tuple[NodeId, ...]:
         """All nodes, in order."""
-        return tuple(self._roles)
+        return tuple(id for id, role in self._roles.items() if role not in services(self._code))
 
     @property
     def time(self) -> int:
@@ -192,6 +194,8 @@ class SimulatedCluster:
             if self._observer is not None:
                 self._observer.before(step, member.code)
             member.crash()
+            self._world.calls.take(step)
+            self._world.continue_calls()
             self._after(step, member, ())
 
     async def restart(self, node: NodeId) -> None:
@@ -250,7 +254,7 @@ class SimulatedCluster:
         return dict(self._codec.decode_answers(encode_answers(self._codec, answers)))
 
     def _node(self, name: NodeId) -> Node:
-        if name not in self._nodes:
+        if name not in self._nodes or self._roles[name] in services(self._code):
             raise unknown_node(name, self.members)
         return self._nodes[name]
 
@@ -275,6 +279,11 @@ class SimulatedCluster:
                 return True
             if link.order == "fifo":  # whichever message arrives, the link's head is next
                 step = world.in_flight.alike(step) or step
+        if isinstance(step, Request) and world.calls.obstacle(step) is not None:
+            return True  # its caller has crashed
+        if isinstance(step, Request) and not node.up:
+            world.push(world.time + _PUT_OFF, step)  # it has paused
+            return True
         timer = step.timer if isinstance(step, Timeout) else None
         if not node.up and timer is not None and node.timers.get(timer) == number:
             node.timers[timer] = world.push(world.time + _PUT_OFF, step)  # it has paused
@@ -326,7 +335,10 @@ class SimulatedCluster:
         effects = call(node.code, step, answers)
         effects = self._questions.settle(node.code, step, effects, answers, answer)
         self._after(answered(step, answers), node, effects)
+        if effects is not None:
+            self._world.calls.take(step)
         self._carry_out(node, effects or ())
+        self._world.continue_calls()
         return effects
 
     def _after(self, step: Step, node: Node, effects: Effects | None) -> None:
@@ -346,7 +358,9 @@ class _World:
     `waiting` are the messages on durable links that could not reach their receivers.
     """
 
-    def __init__(self, module: Module, random: Random, latency: Latency) -> None:
+    def __init__(self, module: Module, cluster: Any, random: Random, latency: Latency) -> None:
+        self.calls = OpenCalls(module, cluster)
+        self._moving: set[Request] = set()
         self.nodes: dict[NodeId, Node] = {}
         self.heap: list[tuple[int, int, Handled]] = []
         self.outputs: list[NodeOutput] = []
@@ -356,6 +370,7 @@ class _World:
         self.clocks: Clocks | None = None
         self._deadlines: dict[tuple[NodeId, Message], int] = {}
         self._unpack = boundary_of(module).unpack
+        self._services = services(module)
         self._random = random
         self._latencies = latency_table(latency)
         self._ticket = count().__next__
@@ -371,6 +386,16 @@ class _World:
         for step in self.waiting:
             self.push(self.time + self._latencies[self._random.randrange(TABLE_SIZE)], step)
         self.waiting.clear()
+
+    def continue_calls(self) -> None:
+        """Have each call that has just been made run later, and each new answer arrive."""
+        calls, before = self.calls, self._moving
+        steps = [next(calls.steps(one, None)) for one in calls.awaited.values()]
+        self._moving = set(steps)
+        for step in (step for step in steps if step not in before):
+            pick = self._random.randrange(PICKS) if calls.tables.picks(type(step.request)) else 0
+            late = self._latencies[self._random.randrange(TABLE_SIZE)]
+            self.push(self.time + late, replace(step, pick=pick))
 
     def stamped(self, step: Handled) -> Handled:
         """Return a step with its `now`, if there are clocks."""
@@ -395,8 +420,9 @@ class _World:
             self.push(self.time + late, Deliver(effect.receiver, node.id, effect.message))
 
     def tell(self, node: Node, effect: Tell) -> None:
-        """Add to the outputs."""
-        self.outputs.append(NodeOutput(node.id, self._unpack(effect.output)))
+        """Add to the outputs, unless it is hidden or a service's, as among processes."""
+        if not self.calls.told(node.id, effect.output) and node.role not in self._services:
+            self.outputs.append(NodeOutput(node.id, self._unpack(effect.output)))
 
     def arm(self, node: Node, effect: Arm) -> None:
         """Have a timer fire later."""
