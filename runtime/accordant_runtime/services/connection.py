@@ -27,7 +27,7 @@ class Caller:
 
     `instance` is the one that this node has used before, if any. A place that has another one, or
     no state at all, is refused, and nothing is created there. With `keep_outputs`, the service
-    stores the outputs of this caller's calls together with their writes.
+    stores the outputs and the `Declaration.record` of this caller's calls with their writes.
     """
 
     node: NodeId
@@ -38,10 +38,14 @@ class Caller:
 
 
 class State(NamedTuple):
-    """A service's variables, in its generated class, and its kept outputs; None if it has none."""
+    """A service's variables, in its generated class, and its kept outputs; None if it has none.
+
+    `records` are the kept ones of its calls, in the order in which those took effect.
+    """
 
     code: Role
     outputs: list[Message] | None
+    records: list[Any] | None = None
 
 
 class Connection(Protocol):

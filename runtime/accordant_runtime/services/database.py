@@ -6,7 +6,8 @@ the commit. Each of them was open during all of it, so they are linearizable if 
 A transaction first locks the service's own table, which has its identity and clock. The lock is
 shared, except for a migration, for a repetition after a conflict, which therefore ends, and for
 operations that read `now`. These store the time that they have used even if they write nothing
-else, so `now` never decreases in the order of the transactions.
+else, so `now` never decreases in the order of the transactions. Calls that are recorded for
+`check-trace` take the exclusive lock too, which puts their records in the order of their effects.
 """
 
 from __future__ import annotations
@@ -192,6 +193,7 @@ class DatabaseConnection:
             if is_new:
                 raise Unusable("its state has gone back to an earlier version; restart this node")
             self._identity = stored or identity.text
+        self._records = int(rows.get("records", 0))
         return transaction, int(rows.get("clock", 0)), int(own[0][2])
 
     def _transact(self, calls: Sequence[_Job], again: bool) -> list[object]:
@@ -205,9 +207,11 @@ class DatabaseConnection:
             for table, positions in self._habits.get(name, ())
             for arguments in several
         )
-        transaction, before, clock = self._begin(reads, timed or again)
+        operations = self._declaration.operations
+        records = self._keeps_outputs and any(operations[name].recorded for name in by_operation)
+        transaction, before, clock = self._begin(reads, timed or again or records)
         for name, several in by_operation.items():
-            transaction.see([*self._declaration.operations[name].parameters.values()], several)
+            transaction.see([*operations[name].parameters.values()], several)
         now, failed = max(before, clock // 1000), dict[int, Unknown]()
         while (ran := self._run(transaction, calls, now, clock, failed)) is None:
             pass
@@ -236,6 +240,7 @@ class DatabaseConnection:
         declaration, outcomes, habits = self._declaration, list[object](), dict[str, set[Read]]()
         code = Loader(declaration, self._tables, rows).code
         changes: _Changes = defaultdict(dict)
+        count = self._records
         for number, (_, name, arguments) in enumerate(calls):
             assert isinstance(name, str)
             if number in failed:
@@ -252,6 +257,10 @@ class DatabaseConnection:
                     kept = changes[self._outputs]
                     row = dumps(self._plain.name(output)), dumps(self._plain.encode_fields(output))
                     kept[f"{clock:019} {len(kept):09} {uuid4().hex}"] = row
+                if self._keeps_outputs and (record := declaration.record(name, arguments, now, ran)):
+                    count += 1
+                    changes[self._outputs][f"~{count:019}"] = "null", dumps(record)
+                    changes[self._own]["records"] = "null", str(count)
             except Failure:
                 raise
             except Exception as error:
@@ -274,15 +283,14 @@ class DatabaseConnection:
             for name, table in tables.items()
             for keys, value in transaction.known(table)
         ]
-        kept, _ = self._database.run(
-            [self._sql("scan", self._outputs, "", "~"), self._sql("commit")]
-        )
+        scans = [self._sql("scan", self._outputs, *ids) for ids in (("", "~"), ("~", "~~"))]
+        kept, records, _ = self._database.run([*scans, self._sql("commit")])
         outputs = None
         with suppress(KeyError, CodecError):  # another version's outputs need not fit this one
             outputs = [
                 self._plain.decode_fields(module.OUTPUTS[loads(n)], loads(v)) for n, v in kept
             ]
-        return State(self._declaration.code(writes), outputs)
+        return State(self._declaration.code(writes), outputs, [loads(text) for _, text in records])
 
 
 def _settle(outcomes: Sequence[tuple[asyncio.Future[Any], object]]) -> None:

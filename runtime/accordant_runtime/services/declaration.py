@@ -10,9 +10,10 @@ from typing import Any, NamedTuple, cast
 from uuid import uuid4
 
 from accordant_runtime.calls import Calls, Site, Values, buckets, fields
-from accordant_runtime.codec import Codec
+from accordant_runtime.codec import Codec, Json
 from accordant_runtime.contract import Message, Module, Role, Write, clock_drift
 from accordant_runtime.effects import ContractError, Questions
+from accordant_runtime.large_values import fingerprint
 from accordant_runtime.random_values import Pool, drawer
 from accordant_runtime.roster import by_role, parameters
 from accordant_runtime.shared import encode_shared
@@ -34,25 +35,36 @@ class Operation:
     clock: bool
     request: Callable[..., Message]
 
+    @property
+    def recorded(self) -> bool:
+        """Whether its calls have a `Declaration.record`."""
+        return self.changes or self.clock
+
 
 class Ran(NamedTuple):
-    """What an operation has returned, written and output."""
+    """What an operation has returned, written and output, and what was chosen for it.
+
+    `picked` includes the picks of the attempts that ended in a question for a `fresh` value.
+    """
 
     result: Any
     writes: tuple[Write, ...]
     outputs: tuple[Message, ...]
+    picked: Sequence[object] = ()
+    answers: Mapping[str, object] = {}
 
 
 class Declaration:
     """The service `name` of a module, whose `Cluster` is `cluster`.
 
-    `variables` has the shapes by the spec's names. All values are packed (payloads.py).
+    `variables` has the shapes by the spec's names. All values are packed (payloads.py). `brief`
+    encodes them as traces do.
     """
 
     def __init__(self, module: Module, name: str, cluster: Any) -> None:
         self.module, self.name, self.cluster = module, name, cluster
         self.is_bucket = name in buckets(module)
-        self.codec = Codec(module)
+        self.codec, self.brief = Codec(module), Codec(module, fingerprint)
         self._calls, self._questions = Calls(module), Questions(module)
         role = module.ROLES[name]
         shapes = self.codec.types.variables(role)
@@ -105,9 +117,10 @@ class Declaration:
         """
         request = self.operations[operation].request(*arguments)
         step = Request(self.name, request, now=None if clock_drift(self.module) is None else now)
-        cast(_Choosing, code)._choose = pick
+        picked, answers = list[object](), dict[str, object]()
+        cast(_Choosing, code)._choose = pick, picked
         effects: Any = self._questions.settle(
-            code, step, call(code, step, {}), {}, lambda *_: fresh()
+            code, step, call(code, step, {}), answers, lambda *_: fresh()
         )
         writes = [w for one in effects or () if hasattr(one, "writes") for w in one.writes]
         outputs = [one.output for one in effects or () if hasattr(one, "output")]
@@ -115,13 +128,22 @@ class Declaration:
         if len(returned) != 1:
             raise ContractError(f"{self.name}.{operation} has not returned")
         outputs.remove(returned[0])
-        return Ran(next(iter(fields(returned[0])), None), tuple(writes), tuple(outputs))
+        result = next(iter(fields(returned[0])), None)
+        return Ran(result, tuple(writes), tuple(outputs), picked, answers)
+
+    def record(self, operation: str, arguments: Values, now: int, ran: Ran) -> Json:
+        """Return what `check-trace` needs to repeat a call; None if it only reads the state."""
+        if not self.operations[operation].recorded:
+            return None
+        return self.brief.encode((operation, arguments, now, ran.picked, [*ran.answers.values()]))
 
 
 class _Choosing:
     """Lets the driver decide a `pick`."""
 
-    _choose: Callable[[Sequence[Any]], Any]
+    _choose: tuple[Callable[[Sequence[Any]], Any], list[object]]
 
     def _pick(self, choices: Sequence[Any]) -> Any:
-        return self._choose(choices)
+        pick, picked = self._choose
+        picked.append(pick(choices))
+        return picked[-1]
