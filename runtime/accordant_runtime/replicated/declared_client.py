@@ -26,6 +26,7 @@ from accordant_runtime.replicated.declared_machine import (
     DESCRIBE,
     FORMAT,
     READ,
+    RECORD,
     STATE,
     WRITE,
     About,
@@ -196,12 +197,13 @@ class _Client:
         declaration = self._declaration
         rows, kept = await self._ask(STATE, self._command(""))
         writes = [decoded(declaration, *row) for row in rows if row[0] in declaration.variables]
-        outputs = None
+        outputs, records = None, [one[RECORD] for one in kept if RECORD in one]
+        kept = [one for one in kept if RECORD not in one]
         with suppress(CodecError):  # another version's outputs need not fit this one
             outputs = [
                 declaration.codec.decode_message(declaration.module.OUTPUTS, o) for o in kept
             ]
-        return State(declaration.code(writes), outputs)
+        return State(declaration.code(writes), outputs, records)
 
     async def close(self) -> None:
         """Close the connections; open calls are unknown."""

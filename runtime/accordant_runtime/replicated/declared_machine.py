@@ -42,6 +42,8 @@ ADOPT: Final = b"adopt"
 WRITE: Final = b"write"
 READ: Final = b"read"
 STATE: Final = b"state"
+RECORD: Final = ""
+"""In the place of a kept output's name, it marks the record of a call."""
 
 Rows: TypeAlias = dict[tuple[str, Values], object]
 """The latest write to each variable and keys, unless it has restored the initial value."""
@@ -203,7 +205,8 @@ class Machine:
                 self._code, name, arguments, now=self.time, pick=self._pick, fresh=fresh
             )
             result = codec.encode(ran.result)
-            self.outputs += [codec.encode_message(one) for one in ran.outputs] if keep else ()
+            if keep and (record := declaration.record(name, arguments, self.time, ran)):
+                self.outputs += [*map(codec.encode_message, ran.outputs), {RECORD: record}]
         except (MemoryError, RecursionError):
             raise
         except Exception as error:
