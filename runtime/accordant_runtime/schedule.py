@@ -315,8 +315,6 @@ def _step(
                 raise ScheduleError(f"no node is called {data.get('to')!r}")
             message = codec.decode_message(module.MESSAGES, data.get("message"))
             return Forge(node, data["to"], message)
-        if kind in KINDS:
-            node, data = _as_request(codec, roles, node, data)
         return decode_handled(module, codec, roles, node, data)
     except (CodecError, ScheduleError) as error:
         raise ScheduleError(f"{where}: {error}") from None
@@ -354,6 +352,8 @@ def decode_handled(
 
     Raises ScheduleError or CodecError.
     """
+    if data.get("step") in KINDS:
+        node, data = _as_request(codec, roles, node, data)
     given = data.get("answers", {})
     if not isinstance(given, dict):
         raise ScheduleError("`answers` is not an object")
