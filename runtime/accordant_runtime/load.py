@@ -21,7 +21,6 @@ from typing import Final, TypeAlias, cast
 
 from accordant_common.errors import AccordantError
 
-from accordant_runtime.calls import services
 from accordant_runtime.contract import (
     CLASSES,
     METHODS,
@@ -99,14 +98,6 @@ def load(path: ModuleLike, *, prefer_imported: bool = False) -> Module:
         sys.modules.pop(name, None)
         raise LoadError(str(path), problems)
     return _checked(loaded)
-
-
-def runnable(module: Module) -> Module:
-    """Return a module that is to run on nodes; `LoadError` if it has services."""
-    if names := ", ".join(f"`{name}`" for name in services(module)):
-        reason = f"it has services ({names}), and nodes cannot run those yet"
-        raise LoadError(module.PROTOCOL, (f"{reason}; `accordant simulate` runs the module",))
-    return module
 
 
 def _checked(module: ModuleType) -> Module:

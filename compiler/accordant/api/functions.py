@@ -266,13 +266,15 @@ def check_trace(
     mode: Mode | None = None,
     properties: int | Literal["never", "end"] = "never",
     safety_only: bool = False,
+    service: Mapping[str, str] | Iterable[str] = (),
     timeout: float | None = None,
     progress: Callback | None = None,
 ) -> TraceResult:
     """Check that every step recorded in a directory is a step of the spec's model.
 
     `properties` says when the properties are evaluated as well: every so many steps, or at the end.
-    `previous` are earlier versions that nodes ran, and `mode` is how they were upgraded.
+    `previous` are earlier versions that nodes ran, and `mode` is how they were upgraded. `service`
+    has the URLs from which to read the final state of services.
     """
     settings = TraceSettings.of(locals())
     from accordant.pipeline.check_trace import check_trace as pipeline

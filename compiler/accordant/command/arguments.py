@@ -97,12 +97,13 @@ def settings_of(kind: type[_Settings], options: argparse.Namespace, **others: ob
 
 def check_text(options: argparse.Namespace) -> None:
     """Raise `UsageError` if an argument is not UTF-8, for commands that pass them on as JSON."""
-    for value in vars(options).values():
+    for name, value in vars(options).items():
         for argument in value if isinstance(value, list) else [value]:
             try:
                 str(argument).encode()
             except UnicodeEncodeError:
-                raise UsageError(f"{str(argument)!r} is not UTF-8") from None
+                shown = "--service" if name == "service" else repr(str(argument))  # no password
+                raise UsageError(f"{shown} is not UTF-8") from None
 
 
 def _meant(word: str, known: Sequence[str]) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import asyncio
 import json
+import re
 import signal
 import sys
 from collections.abc import AsyncIterator, Mapping, Sequence
@@ -24,7 +25,7 @@ from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.contract import Module
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.host.process import application_factory
-from accordant_runtime.load import LoadError, load, runnable
+from accordant_runtime.load import LoadError, load
 from accordant_runtime.membership import ClusterError
 from accordant_runtime.raft.administration import MembershipError
 from accordant_runtime.shared import SHARED
@@ -38,7 +39,7 @@ from accordant.command.arguments import check_text
 from accordant.command.cluster_options import DIRECTORY
 from accordant.command.console import color
 from accordant.errors import UsageError
-from accordant.options.kinds import sizes_of
+from accordant.options.kinds import service_urls, sizes_of
 from accordant.pipeline.constants import constants_of
 
 STOPPED = 0
@@ -213,6 +214,17 @@ def number_or_sizes(text: str) -> int | Mapping[str, int]:
     return int(text) if text.strip().isdecimal() else sizes_of("--nodes", text)
 
 
+def services_in(options: argparse.Namespace) -> dict[str, str]:
+    """Return what `--service` says, after a warning of passwords; `UsageError`."""
+    urls = service_urls(options.service or ())
+    for name in (name for name, url in urls.items() if re.search("//[^/]*:.*@|password=", url)):
+        sys.stderr.write(
+            f"accordant: warning: other users can read the password of {name} in this command's "
+            "arguments; leave it out of the URL, and set PGPASSWORD or use ~/.pgpass\n"
+        )
+    return urls
+
+
 def _answers(module: Module, given: Sequence[str]) -> dict[str, object]:
     """Return what `--answer` says, as values of the module; `UsageError`, `CodecError`."""
     return dict(Codec(module).decode_answers(_given(given)))
@@ -250,7 +262,7 @@ async def _up(options: argparse.Namespace) -> int:
     try:
         if options.app is not None:
             application_factory(options.app)  # a mistake is told here, once, and not by each node
-        module, asked = runnable(load(options.module)), number_or_sizes(options.nodes)
+        module, asked = load(options.module), number_or_sizes(options.nodes)
         constants = constants_of(module, sizes(module, asked), options.constants)
         shared = constants.pop(SHARED, {})
         answers = _answers(module, options.answer or ())
@@ -273,6 +285,7 @@ async def _up(options: argparse.Namespace) -> int:
         answers=answers,
         note_outputs=True,
         notice=notice,
+        services=services_in(options),
     )
     end = asyncio.Event()
     loop = asyncio.get_running_loop()

@@ -62,6 +62,7 @@ def add_cluster(
     _data(up)
     _nodes(up)
     constants_option(up, "the values from the previous `up`")
+    _services(up, "as in the previous `up`, or on SQLite in the cluster's directory")
     up.add_argument(
         "--app",
         type=library.application,
@@ -218,6 +219,11 @@ def _data(parser: Parser) -> None:
     parser.directory("--data", f"the cluster's directory (default {DIRECTORY})", DIRECTORY)
 
 
+def _services(parser: Parser, default: str) -> None:
+    text = f"where a service runs (repeatable; default: {default})"
+    parser.add_argument("--service", action="append", metavar="NAME=URL", help=text)
+
+
 def _nodes(parser: Parser) -> None:
     parser.add_argument(
         "--nodes",
@@ -266,6 +272,7 @@ def add_torture(
         help="clients of the key-value store, or random requests (default: kv for a Raft module)",
     )
     constants_option(parser, "random values")
+    _services(parser, "on SQLite in the run's directory")
     parser.count("--clients", "number of concurrent clients (default 8)", 8)
     parser.add_argument(
         "--rate",

@@ -16,16 +16,17 @@ from pathlib import Path
 from tempfile import mkdtemp
 from typing import TYPE_CHECKING, Any
 
+from accordant_runtime.calls import services
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.plan import Layout, sizes
 from accordant_runtime.contract import Module
 from accordant_runtime.host.config import ConfigError
-from accordant_runtime.load import LoadError, load, runnable
+from accordant_runtime.load import LoadError, load
 from accordant_runtime.membership import ClusterError
 from accordant_runtime.shared import SHARED
 
 from accordant.command.arguments import check_text
-from accordant.command.cluster import number_or_sizes
+from accordant.command.cluster import number_or_sizes, services_in
 from accordant.command.console import progress
 from accordant.command.output import print_json
 from accordant.conformance import CheckingError
@@ -74,6 +75,8 @@ def _run(options: argparse.Namespace, page: PageFile) -> int:
         _, newer = _module_and_spec(
             argparse.Namespace(**vars(options) | {"module": options.upgrade, "spec": None})
         )
+        if services(module) or services(load(options.upgrade)):
+            raise UsageError("--upgrade does not support services; `simulate --from` does")
     execution, check = None, None
     plan = _plan(module, options)
     directory = options.data or Path(mkdtemp(prefix="accordant-torture-"))
@@ -130,7 +133,7 @@ def _run(options: argparse.Namespace, page: PageFile) -> int:
 def _module_and_spec(options: argparse.Namespace) -> tuple[Module, Compiled | None]:
     """Load the module, and compile the spec that its nodes' steps are checked against."""
     try:
-        module = runnable(load(options.module))
+        module = load(options.module)
     except LoadError as error:
         raise UsageError(str(error)) from None
     for name in () if _is_random(module, options) else ("Submit", "Read"):
@@ -182,6 +185,7 @@ def _plan(module: Module, options: argparse.Namespace) -> TortureOptions:
         tls=options.tls,
         trace=not options.no_trace,
         upgrade=options.upgrade,
+        services=services_in(options),
     )
     return plan if options.app is None else replace(plan, application=options.app)
 
@@ -262,7 +266,15 @@ def _check_trace(
     if result.trace is None:
         return None, None
     seconds, traces = time.monotonic() - began, directory / "traces"
-    check = trace_check(compiled, module, result.trace, traces, seconds, properties=result.random)
+    check = trace_check(
+        compiled,
+        module,
+        result.trace,
+        traces,
+        seconds,
+        properties=result.random,
+        invariants=not services(module),
+    )
     if not options.json:
         print(render.text(check), end="")
     return check, recorded_execution(compiled, result.trace, seen, judge) if seen else None

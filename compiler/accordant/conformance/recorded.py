@@ -7,6 +7,7 @@ nodes' traces fit together.
 
 from __future__ import annotations
 
+import asyncio
 import gc
 import json
 from collections.abc import Iterable, Iterator, Mapping
@@ -16,11 +17,15 @@ from pathlib import Path
 from typing import Any, assert_never
 
 from accordant_common.errors import AccordantError
+from accordant_runtime.calls import services
 from accordant_runtime.codec import Codec, CodecError, Json
 from accordant_runtime.contract import NANOSECONDS, Module, NodeId, legacy_hash
 from accordant_runtime.membership import ClusterError, nodes
 from accordant_runtime.roster import open_roles
 from accordant_runtime.schedule import ScheduleError, decode_cluster, decode_handled
+from accordant_runtime.services.connection import ServiceError
+from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.final_state import Kept, read_final, read_kept
 from accordant_runtime.simulation.mixed import mixture_of
 from accordant_runtime.step import Deliver, Handled, Recover, Request, Start, Timeout
 from accordant_runtime.types import Types
@@ -48,7 +53,8 @@ class RecordedStep:
     since a long run has more steps than fit in memory as lists and dicts. `time` is that of
     its batch, by the node's clock, in nanoseconds; 0 if that is not known. `unknown` are the nodes
     that had not joined yet, or had left, as far as this one knew. In a mixed module, `step` is in
-    the composed types, and the effects are in those of the `version` at that position.
+    the composed types, and the effects are in those of the `version` at that position. `batch`
+    is the time of its batch also where `time` is the step's own.
     """
 
     line: int
@@ -57,6 +63,7 @@ class RecordedStep:
     time: int = 0
     unknown: frozenset[NodeId] = frozenset()
     version: int = 0
+    batch: int = 0
 
     @property
     def effects(self) -> list[Json] | None:
@@ -127,10 +134,14 @@ class NodeTrace:
 
 @dataclass(frozen=True, slots=True)
 class Recording:
-    """The traces of all nodes of a cluster, by node, in the order of the cluster."""
+    """The traces of all nodes of a cluster, by node, in the order of the cluster.
+
+    `services` has what is known of the state of each, which has a trace without steps.
+    """
 
     cluster: Any
     traces: Mapping[NodeId, NodeTrace]
+    services: Mapping[str, Kept] = field(default_factory=dict)
 
 
 def trace_files(directory: Path) -> list[Path]:
@@ -149,8 +160,18 @@ def trace_files(directory: Path) -> list[Path]:
     return files
 
 
-def read_recording(module: Module, files: Iterable[Path]) -> Recording:
-    """Read the traces of one cluster; each node has one. Raises TraceError."""
+def read_recording(
+    module: Module, files: Iterable[Path], urls: Mapping[str, str] | None = None
+) -> Recording:
+    """Read the traces of one cluster; each node has one. Raises TraceError.
+
+    The final state of a service is read from its URL, or else from its file beside the traces.
+    """
+    if unknown := sorted((urls or {}).keys() - services(module).keys()):
+        known = ", ".join(services(module)) or "none"
+        raise TraceError(f"no service is called `{unknown[0]}`; there are: {known}")
+    if services(module) and mixture_of(module):
+        raise TraceError("traces with services cannot be checked across an upgrade")
     files = list(files)
     reader = _Reader(module, all_members(files))
     traces: dict[NodeId, NodeTrace] = {}
@@ -167,7 +188,19 @@ def read_recording(module: Module, files: Iterable[Path]) -> Recording:
     with _fitting():
         cluster = composed_cluster(mixture, reader.clusters) if mixture else reader.clusters[0]
     members = nodes(module, cluster)
-    for node in reader.transient - reader.senders - traces.keys():  # it may never have started
+    kept: dict[str, Kept] = {}
+    for name in services(module):
+        path = files[0].parent / f"{name}.state"
+        traces[name] = NodeTrace(path, name, name, {}, (), None)
+        try:
+            kept[name] = read_kept(path)
+            if (url := (urls or {}).get(name)) is not None:
+                final = asyncio.run(read_final(Declaration(module, name, cluster), url))
+                kept[name] = Kept(kept[name].format, False, final)
+        except ServiceError as error:
+            raise TraceError(str(error)) from None
+    unseen = {f"any {role}" for role in module.ROLES}  # as a node without a cluster file lists them
+    for node in (reader.transient | unseen) - reader.senders - traces.keys():  # it may not have run
         if node in members and (
             mixture or not Types(module).constants(module.ROLES[members[node]])
         ):
@@ -186,7 +219,7 @@ def read_recording(module: Module, files: Iterable[Path]) -> Recording:
             }
             constants = completed(mixture, cluster, given)
         traces = {node: replace(t, constants=constants.get(node, {})) for node, t in traces.items()}
-    return Recording(cluster, {node: traces[node] for node in members})
+    return Recording(cluster, {node: traces[node] for node in members}, kept)
 
 
 @contextmanager
@@ -504,7 +537,7 @@ def _timed(recorded: RecordedStep, batch: dict[str, Json]) -> RecordedStep:
     time, now = _time(batch), recorded.step.now
     if now is not None and "clock" in batch:
         time -= _number(batch, "clock") - now * NANOSECONDS
-    return replace(recorded, time=time)
+    return replace(recorded, time=time, batch=_time(batch))
 
 
 def _time(data: dict[str, Json]) -> int:

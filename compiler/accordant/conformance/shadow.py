@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any, assert_never
 
+from accordant_runtime.calls import services
 from accordant_runtime.codec import Codec, CodecError, Json
 from accordant_runtime.contract import Effects, Module, Role, links
 from accordant_runtime.node import Node, keep
@@ -73,6 +74,7 @@ class Shadow:
         self.node = Node(module, cluster, trace.node, trace.role, trace.constants)
         self.unsent: set[int] = set()
         self._durable = {class_ for class_, link in links(module).items() if link.durable}
+        self._is_service = trace.role in services(module)
         self._module = module
         self._codec = codec
         self._layout = layout
@@ -92,6 +94,8 @@ class Shadow:
         """
         node, step = self.node, recorded.step
         effects = call(node.code, step, dict(step.answers))
+        if self._is_service:  # its steps were reconstructed, so no effects are recorded
+            return effects
         done = None if effects is None else self._encoded(effects)
         self.unsent = set()
         # Effects that are written alike are alike; the others still may be.

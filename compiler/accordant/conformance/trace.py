@@ -20,6 +20,8 @@ With clocks the order matters too, and the other nodes' clocks at a step are est
 A node may have had an incarnation that is not recorded. What it did before is checked, and what
 others did as far as they did not need it; of the rest nothing is known.
 
+The steps of services are reconstructed first (services.py), with the steps that each must wait for.
+
 Beside the records runs the module's code (`shadow`). Each step, with its recorded effects, goes to
 the `Monitor`: the model has to have an action that does just that. At the end each node is made to
 crash once more, so that what it holds to be durable is seen to be so.
@@ -32,12 +34,12 @@ from __future__ import annotations
 
 import math
 from collections import Counter, deque
-from collections.abc import Callable
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Literal, NoReturn, TypeAlias, Union, cast
 
-from accordant_runtime.codec import Codec
+from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.contract import (
     Arm,
     Disarm,
@@ -63,7 +65,14 @@ from accordant.conformance.clocks import EstimatedClocks
 from accordant.conformance.explain import Nearest, nearest
 from accordant.conformance.monitor import Monitor, Violation
 from accordant.conformance.objects import UndecidedHistory
-from accordant.conformance.recorded import NodeTrace, RecordedIncarnation, RecordedStep, Recording
+from accordant.conformance.recorded import (
+    NodeTrace,
+    RecordedIncarnation,
+    RecordedStep,
+    Recording,
+    TraceError,
+)
+from accordant.conformance.services import Counts, Services, Unexplained
 from accordant.conformance.shadow import ForeignEffects, MixedShadow, Shadow
 from accordant.conformance.slice import (
     steps_only,
@@ -91,7 +100,8 @@ class Conforms:
 
     The latter are not among `steps`. `lives` are the incarnations of all nodes. `operations`: for
     each claim of linearizability, the length of its history, which is linearizable. `upgrades` and
-    `rollbacks` count the nodes' changes of version.
+    `rollbacks` count the nodes' changes of version. `calls` are counted by service, and `unread`
+    are the services whose state cannot be read.
     """
 
     steps: int
@@ -100,6 +110,8 @@ class Conforms:
     operations: tuple[tuple[str, int], ...] = ()
     upgrades: int = 0
     rollbacks: int = 0
+    calls: Mapping[str, Counts] = field(default_factory=dict)
+    unread: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,17 +120,26 @@ class Deviates:
 
     `kind` besides those of a `Violation`: `causality`, a message was delivered that nobody had
     sent; `durability`, a store has lost what it had committed; `faults`, a crash, restart,
-    delivery or clock reading that the spec rules out. `nearest` explains a mismatch.
+    delivery or clock reading that the spec rules out; `service`, no order of a service's calls
+    gives its answers and its final state. `nearest` explains a mismatch.
     """
 
     kind: Literal[
-        "property", "mismatch", "assertion", "nondeterminism", "causality", "durability", "faults"
+        "property",
+        "mismatch",
+        "assertion",
+        "nondeterminism",
+        "causality",
+        "durability",
+        "faults",
+        "service",
     ]
     name: str
     detail: str
     place: Place | None
     nearest: Nearest | None
     steps: int
+    calls: Mapping[str, Counts] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,14 +150,16 @@ class Unfinished:
     at `place` for example, and no order was found in which it is so; `assumed` are the lines of the
     spec that say it. `gap`: before the incarnation at `place`, the node did something that is not
     recorded. `history`: too many operations overlap to decide whether they are linearizable.
-    `empty`: no step is recorded.
+    `empty`: no step is recorded. `service`: the calls to one cannot be judged, for the `detail`.
     """
 
     steps: int
     total: int
-    reason: Literal["time", "order", "gap", "history", "empty"]
+    reason: Literal["time", "order", "gap", "history", "empty", "service"]
     place: Place | None = None
     assumed: tuple[int, ...] = ()
+    detail: str = ""
+    calls: Mapping[str, Counts] = field(default_factory=dict)
 
 
 TraceVerdict: TypeAlias = Union[Conforms, Deviates, Unfinished]
@@ -164,7 +187,53 @@ def check_trace(
     module: Module, model: Model, recording: Recording, options: TraceOptions | None = None
 ) -> TraceVerdict:
     """Check a recording against the model; `module` is what the nodes ran, or should have."""
-    return _Checker(module, model, recording, options or TraceOptions()).run()
+    options = options or TraceOptions()
+    if not recording.services:
+        return _Checker(module, model, recording, options).run()
+    try:
+        found = Services(module, recording)
+    except CodecError as error:
+        raise TraceError(f"a recorded call does not belong to this protocol: {error}") from None
+    verdict = _with_services(module, model, recording, options, found)
+    if isinstance(verdict, Conforms) and not any(one.acknowledged for one in found.counts.values()):
+        detail = "no call to a service was answered, so nothing could have been lost"
+        verdict = Unfinished(verdict.steps, verdict.steps, "service", detail=detail)
+    if isinstance(verdict, Conforms):
+        verdict = replace(verdict, unread=tuple(found.unread))
+    return replace(verdict, calls=found.counts)
+
+
+def _with_services(
+    module: Module, model: Model, recording: Recording, options: TraceOptions, found: Services
+) -> TraceVerdict:
+    incarnations = [
+        (trace, one) for trace in recording.traces.values() for one in trace.incarnations
+    ]
+    total = sum(len(one.happened) for _, one in incarnations)
+    for trace, one in incarnations:
+        if one.gap:  # calls may be missing
+            return Unfinished(0, total, "gap", Place(trace.node, trace.path, one.line, 0, None))
+    traces, failures = dict(recording.traces), list[Union[Deviates, Unfinished]]()
+    for name in recording.services:
+        try:
+            steps = found.steps(name, lambda: options.goes_on(0, total))
+        except Unexplained as error:
+            place = None
+            if (made := error.made) is not None:
+                path, line = traces[made.call.caller].path, made.step.line
+                place = Place(made.call.caller, path, line, made.start[0], made.step.step)
+            failures.append(
+                Deviates("service", name, str(error), place, None, 0)
+                if error.certain
+                else Unfinished(0, total, "service", detail=f"{name}: {error}")
+            )
+        else:
+            whole = RecordedIncarnation(1, 1, 0, 0, steps, ended=True)
+            traces[name] = replace(traces[name], incarnations=(whole,))
+    if failures:
+        return min(failures, key=lambda verdict: isinstance(verdict, Unfinished))
+    verdict = _Checker(module, model, replace(recording, traces=traces), options, found.waits).run()
+    return replace(verdict, lives=len(incarnations)) if isinstance(verdict, Conforms) else verdict
 
 
 class _Stop(Exception):
@@ -261,8 +330,14 @@ class _Running:
 
 class _Checker:
     def __init__(
-        self, module: Module, model: Model, recording: Recording, options: TraceOptions
+        self,
+        module: Module,
+        model: Model,
+        recording: Recording,
+        options: TraceOptions,
+        waits: Mapping[tuple[NodeId, int], Sequence[tuple[NodeId, int]]] | None = None,
     ) -> None:
+        self._waits = waits or {}
         self._module = module
         self._options = options
         self._codec = Codec(module)
@@ -324,7 +399,7 @@ class _Checker:
         # In the order of time, links are no fuller than they were in the run.
         model = self._monitor.model
         ordered = self._clocks or model.positions or model.linearizabilities or self._stops
-        if self._monitor.assumes or ordered:
+        if self._monitor.assumes or ordered or self._waits:
             self._run_by_time()
         while self._ready:
             self._advance(self._nodes[self._ready.popleft()])
@@ -429,6 +504,9 @@ class _Checker:
 
     def _is_allowed(self, running: _Running) -> bool:
         event = running.event
+        for other, steps in self._waits.get((running.trace.node, running.number), ()):
+            if self._nodes[other].number < steps:
+                return False
         if isinstance(event, _Changed | RecordedStep) and self._stops:
             version = event.version if isinstance(event, RecordedStep) else event.index + 1
             index = min(self._stops)

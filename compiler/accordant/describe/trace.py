@@ -17,7 +17,7 @@ from accordant.describe import common
 from accordant.describe.deviations import places_in_spec
 from accordant.describe.step_log import StepLog
 from accordant.describe.verify import assumptions
-from accordant.document.runs import Mismatch, Recorded, TraceCheck
+from accordant.document.runs import Mismatch, Recorded, ServiceCalls, TraceCheck
 from accordant.frontend import Compiled
 from accordant.report.html.document import Execution
 from accordant.report.html.executions import interleaved
@@ -55,12 +55,14 @@ def trace_check(
         place=None,
         nearest=None,
         unchecked=["the bounds on timers and messages"] if clocks and clocks.bounded else None,
+        calls={name: ServiceCalls(*counts) for name, counts in verdict.calls.items()} or None,
     )
     match verdict:
         case Conforms(upgrades=upgrades, rollbacks=rollbacks):
             return structs.replace(
                 document,
                 undone=verdict.undone,
+                unread=list(verdict.unread) or None,
                 incarnations=verdict.lives,
                 lives=verdict.lives,
                 operations=dict(verdict.operations) or None,
@@ -103,6 +105,8 @@ def why_unfinished(verdict: Unfinished) -> str:
             return "out of time"
         case Unfinished(reason="empty"):
             return "the traces have no step; send the nodes some requests before checking"
+        case Unfinished(reason="service"):
+            return verdict.detail
         case Unfinished(reason="history"):
             return "too many operations overlap to decide whether they are linearizable"
         case Unfinished(reason="gap", place=Place(node=node, path=path, line=line)):

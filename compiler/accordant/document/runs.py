@@ -288,12 +288,27 @@ class Mismatch(Remark, frozen=True):
     source_line: str
 
 
+class ServiceCalls(Record, frozen=True):
+    """The calls to a service in a recorded run.
+
+    Of the `unknown` ones, `applied` take effect in the reconstructed execution, `late` of them
+    after their task has stopped waiting. At least `lost` calls were lost or contradicted.
+    """
+
+    acknowledged: int
+    unknown: int
+    applied: int
+    late: int
+    lost: int
+
+
 class TraceCheck(Document, frozen=True, kw_only=True, tag="check-trace"):
     """The result of `check-trace` on traces. `steps` of `total` conform.
 
     `undone` steps were lost in a crash, and `lives` is the same as `incarnations`. A deviation is
     at `place`, `nearest` to an action. An unknown result has a `reason` and an `explanation`;
     no order may satisfy the lines `assumed`. `unchecked` are bounds that a trace does not show.
+    `calls` are by service, and `unread` are the services whose final state cannot be read.
     """
 
     verdict: str
@@ -321,6 +336,8 @@ class TraceCheck(Document, frozen=True, kw_only=True, tag="check-trace"):
     assumed: list[int] | None = None
     assumptions: list[str] | None = None
     example: str | None = None
+    calls: dict[str, ServiceCalls] | None = None
+    unread: list[str] | None = None
 
 
 class LogLine(Record, frozen=True):

@@ -77,6 +77,16 @@ def path_of(name: str, value: PathLike, resolve: Callable[[str], Path] = Path) -
     return resolve(text)
 
 
+def service_urls(given: Mapping[str, str] | Iterable[str]) -> dict[str, str]:
+    """Return the URLs in some `NAME=URL`. Its `UsageError` quotes none, for their passwords."""
+    if isinstance(given, Mapping):
+        return dict(given)
+    pairs = [text.partition("=") for text in ([given] if isinstance(given, str) else given)]
+    if not all(name.isidentifier() and url for name, _, url in pairs):
+        raise UsageError("--service needs NAME=URL, such as Table=sqlite:///table.db")
+    return {name: url for name, _, url in pairs}
+
+
 def sizes_of(option: str, value: Mapping[str, int] | str | None) -> dict[str, int]:
     """Return numbers by name, given as a mapping or as `NAME=N,…`."""
     if isinstance(value, Mapping):

@@ -352,6 +352,11 @@ class TraceSettings(ConformanceSettings):
         kinds.INTERVAL, "also evaluate the properties, after every N steps or at the `end`", "never"
     )
     safety_only: bool = option(FLAG, "evaluate safety properties, not invariants", False)
+    service: Mapping[str, str] | Iterable[str] = option(
+        unchecked("NAME=URL", repeatable=True),
+        "read a service's final state here (default: from the file that a local cluster leaves)",
+        (),
+    )
 
 
 @dataclass(frozen=True, kw_only=True)

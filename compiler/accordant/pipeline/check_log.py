@@ -55,7 +55,7 @@ def check_log(logs: object, settings: LogSettings, call: Call) -> LogCheck:
     rest: Iterator[Any] = iter([logs] if isinstance(logs, str | os.PathLike) else logs)
     given = list(islice(rest, 1))
     one, timeout = compile_file(settings.spec), settings.timeout
-    refuse_services(one.model, "check-trace")
+    refuse_services(one.model, "the check of logs")
     call.begin(one.model.name)
     began, module, reader = time.monotonic(), module_of(one.protocol), Reader(_mapper(settings.map))
 

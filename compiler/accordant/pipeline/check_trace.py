@@ -17,25 +17,29 @@ from accordant.describe.trace import Witness, recorded_execution, trace_check
 from accordant.document.runs import TraceCheck
 from accordant.errors import UsageError
 from accordant.frontend import compile_file, is_built_from
+from accordant.options.kinds import service_urls
 from accordant.options.settings import TraceSettings
 from accordant.pipeline.calls import Call, Extras
 from accordant.pipeline.mixed_versions import for_traces
-from accordant.pipeline.modules import load, module_of, refuse_services
+from accordant.pipeline.modules import load, module_of
 
 
 def check_trace(folder: Path, settings: TraceSettings, call: Call) -> TraceCheck:
     """Check that every step recorded in a directory is a step of the spec's model."""
     one, module, timeout = compile_file(settings.spec), settings.module, settings.timeout
-    refuse_services(one.model, "check-trace")
     call.begin(one.model.name)
     began, seen, when = time.monotonic(), Witness(), settings.properties
     every = when if isinstance(when, int) else 0 if when == "never" else None
+
+    safety_only = settings.safety_only
+    if one.model.services and every == 0:  # the real final state must be judged
+        every, safety_only = 1, True
 
     def continues(steps: int, total: int) -> bool:
         call.advance(steps, total, "steps")
         return timeout is None or time.monotonic() - began < timeout
 
-    options = trace.TraceOptions(every, not settings.safety_only)
+    options = trace.TraceOptions(every, not safety_only)
     try:
         code = module_of(one.protocol) if module is None else load(module)
         if module is not None and not is_built_from(code, one):
@@ -44,13 +48,14 @@ def check_trace(folder: Path, settings: TraceSettings, call: Call) -> TraceCheck
             )
         files, old = trace_files(folder), settings.previous
         code, one = for_traces(files, one, code, old, settings.mode, properties=every != 0)
-        check = partial(trace.check_trace, code, one.model, read_recording(code, files))
+        recording = read_recording(code, files, service_urls(settings.service))
+        check = partial(trace.check_trace, code, one.model, recording)
         verdict = check(replace(options, goes_on=continues, watched=seen))
     except (LoadError, TraceError, CheckingError) as error:
         raise UsageError(str(error)) from None
     if isinstance(verdict, trace.Conforms) and not verdict.steps:
         verdict = trace.Unfinished(0, 0, "empty")
-    read = {file.resolve() for file in files}
+    read = {file.resolve() for file in (*files, *(t.path for t in recording.traces.values()))}
     others = (file for file in all_files(folder) if Path(os.path.realpath(file)) not in read)
     document = trace_check(
         one,
@@ -59,7 +64,7 @@ def check_trace(folder: Path, settings: TraceSettings, call: Call) -> TraceCheck
         folder,
         time.monotonic() - began,
         properties=every != 0,
-        invariants=not settings.safety_only,
+        invariants=not safety_only,
         left_out=dict.fromkeys(map(str, others), "not named like a trace"),
     )
 

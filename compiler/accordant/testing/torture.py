@@ -5,7 +5,8 @@ history of what clients saw is linearizable. The steps that the nodes have recor
 the model. No node has died but of what was done to it.
 
 Any other spec is tortured with random requests (`torture_randomly`). The first two verdicts then
-give way to another: when the faults have ended, its fifo and reliable messages are delivered.
+give way to another: when the faults have ended, its fifo and reliable messages are delivered. The
+check of the traces covers its services: their answers and final state, and every safety property.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from pathlib import Path
 from random import Random
 from typing import Final, Literal, TypeAlias
 
+from accordant_runtime.calls import application_questions
 from accordant_runtime.cluster.clients import Load, LoadOptions
 from accordant_runtime.cluster.cluster import Cluster, ClusterEvent
 from accordant_runtime.cluster.driver import NodeDown
@@ -66,8 +68,8 @@ class TortureOptions:
     nodes write their steps down. `application` and `store` are what each node runs, and on what;
     others than the right ones are for tests. `bounds` is what deciding the history may cost.
     `log_bytes` is how far the log grows before it is shortened: so little that it happens all the
-    time, and nodes that were away are sent states instead of entries. `constants` and `shared`
-    are as for `Cluster`. `upgrade` is a module that the cluster is upgraded to during the run.
+    time, and nodes that were away are sent states instead of entries. `constants`, `shared` and
+    `services` are as for `Cluster`. `upgrade` is a module to upgrade to during the run.
     """
 
     seconds: float = 60.0
@@ -86,6 +88,7 @@ class TortureOptions:
     constants: Mapping[str, Mapping[str, object]] = field(default_factory=dict)
     shared: Mapping[str, object] = field(default_factory=dict)
     upgrade: Path | None = None
+    services: Mapping[str, str] = field(default_factory=dict, repr=False)
 
 
 @dataclass(slots=True)
@@ -168,6 +171,7 @@ async def torture(
         separate_hash_seeds=True,  # replicas must agree whatever order their sets have
         constants=options.constants,
         shared=options.shared,
+        services=options.services,
     )
     await cluster.start()
     result = Result(nodes=len(cluster.members))
@@ -227,10 +231,16 @@ async def torture_randomly(
         store=options.store,
         notice=notice,
         separate_hash_seeds=True,
+        services=options.services,
     )
     await cluster.start()
     result = Result(random=True, nodes=len(cluster.members))
     try:
+        for name in cluster.used_services:
+            raise ClusterFailure(
+                f"{name} has been used before, so a lost call could not be told from earlier data; "
+                "give it an empty database, directory or prefix, and the run a new --data"
+            )
         rate, clients = options.load.rate, options.load.clients
         requests = RandomLoad(cluster, options.seed, rate, clients, answers=app is None)
         await _disturb(cluster, requests, options, result, ending or asyncio.Event(), advance)
@@ -260,7 +270,10 @@ def _draw(
         for id, data in constants_by_node(module, roles, options.constants).items()
     }
     answer = RandomApplication(module, cluster).answer
-    answers = {name: answer(next(iter(roles)), name, None, random) for name in module.QUESTIONS}
+    answers = {
+        name: answer(next(iter(roles)), name, None, random)
+        for name in application_questions(module)
+    }
     return draw_constants(module, cluster, given, random), answers
 
 
@@ -318,7 +331,9 @@ async def _disturb(
     if not faults:
         raise ClusterFailure(
             "none of the faults applies: `clock` needs a spec without clocks, `full disk` an "
-            "application, and `members` the key-value store on a Raft that can change them"
+            "application, and `members` the key-value store on a Raft that can change them. "
+            "Faults of calls need services; with these, those of the network need messages, and "
+            "`clock`, `restore` and `new disk` never apply"
         )
     nemesis = Nemesis(
         cluster,
@@ -392,4 +407,6 @@ def judge_trace(
     recording = read_recording(module, trace_files(directory / "traces"))
     properties = _PROPERTIES_EVERY if result.random else 0
     options = TraceOptions(properties=properties, goes_on=goes_on, watched=watched)
+    if model.services:  # a flaw may show only between two calls
+        options = replace(options, properties=1, invariants=False)
     result.trace = check_trace(module, model, recording, options)

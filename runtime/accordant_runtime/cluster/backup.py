@@ -33,6 +33,7 @@ from accordant_runtime.cluster.driver import NodeDown
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.plan import Layout
 from accordant_runtime.cluster.process import NodeProcess
+from accordant_runtime.cluster.services import refuse
 from accordant_runtime.contract import NodeId
 from accordant_runtime.host.config import ClusterConfig, ConfigError, read_config
 from accordant_runtime.raft.administration import Administration
@@ -74,6 +75,7 @@ async def back_up(
     Nodes that are down are copied as they are; whoever calls starts none meanwhile.
     `ClusterFailure` if it cannot be made, and then nothing of it is left.
     """
+    refuse(config, "a backup")
     running = [process for process in processes if process.running]
     for process in running:
         if process.state != "up":
@@ -115,6 +117,7 @@ def back_up_what_is_down(layout: Layout, target: Path) -> None:
         config = read_config(layout.config)
     except ConfigError as error:
         raise ClusterFailure(str(error)) from None
+    refuse(config, "a backup")
     with _Target(target.absolute()) as fresh:
         _copy_rest(layout, fresh, config, config.nodes, {})
 
@@ -245,6 +248,7 @@ def restore(layout: Layout, backup: Path) -> list[Path]:
         config = read_config(layout.config if layout.config.exists() else backup / "cluster.toml")
     except ConfigError as error:
         raise ClusterFailure(str(error)) from None
+    refuse(config, "a restore")
     roles = {node.id: node.role for node in config.nodes.values()}
     if (config.protocol, roles) != (manifest.protocol, manifest.nodes):
         raise ClusterFailure(

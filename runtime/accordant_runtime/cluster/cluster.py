@@ -24,6 +24,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from accordant_runtime.calls import services
 from accordant_runtime.cluster.backup import back_up, restore
 from accordant_runtime.cluster.driver import NodeDown, NodeOutput, encode_answers, overdue
 from accordant_runtime.cluster.errors import ClusterFailure, groups_of
@@ -33,6 +34,7 @@ from accordant_runtime.cluster.members import Membership
 from accordant_runtime.cluster.plan import Layout, configure, hold, member, write_view
 from accordant_runtime.cluster.process import NodeProcess
 from accordant_runtime.cluster.proxy import Link
+from accordant_runtime.cluster.services import absolute, refuse
 from accordant_runtime.cluster.status import ClusterEvent as ClusterEvent
 from accordant_runtime.cluster.status import Happening as Happening
 from accordant_runtime.cluster.status import NodeStatus as NodeStatus
@@ -45,8 +47,11 @@ from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.config import Address, ClusterConfig
 from accordant_runtime.host.requests import Requests
 from accordant_runtime.integers import show
-from accordant_runtime.load import LoadError, ModuleLike, load, locate, runnable
+from accordant_runtime.load import LoadError, ModuleLike, load, locate
 from accordant_runtime.payload_boundary import boundary_of
+from accordant_runtime.services.connection import ServiceError
+from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.final_state import after_stop, before_start
 from accordant_runtime.storage.directory import DirectoryLock, unusable
 
 CONNECT_SECONDS: Final = 30.0
@@ -69,7 +74,8 @@ class Cluster(Membership):
     for the nodes. `store` opens a node's store, for tests with a faulty one. `notice` is called
     with each entry of the event log. Nodes are forked from one process, and so agree on the hashes
     of strings, unless they get `separate_hash_seeds`, as on separate machines. `tell` and `apart`
-    are the former names of `collect_outputs` and `separate_hash_seeds`.
+    are the former names of `collect_outputs` and `separate_hash_seeds`. `services` has URLs by
+    name; other services are where an earlier run had them, or on SQLite in `data`.
 
     A cluster whose nodes died by themselves raises `ClusterFailure` when it is left, unless
     that was asked for.
@@ -97,7 +103,12 @@ class Cluster(Membership):
         shared: Mapping[str, object] | None = None,
         collect_outputs: bool | None = None,
         separate_hash_seeds: bool = False,
+        services: Mapping[str, str] | None = None,
     ) -> None:
+        self._services = services
+        self._unread: list[tuple[Declaration, str, Path]] = []
+        self.used_services: list[str] = []
+        """With traces, the services that are known to have had a state before the first run."""
         self._given = module
         self._asked = nodes
         self._temporary = data is None
@@ -171,7 +182,7 @@ class Cluster(Membership):
 
     async def _start(self) -> None:
         try:
-            self._module = module = runnable(load(self._given))
+            self._module = module = load(self._given)
             self._path = locate(self._given)
             self._codec = Codec(module)
             answers = encode_answers(self._codec, self._answers)
@@ -189,7 +200,9 @@ class Cluster(Membership):
             constants=self._constants,
             shared=self._shared,
             reserved=self.reserved_ports,
+            services=self._services,
         )
+        await self._open_services(config)
         self._launch = Launch(
             "",
             "",
@@ -206,6 +219,18 @@ class Cluster(Membership):
         await self.arrange(config)
         await _all(process.start() for process in self._processes.values())
         await self.connected()
+
+    async def _open_services(self, config: ClusterConfig) -> None:
+        for name, url in absolute(config.services, self.layout.directory).items():
+            path = self.layout.directory / "traces" / f"{name}.state"
+            service = Declaration(self.module, name, config.cluster(self.module)), url, path
+            try:
+                empty = await before_start(*service, traced=self._trace)
+            except ServiceError as error:
+                raise ClusterFailure(str(error)) from None
+            if self._trace:
+                self._unread.append(service)
+                self.used_services += [name] * (not empty and not url.startswith("python:"))
 
     async def arrange(self, config: ClusterConfig) -> None:
         """Have links, cluster files and processes for exactly the nodes of `config`."""
@@ -258,6 +283,11 @@ class Cluster(Membership):
             for link in self._links.values():
                 await link.close()
             self._links.clear()
+            while self._unread:
+                try:
+                    await after_stop(*self._unread.pop())
+                except (ServiceError, OSError) as error:
+                    self.note(f"the final state of a service could not be kept: {error}")
         finally:
             self.reserved_ports.close()
             if self._lock is not None:
@@ -342,6 +372,7 @@ class Cluster(Membership):
 
         Those in `order` are started first, one after the other.
         """
+        refuse(self.config, "a restore")
         await asyncio.gather(*map(self.kill, self.members))
         await asyncio.to_thread(restore, self.layout, backup)
         self.note(f"restored {backup}")
@@ -361,6 +392,7 @@ class Cluster(Membership):
 
     async def roll_back(self, module: ModuleLike, *, unproved: bool = False) -> list[str]:
         """Move all nodes back to an earlier module; otherwise as `upgrade`."""
+        refuse(self.config, "a rollback")
         async with self.reconfiguring:
             return await self.versions.roll_back(module, unproved)
 
@@ -425,6 +457,25 @@ class Cluster(Membership):
         self.note(f"{node}: {share:.0%} of the messages are lost, duplicated or delayed")
 
     set_weather = set_message_faults  # its former name
+
+    async def set_call_faults(
+        self,
+        node: NodeId,
+        *,
+        lost: float = 0.0,
+        late: float = 0.0,
+        delay: float = 0.1,
+        only: str | None = None,
+    ) -> None:
+        """Make shares of a node's calls unknown, until it restarts; `only` is like `Table.swap`.
+
+        A `lost` call runs and loses its answer. A `late` one runs after `delay` seconds.
+        """
+        known = {f"{s}.{name}" for s, names in services(self.module).items() for name in names}
+        if not known or only not in (None, *known):
+            raise ClusterFailure(f"the spec's calls are: {', '.join(sorted(known)) or 'none'}")
+        await self.process(node).order("call faults", [lost, late, delay, only])
+        self.note(f"{node}: {lost:.0%} of the calls lose their answers, and {late:.0%} are late")
 
     async def set_clock(self, node: NodeId, shift: float) -> None:
         """Set a node's wall clock ahead, or back, by `shift` seconds, also for later lives."""

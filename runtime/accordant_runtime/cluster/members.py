@@ -13,8 +13,8 @@ from typing import Any
 
 from accordant_runtime.calls import node_roles
 from accordant_runtime.cluster.errors import ClusterFailure
-from accordant_runtime.cluster.plan import ADMIN, new_node
-from accordant_runtime.cluster.upgrade_data import refusing, write_config
+from accordant_runtime.cluster.plan import ADMIN, new_node, write_config
+from accordant_runtime.cluster.upgrade_data import refusing
 from accordant_runtime.contract import NodeId
 from accordant_runtime.host.config import ClusterConfig
 from accordant_runtime.membership import node_prefixes

@@ -9,6 +9,8 @@
         data/                   what it has made durable
         log                     what it wrote to standard output and error
     traces/s1.trace         its steps
+    traces/Table.state      the final state of a service
+    Commit.Table.db         a service without a URL of its own
 
 Addresses are kept from one run to the next as long as nobody else has taken them.
 """
@@ -27,7 +29,9 @@ from typing import Any
 
 from accordant_common.files import write_atomically
 
+from accordant_runtime.calls import node_roles
 from accordant_runtime.cluster.errors import ClusterFailure, unknown_node
+from accordant_runtime.cluster.services import absolute, urls
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.host.config import (
     Address,
@@ -130,17 +134,20 @@ def configure(
     constants: Mapping[str, Mapping[str, object]],
     shared: Mapping[str, object] | None = None,
     reserved: ExitStack | None = None,
+    services: Mapping[str, str] | None = None,
 ) -> ClusterConfig:
     """Write `cluster.toml`, and the certificates that are missing; return the config.
 
     The caller holds the directory. For a new cluster, the nodes' data is created as well.
-    Constants that are not given are those that `cluster.toml` has already. Other local clusters
+    Constants and URLs that are not given are those that `cluster.toml` has. Other local clusters
     avoid its ports until `reserved` is closed.
     Raises `ClusterFailure` if the cluster cannot be as asked for, or the directory has another.
     """
     try:
         cluster = make_cluster(module, sizes(module, asked))
-        members = nodes(module, cluster)
+        everyone = nodes(module, cluster)
+        members = {id: role for id, role in everyone.items() if role in node_roles(module)}
+        constants = {id: c for id, c in constants.items() if c or id not in everyone}
         fixed = parameters(module, cluster)
         old = read_config(layout.config) if layout.config.exists() else None
         if old is not None:
@@ -190,13 +197,14 @@ def configure(
             require_init=old is None or old.require_init,
             shared=_shared(module, asked, layout, old, shared or {}),
             removed={} if old is None else old.removed,
+            services=urls(module, old, services or {}),
         )
         for id in members:
             config.constants(module, id)  # a mistake is told here, not in the log of a node
         config.cluster(module)
         if old is None:
             _create(module, layout, config)
-        _write(layout.config, config)
+        write_config(layout.config, config, durable=False)
     except (ClusterError, ConfigError, StorageError) as error:
         raise ClusterFailure(str(error)) from None
     except OSError as error:
@@ -332,14 +340,18 @@ def write_view(
         for peer, node in config.nodes.items()
     }
     path = layout.node(id) / "cluster.toml"
-    _write(path, replace(config, nodes=seen))
+    write_config(
+        path,
+        replace(config, nodes=seen, services=absolute(config.services, layout.directory)),
+        durable=False,
+    )
     return path
 
 
-def _write(path: Path, config: ClusterConfig) -> None:
-    write_atomically(
-        path, dump_config(config).encode(), name=path.with_suffix(".accordant-partial")
-    )
+def write_config(path: Path, config: ClusterConfig, *, durable: bool = True) -> None:
+    """Replace a cluster file. One with URLs, which may have passwords, is for its owner alone."""
+    draft, mode = path.with_suffix(".accordant-partial"), 0o600 if config.services else 0o666
+    write_atomically(path, dump_config(config).encode(), mode=mode, name=draft, durable=durable)
 
 
 def _addresses(

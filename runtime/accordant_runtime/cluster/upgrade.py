@@ -18,9 +18,10 @@ from typing import Any, Final, TypeAlias
 
 from msgspec import structs
 
-from accordant_runtime.calls import application_questions
+from accordant_runtime.calls import application_questions, services
 from accordant_runtime.cluster.driver import NodeDown, encode_answers
 from accordant_runtime.cluster.errors import ClusterFailure
+from accordant_runtime.cluster.plan import write_config
 from accordant_runtime.cluster.upgrade_data import (
     UpgradeOptions,
     adapted,
@@ -35,7 +36,6 @@ from accordant_runtime.cluster.upgrade_data import (
     save_config,
     values_of,
     way_back,
-    write_config,
 )
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Message, Module, NodeId
@@ -43,7 +43,7 @@ from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.config import read_config
 from accordant_runtime.host.upgrade import require_proof, require_rollback
 from accordant_runtime.host.upgrade_links import UndeliveredMessages
-from accordant_runtime.load import ModuleLike, load, locate, runnable
+from accordant_runtime.load import ModuleLike, load, locate
 from accordant_runtime.module_copies import adopted
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.versions import Upgrade, upgrade_from
@@ -96,7 +96,12 @@ class Versions:
         """See `Cluster.upgrade`."""
         cluster, layout, self._report = self._cluster, self._cluster.layout, []
         with refusing(layout):
-            module, path = runnable(load(new)), locate(new)
+            module, path = load(new), locate(new)
+            if services(module) or cluster.config.services:
+                raise ClusterFailure(
+                    "a local cluster with services is upgraded while it is down: run `accordant "
+                    "cluster down`, `upgrade` and `up`, whose nodes then migrate the services"
+                )
             running = {
                 id: self.behind[id].old if id in self.behind else cluster.module
                 for id in cluster.members

@@ -8,17 +8,15 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, TypeAlias
 
-from accordant_common.files import write_atomically
-
 from accordant_runtime.cluster.errors import ClusterFailure
-from accordant_runtime.cluster.plan import Layout
+from accordant_runtime.cluster.plan import Layout, write_config
+from accordant_runtime.cluster.services import refuse
 from accordant_runtime.contract import Module, NodeId, pausing, shared_fields, stopping
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.config import (
     ClusterConfig,
     ConfigError,
     constants_by_node,
-    dump_config,
     read_config,
     shared_data,
 )
@@ -100,12 +98,6 @@ def adapted(config: ClusterConfig, module: Module, options: UpgradeOptions) -> C
 
 def _only(table: Mapping[str, Any], names: Collection[str]) -> dict[str, Any]:
     return {name: value for name, value in table.items() if name in names}
-
-
-def write_config(path: Path, config: ClusterConfig) -> None:
-    """Replace a cluster file."""
-    draft = path.with_suffix(".accordant-partial")
-    write_atomically(path, dump_config(config).encode(), name=draft, durable=True)
 
 
 def _saved(layout: Layout, version: str) -> Path:
@@ -248,6 +240,7 @@ def roll_back_what_is_down(layout: Layout, new: Module, old: Module, unproved: b
     """Roll back all nodes of a cluster that is down; otherwise as `upgrade_what_is_down`."""
     with refusing(layout):
         upgrade, config = way_back(new, old), read_config(layout.config)
+        refuse(config, "a rollback")
         earlier = adapted(config, old, earlier_values(layout, old, config))
         ahead = [id for id in with_data(layout, config) if not pending(new, layout.data(id))]
         if ahead:

@@ -13,6 +13,7 @@ from accordant.report.html.recovery import recovery_plots
 from accordant.report.text.explore import complete, conclusion
 from accordant.report.text.plurals import plural
 from accordant.report.text.simulate import outcomes, recovery, tally
+from accordant.report.text.trace import call_lines
 
 _KINDS: Final = {"safety": "Safety", "invariant": "Invariants"}
 
@@ -193,5 +194,5 @@ def trace_part(run: TraceCheck) -> Part:
     for one in run.spec or ():
         line = f"line {one.range.line}"
         claims.append(Claim("Mismatch", one.text, "bad", line, (one.remark,), lines_of(one.range)))
-    remarks = tuple(f"Left out: {file}." for file in run.left_out)
+    remarks = (*call_lines(run), *(f"Left out: {file}." for file in run.left_out))
     return Part(run.protocol, tone_of(run.status), run.status, summary, None, remarks, (*claims,))

@@ -17,6 +17,7 @@ HEADLINES = {
     "causality": "a message was received but never sent",
     "durability": "durable state is lost",
     "faults": "a fault that the spec rules out",
+    "service": "a service has lost a call, or does not behave as declared",
 }
 
 
@@ -47,7 +48,19 @@ def trace_lines(run: TraceCheck) -> Iterator[str]:
         yield from (
             f"  not checked: {what}; the nodes monitor them" for what in run.unchecked or ()
         )
+    yield from (f"  {line}" for line in call_lines(run))
     yield from left_out_rows(run.left_out)
+
+
+def call_lines(run: TraceCheck) -> Iterator[str]:
+    """Yield what became of the calls to each service."""
+    for name, calls in (run.calls or {}).items():
+        effect = f" ({calls.applied:,} took effect, {calls.late:,} late)" if calls.applied else ""
+        lost = f", at least {calls.lost:,} lost" if calls.lost else ", 0 lost" * (not run.reason)
+        acknowledged = plural(calls.acknowledged, "call")
+        yield f"{name}: {acknowledged} acknowledged, {calls.unknown:,} unknown{effect}{lost}"
+    for name in run.unread or ():
+        yield f"not checked: the final state of {name}, which its adapter cannot read"
 
 
 def _deviation(run: TraceCheck) -> Iterator[str]:
@@ -57,7 +70,8 @@ def _deviation(run: TraceCheck) -> Iterator[str]:
         if at.event is not None:
             yield f"  step      {_shorter(json.dumps(at.event))}"
     yield f"  because   {_shorter(run.detail or '')}"
-    yield f"  before    {plural(run.steps, 'step')} of all nodes, all conforming"
+    if run.kind != "service":
+        yield f"  before    {plural(run.steps, 'step')} of all nodes, all conforming"
     if run.nearest is not None:
         yield f"  nearest   {run.nearest}"
     for one in run.spec or ():
