@@ -55,6 +55,7 @@ from accordant.model.term import (
     equal,
     equivalence,
     exists,
+    forall,
     free_variables,
     ite,
     negation,
@@ -130,6 +131,11 @@ class Normalizer:
                         conjunction((fails, self._formula(otherwise, positive, names))),
                     )
                 )
+            case Quantified(kind="forall", variables=(_, _, *_), body=Iff(left=left, right=right)):
+                # Each direction is a join that starts from its premise, and lists no carriers.
+                ways = (Implies(left, right), Implies(right, left))
+                both_ways = conjunction(forall(term.variables, way) for way in ways)
+                return self._formula(both_ways, positive, names)
             case Quantified(kind=kind, variables=variables, body=body):
                 renamed = {variable: self.fresh(variable) for variable in variables}
                 inner = {**names, **renamed}
