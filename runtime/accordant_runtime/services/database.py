@@ -124,11 +124,15 @@ class DatabaseConnection:
     # --- the thread ---
 
     def _serve(self) -> None:
+        limit = _BATCH
         while True:
-            jobs = [self._queue.get()]
-            while len(jobs) < _BATCH and not self._queue.empty():
+            jobs, began = [self._queue.get()], time.thread_time()
+            while len(jobs) < limit and not self._queue.empty():
                 jobs.append(self._queue.get())
             self._attempt([job for job in jobs if isinstance(job.work, str)])
+            # Many long scans in one transaction would look like a paused client.
+            slow = time.thread_time() - began > 1
+            limit = max(len(jobs) // 2, 1) if slow else min(limit + 1, _BATCH)
             for job in jobs:
                 if callable(job.work):
                     self._attempt([job])
@@ -137,7 +141,8 @@ class DatabaseConnection:
 
     def _attempt(self, jobs: list[_Job]) -> None:
         """Answer jobs. They are repeated only after an attempt that certainly had no effect."""
-        deadline, attempts, outcomes = time.monotonic() + PATIENCE, 0, None
+        deadline, attempts = time.monotonic() + PATIENCE, 0
+        outcomes: list[object] | None = None
         while outcomes is None and (jobs := [job for job in jobs if not job.future.done()]):
             self._committing, attempts = False, attempts + 1
             try:
@@ -202,9 +207,9 @@ class DatabaseConnection:
             by_operation[call.work].append(call.arguments)
             timed |= call.work in self._timed
         reads = (
-            Read(table, tuple(arguments[at] for at in positions))
+            Read(table, tuple(arguments[at] for at in positions), along)
             for name, several in by_operation.items()
-            for table, positions in self._habits.get(name, ())
+            for table, positions, along in self._habits.get(name, ())
             for arguments in several
         )
         operations = self._declaration.operations
@@ -246,7 +251,6 @@ class DatabaseConnection:
             if number in failed:
                 outcomes.append(failed[number])
                 continue
-            rows.used.clear()
             try:
                 ran = declaration.run(code, name, arguments, now=now)
                 for write in ran.writes:
@@ -264,14 +268,11 @@ class DatabaseConnection:
             except Failure:
                 raise
             except Exception as error:
+                rows.habits(arguments)
                 failed[number] = Unknown(f"{declaration.name}.{name} has raised {error!r:.200}")
                 return None
             outcomes.append(ran.result)
-            habits.setdefault(name, set()).update(
-                Read(table, tuple(map(arguments.index, keys)))
-                for table, keys in rows.used
-                if all(key in arguments for key in keys)
-            )
+            habits.setdefault(name, set()).update(rows.habits(arguments))
         self._habits |= habits
         return outcomes, changes
 
