@@ -34,6 +34,9 @@ OUTPUTS: Final = "(outputs)"
 FAILURES: Final = (*ASSERTION_ERRORS, ContractError)
 """What an operation raises for a call that its `assert`s, indexes or `pick`s exclude."""
 
+_EFFORT: Final = 20
+"""Steps per call, after which the search of some segments gives way to that of more."""
+
 _SHOWN: Final = 10
 """How many calls are shown before one that is unexplained."""
 
@@ -73,7 +76,9 @@ def check_calls(
         for attempt in count():
             begin, state, size = cuts[-1]
             try:
-                after, best = model.search(state, ordered[begin:end])
+                # Only a search from the start needs to be complete.
+                effort = _EFFORT * (end - begin) if begin and attempt else None
+                after, best = model.search(state, ordered[begin:end], effort)
             except Undecided as error:
                 return replace(found if attempt else Unexplained((), ()), reason=error.args[0])
             order[size:] = best
@@ -149,14 +154,14 @@ class _Model:
         plain = () if picks or draws(module) or self._has_clock else declaration.operations.values()
         self.reads = frozenset(one.name for one in plain if not one.changes)
         mentions = (
-            (call.responded if is_result else call.invoked, not is_result, value)
+            ((call.responded or 0) if is_result else call.invoked, not is_result, value)
             for call in (calls if draws(module) else ())
             for is_result, values in enumerate(values_of(declaration, call))
             for shape, value in values
             if isinstance(shape, OpaqueShape)
         )
         self._first = {
-            value: (time or 0, is_given)
+            value: (time, is_given)
             for time, is_given, value in sorted(mentions, key=lambda one: one[:2], reverse=True)
         }
         self.has_failed = False
@@ -164,7 +169,7 @@ class _Model:
         self._known: dict[Hashable, frozenset[_World]] = {}
 
     def search(
-        self, state: Hashable, calls: Sequence[Operation]
+        self, state: Hashable, calls: Sequence[Operation], effort: int | None
     ) -> tuple[Hashable | None, list[Operation]]:
         """Return the state after an order of the calls, and that order; or None and the longest."""
         begin, end = calls[0].invoked, max(call.responded or 0 for call in calls)
@@ -177,9 +182,9 @@ class _Model:
             replace(c, arguments=(c.arguments, c.pending, c.result), result=True) for c in calls
         ]
         search = Search(self, asked, track=True)
-        decided = search.run(max(self._left, 0))
+        decided = search.run(effort or max(self._left, 0))
         self._left -= search.steps // 10  # most of them take a step that is known
-        if decided is None:
+        if decided is None and effort is None:
             raise Undecided("search")
         for index in search.order if decided else ():
             state, _ = self.step(state, asked[index].name, asked[index].arguments)
@@ -213,8 +218,8 @@ class _Model:
 
         def fresh() -> object:
             unseen = next(value for n in count() if (value := f"\0unseen {n}") not in drawn)
-            drawn.add(value := choices.pick([unseen, *(v for v in self._novel if v not in drawn)]))
-            return value
+            drawn.add(new := choices.pick([v for v in (unseen, *self._novel) if v not in drawn]))
+            return new
 
         if name == OUTPUTS:
             left = list(world.outputs)
