@@ -41,7 +41,7 @@ _SQL: Final = SQL | {
     "create": 'CREATE TABLE "{0}" (id text COLLATE "C" CONSTRAINT "id${1}" PRIMARY KEY, '
     "key text NOT NULL, value text NOT NULL)",
     "own": 'SELECT id, value, (extract(epoch FROM clock_timestamp()) * 1e6)::int8 FROM "{0}" '
-    "WHERE id IN ('identity', 'clock')",
+    "WHERE id IN ('identity', 'clock', 'records')",
     "get": 'SELECT key, value FROM "{0}" WHERE id = ANY ($1)',
     "along": 'SELECT key, value FROM "{0}" WHERE id = ANY (ARRAY(SELECT id FROM "{1}"))',
     "delete": 'DELETE FROM "{0}" WHERE id = ANY ($1)',
