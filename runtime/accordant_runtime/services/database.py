@@ -6,7 +6,10 @@ the commit. Each of them was open during all of it, so they are linearizable if 
 A transaction first locks the service's own table, which has its identity and clock. The lock is
 shared, except for a migration, for a repetition after a conflict, which therefore ends, and for
 operations that read `now`. These store the time that they have used even if they write nothing
-else, so `now` never decreases in the order of the transactions.
+else, so `now` never decreases in the order of the transactions. And since no other transaction
+overlaps theirs, they can be said to take effect at the moment when the clock was read.
+Calls that are recorded for `check-trace` take the exclusive lock too, which puts their records in
+the order of their effects.
 """
 
 from __future__ import annotations
@@ -123,11 +126,15 @@ class DatabaseConnection:
     # --- the thread ---
 
     def _serve(self) -> None:
+        limit = _BATCH
         while True:
-            jobs = [self._queue.get()]
-            while len(jobs) < _BATCH and not self._queue.empty():
+            jobs, began = [self._queue.get()], time.thread_time()
+            while len(jobs) < limit and not self._queue.empty():
                 jobs.append(self._queue.get())
             self._attempt([job for job in jobs if isinstance(job.work, str)])
+            # Many long scans in one transaction would look like a paused client.
+            slow = time.thread_time() - began > 1
+            limit = max(len(jobs) // 2, 1) if slow else min(limit + 1, _BATCH)
             for job in jobs:
                 if callable(job.work):
                     self._attempt([job])
@@ -136,7 +143,8 @@ class DatabaseConnection:
 
     def _attempt(self, jobs: list[_Job]) -> None:
         """Answer jobs. They are repeated only after an attempt that certainly had no effect."""
-        deadline, attempts, outcomes = time.monotonic() + PATIENCE, 0, None
+        deadline, attempts = time.monotonic() + PATIENCE, 0
+        outcomes: list[object] | None = None
         while outcomes is None and (jobs := [job for job in jobs if not job.future.done()]):
             self._committing, attempts = False, attempts + 1
             try:
@@ -184,7 +192,7 @@ class DatabaseConnection:
     def _begin(self, reads: Iterator[Read], exclusive: bool) -> tuple[Transaction, int, int]:
         """Check the identity; return the stored clock in ms, and the database's in µs, too."""
         transaction, lock = Transaction(self._database), "exclusive" if exclusive else "shared"
-        first = [self._sql(f"begin {lock}"), self._sql(lock), self._sql("own")]
+        first = [self._sql("begin"), self._sql(lock), self._sql("own")]
         *_, own = transaction.read(reads, first)
         rows = {name: value for name, value, _ in own}
         if (stored := rows.get("identity")) != self._identity:
@@ -192,6 +200,7 @@ class DatabaseConnection:
             if is_new:
                 raise Unusable("its state has gone back to an earlier version; restart this node")
             self._identity = stored or identity.text
+        self._records = int(rows.get("records", 0))
         return transaction, int(rows.get("clock", 0)), int(own[0][2])
 
     def _transact(self, calls: Sequence[_Job], again: bool) -> list[object]:
@@ -200,14 +209,16 @@ class DatabaseConnection:
             by_operation[call.work].append(call.arguments)
             timed |= call.work in self._timed
         reads = (
-            Read(table, tuple(arguments[at] for at in positions))
+            Read(table, tuple(arguments[at] for at in positions), along)
             for name, several in by_operation.items()
-            for table, positions in self._habits.get(name, ())
+            for table, positions, along in self._habits.get(name, ())
             for arguments in several
         )
-        transaction, before, clock = self._begin(reads, timed or again)
+        operations = self._declaration.operations
+        records = self._keeps_outputs and any(operations[name].recorded for name in by_operation)
+        transaction, before, clock = self._begin(reads, timed or again or records)
         for name, several in by_operation.items():
-            transaction.see([*self._declaration.operations[name].parameters.values()], several)
+            transaction.see([*operations[name].parameters.values()], several)
         now, failed = max(before, clock // 1000), dict[int, Unknown]()
         while (ran := self._run(transaction, calls, now, clock, failed)) is None:
             pass
@@ -236,12 +247,12 @@ class DatabaseConnection:
         declaration, outcomes, habits = self._declaration, list[object](), dict[str, set[Read]]()
         code = Loader(declaration, self._tables, rows).code
         changes: _Changes = defaultdict(dict)
+        count = self._records
         for number, (_, name, arguments) in enumerate(calls):
             assert isinstance(name, str)
             if number in failed:
                 outcomes.append(failed[number])
                 continue
-            rows.used.clear()
             try:
                 ran = declaration.run(code, name, arguments, now=now)
                 for write in ran.writes:
@@ -252,17 +263,18 @@ class DatabaseConnection:
                     kept = changes[self._outputs]
                     row = dumps(self._plain.name(output)), dumps(self._plain.encode_fields(output))
                     kept[f"{clock:019} {len(kept):09} {uuid4().hex}"] = row
+                if self._keeps_outputs and (record := declaration.record(name, arguments, now, ran)):
+                    count += 1
+                    changes[self._outputs][f"~{count:019}"] = "null", dumps(record)
+                    changes[self._own]["records"] = "null", str(count)
             except Failure:
                 raise
             except Exception as error:
+                rows.habits(arguments)
                 failed[number] = Unknown(f"{declaration.name}.{name} has raised {error!r:.200}")
                 return None
             outcomes.append(ran.result)
-            habits.setdefault(name, set()).update(
-                Read(table, tuple(map(arguments.index, keys)))
-                for table, keys in rows.used
-                if all(key in arguments for key in keys)
-            )
+            habits.setdefault(name, set()).update(rows.habits(arguments))
         self._habits |= habits
         return outcomes, changes
 
@@ -274,15 +286,14 @@ class DatabaseConnection:
             for name, table in tables.items()
             for keys, value in transaction.known(table)
         ]
-        kept, _ = self._database.run(
-            [self._sql("scan", self._outputs, "", "~"), self._sql("commit")]
-        )
+        scans = [self._sql("scan", self._outputs, *ids) for ids in (("", "~"), ("~", "~~"))]
+        kept, records, _ = self._database.run([*scans, self._sql("commit")])
         outputs = None
         with suppress(KeyError, CodecError):  # another version's outputs need not fit this one
             outputs = [
                 self._plain.decode_fields(module.OUTPUTS[loads(n)], loads(v)) for n, v in kept
             ]
-        return State(self._declaration.code(writes), outputs)
+        return State(self._declaration.code(writes), outputs, [loads(text) for _, text in records])
 
 
 def _settle(outcomes: Sequence[tuple[asyncio.Future[Any], object]]) -> None:

@@ -24,15 +24,14 @@ from accordant_runtime.services.transaction import (
 )
 
 _SQL: Final = {kind: text.replace("$1", "?").replace("$2", "?") for kind, text in SQL.items()} | {
-    # A transaction without the write lock reads a snapshot, and can write only if that is current.
-    "begin shared": "BEGIN",
-    "begin exclusive": "BEGIN IMMEDIATE",
-    "setup": "BEGIN IMMEDIATE",
+    # Readers lock too: one that overtook a paused writer would make that writer's `now` stale.
+    **dict.fromkeys(("begin", "setup"), "BEGIN IMMEDIATE"),
     **dict.fromkeys(("shared", "exclusive", "alone"), ""),
     "exists": "SELECT 1 FROM sqlite_master WHERE name = ?",
     "create": 'CREATE TABLE "{0}" (id TEXT PRIMARY KEY, key TEXT NOT NULL, value TEXT NOT NULL)',
     "own": 'SELECT id, value, microseconds() FROM "{0}"',
     "get": 'SELECT key, value FROM "{0}" WHERE id IN (SELECT value FROM json_each(?))',
+    "along": 'SELECT key, value FROM "{0}" WHERE id IN (SELECT id FROM "{1}")',
     "delete": 'DELETE FROM "{0}" WHERE id IN (SELECT value FROM json_each(?))',
     "put": 'INSERT INTO "{0}" VALUES (?, ?, ?) '
     "ON CONFLICT (id) DO UPDATE SET value = excluded.value",
