@@ -94,6 +94,7 @@ def run_the_job_queue(shell: Shell) -> None:
     worker = shell.start(work, '"started"')
     until(lambda: "order 17" in dump("Jobs.Payments.db"))
     worker.stop()
+    shutil.rmtree("w1")
     page = "docs/running-services.md"
     program = block(page, "python", "commit.Publish")
     assert "Committed(version=0" in shell.run(shlex.join(["python", "-c", program]))
