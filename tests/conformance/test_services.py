@@ -371,7 +371,8 @@ def test_the_command_draws_the_execution(tmp_path: Path, monkeypatch: pytest.Mon
         *("election", "crash", "election", "Vote", "not explained")
     ]
     assert "lost in the next crash" in steps[0]["choices"]
-    assert {"place": "a.term", "before": "1", "after": "0"} in steps[1]["changes"]
+    changes = [(one["place"], one["before"], one["after"]) for one in steps[1]["changes"]]
+    assert ("a.term", "1", "0") in changes
     assert execution["steps"][steps[3]["sent"]] == steps[2]
     assert execution["ending"].startswith("a.log:7 is not explained")
 
