@@ -32,7 +32,7 @@ MUTANTS = {
         ["submitted_later_is_applied_later"],
     ),
 }
-"""The right text, the wrong text, the steps of a single server, and the claims that they violate."""
+"""The right text, the wrong text, a single server's steps, and the claims that they violate."""
 
 
 @pytest.mark.slow
