@@ -17,10 +17,11 @@ import pytest
 from accordant.conformance.recorded import read_recording, trace_files
 from accordant.conformance.trace import Conforms, Deviates, TraceOptions, check_trace
 from accordant.emit import emit
-from accordant_runtime import Cluster, ClusterFailure, RequestError
+from accordant_runtime import Cluster, ClusterFailure, RequestError, start
 from accordant_runtime.calls import Calls, services
 from accordant_runtime.cluster.plan import write_config
 from accordant_runtime.cluster.random_load import RandomLoad
+from accordant_runtime.host.options import Options
 from accordant_runtime.load import load
 
 from tests.command.running import run
@@ -239,11 +240,17 @@ def test_a_flawed_twin_is_caught(built, request, name, kind):
 @pytest.mark.parametrize(("name", "kind"), MATRIX)
 def test_a_protocol_keeps_its_properties_under_faults(built, request, name, kind):
     """With `-s`, this prints the counts of calls."""
-    write = {"table_commit": "Table.swap", "job_queue": "Database.record"}.get(name, "Log.put")
+    write = {"table_commit": "Table.swap", "job_queue": "Database.record"}.get(name)
+    write = write or "Log.put_if_absent"
 
     async def body(cluster, place):
         requests = RandomLoad(cluster, 0, rate=100, clients=2, answers=False)
+        for node in cluster.members:  # so an unknown call takes effect in every run
+            await cluster.set_call_faults(node, lost=1, only=write)
         running = asyncio.create_task(requests.run())
+        await more(cluster, 1, "unknown", write)
+        for node in cluster.members:
+            await cluster.set_call_faults(node)
         await more(cluster, 3, "answered", write)
         for node in cluster.members:
             await cluster.restart(node)
@@ -452,6 +459,30 @@ def test_a_place_that_was_used_before_gives_no_verdict(data, tmp_path):
     )
     assert result.code == 2
     assert "Table has been used before" in result.err
+
+
+@pytest.mark.ci
+def test_another_place_is_not_taken_for_the_final_state(data):
+    with pytest.raises(ClusterFailure):
+        drive(TABLE, data, publish, services={"Table": f"sqlite:///{data}/other.db"})
+    assert not (data / "other.db").exists()
+    assert check(data)[0] == 3
+
+
+@pytest.mark.ci
+def test_nodes_without_a_cluster_file_are_checked(tmp_path):
+    module, url = load(TABLE), f"sqlite:///{tmp_path}/table.db"
+    (tmp_path / "traces").mkdir()
+
+    async def main():
+        for id in ("one", "two"):
+            options = Options(trace=tmp_path / f"traces/{id}.trace", services={"Table": url})
+            async with start(module, id, data=tmp_path / id, options=options) as node:
+                await node.call(module.Publish(), module.Committed)
+
+    asyncio.run(main())
+    code, report = check(tmp_path, "--service", f"Table={url}")
+    assert (code, report["calls"]["Table"]["acknowledged"]) == (0, 6)
 
 
 @pytest.mark.ci

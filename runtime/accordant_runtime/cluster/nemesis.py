@@ -26,10 +26,11 @@ from accordant_runtime.contract import Module, NodeId, clock_drift, pausing, sto
 from accordant_runtime.raft_state import reconfigurable
 from accordant_runtime.roster import open_roles
 
+_OF_CALLS: Final = ("lost answers", "late calls")
 FAULTS: Final = (
     *("kill", "kill all", "pause", "partition", "clog", "disk", "clock", "weather"),
     *("restart all", "new disk", "restore", "full disk", "one-way", "members"),
-    *("lost answers", "late calls"),
+    *_OF_CALLS,
 )
 _ALL: Final = frozenset({"kill all", "restart all", "restore"})
 """What is for all nodes at once."""
@@ -50,12 +51,12 @@ def fault_named(name: str) -> str:
 def possible_faults(module: Module) -> tuple[str, ...]:
     """Return the faults that stay within what a spec assumes.
 
-    A node's clock falls back on the wall clock across a reboot, and traces are aligned by it. So are
-    calls to services, which a backup cannot cover.
+    A node's clock falls back on the wall clock across a reboot, and traces are aligned by it. So
+    are calls to services, which a backup cannot cover.
     """
     calls = bool(services(module))
     impossible = {
-        **dict.fromkeys(("lost answers", "late calls"), not calls),
+        **dict.fromkeys(_OF_CALLS, not calls),
         **dict.fromkeys(("partition", "clog", "one-way", "weather"), calls and not module.MESSAGES),
         **dict.fromkeys(("restore", "new disk"), calls),
         "clock": calls or clock_drift(module) is not None,
@@ -88,7 +89,7 @@ class Nemesis:
         self._seed = seed
         self._interval = interval
         self._length = length
-        self._faults = faults
+        self._faults = [one for one in faults if services(cluster.module) or one not in _OF_CALLS]
         self._load = load
         self._held: set[NodeId] = set()
         self._parted = self._changing = False

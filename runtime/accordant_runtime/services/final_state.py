@@ -13,6 +13,7 @@ from typing import Any, Final
 import msgspec
 import structlog
 from accordant_common.files import write_atomically
+from msgspec.structs import replace
 
 from accordant_runtime.contract import Role
 from accordant_runtime.services import places
@@ -32,10 +33,13 @@ class FinalState(msgspec.Struct, frozen=True):
 
 
 class Kept(msgspec.Struct, frozen=True):
-    """A service's file. `empty` is whether the service is known to have been unused at first."""
+    """A service's file. `empty` is whether the service is known to have been unused at first, and
+    `instance` is the one that it was then. No other one's state is taken for its own.
+    """
 
     format: int
     empty: bool
+    instance: str | None = None
     final: FinalState | None = None
 
 
@@ -65,12 +69,14 @@ def entries_of(declaration: Declaration, code: Role) -> dict[tuple[Any, ...], ob
     return entries(declaration, _variables(declaration, code))
 
 
-async def read_final(declaration: Declaration, url: str) -> FinalState:
-    """Read a service's state. Raises `ServiceError`."""
+async def read_final(declaration: Declaration, url: str, kept: Kept) -> Kept:
+    """Return `kept` with a service's present state. Raises `ServiceError`."""
     if url.startswith("python:"):  # an adapter has none, so the user's code is not run for it
-        return FinalState()
+        return replace(kept, final=FinalState())
     try:
-        caller = Caller("check", structlog.wrap_logger(structlog.ReturnLogger()))
+        caller = Caller(
+            "check", structlog.wrap_logger(structlog.ReturnLogger()), instance=kept.instance
+        )
         connection = await places.connect(declaration, url, caller)
         try:
             # A late call may land between two objects of a bucket, so it is read until it settles.
@@ -83,7 +89,7 @@ async def read_final(declaration: Declaration, url: str) -> FinalState:
                 found.append(
                     FinalState(_variables(declaration, state.code), outputs, state.records)
                 )
-            return found[-1]
+            return replace(kept, instance=connection.instance, final=found[-1])
         finally:
             await connection.close()
     except Unknown as error:
@@ -105,19 +111,19 @@ def read_kept(path: Path) -> Kept:
 
 async def before_start(declaration: Declaration, url: str, path: Path, *, traced: bool) -> bool:
     """Prepare a service's file; return `Kept.empty`. Raises `ServiceError` and `OSError`."""
-    if path.exists() or not traced:
-        empty = traced and read_kept(path).empty
-    else:
-        first, new = await read_final(declaration, url), entries_of(declaration, declaration.code())
-        seen = first.variables is not None and not first.records
-        empty = seen and entries(declaration, first.variables or {}) == new
+    kept = read_kept(path)
+    if traced and not path.exists():
+        kept, new = await read_final(declaration, url, kept), declaration.code()
+        if (first := kept.final) and first.variables is not None and not first.records:
+            empty = entries(declaration, first.variables) == entries_of(declaration, new)
+            kept = replace(kept, empty=empty)
+    kept = replace(kept, empty=kept.empty and traced, final=None)
     if traced or path.exists():
         path.parent.mkdir(exist_ok=True)
-        write_atomically(path, msgspec.json.encode(Kept(FORMAT, empty)))
-    return empty
+        write_atomically(path, msgspec.json.encode(kept))
+    return kept.empty
 
 
 async def after_stop(declaration: Declaration, url: str, path: Path) -> None:
     """Add the final state to a service's file. Raises `ServiceError` and `OSError`."""
-    kept = Kept(FORMAT, read_kept(path).empty, await read_final(declaration, url))
-    write_atomically(path, msgspec.json.encode(kept))
+    write_atomically(path, msgspec.json.encode(await read_final(declaration, url, read_kept(path))))
