@@ -23,6 +23,7 @@ from typing import Any
 
 import pytest
 from accordant.command.main import main
+from accordant_runtime.host.config import read_config
 
 from tests.examples.test_web import until
 from tests.manual import Shell, block, blocks, shell_in
@@ -93,8 +94,13 @@ def run_the_job_queue(shell: Shell) -> None:
     worker = shell.start(work, '"started"')
     until(lambda: "order 17" in dump("Jobs.Payments.db"))
     worker.stop()
-    program = block("docs/running-services.md", "python", "commit.Publish")
+    page = "docs/running-services.md"
+    program = block(page, "python", "commit.Publish")
     assert "Committed(version=0" in shell.run(shlex.join(["python", "-c", program]))
+    shell.start(block(page, "sh", "--service").replace("w1", "w2"), '"started"').stop()
+    node = '[nodes.w1]\nrole = "Worker"\naddress = "127.0.0.1:0"\n'
+    shell.write("cluster.toml", f'protocol = "JobQueue"\n{node}{block(page, "toml", "[services]")}')
+    assert [*read_config(Path("cluster.toml")).services] == ["Database", "Payments"]
 
 
 def dump(database: str) -> str:
