@@ -120,7 +120,7 @@ def test_folded_lists_keep_what_is_not_proved():
 
 def test_only_a_pass_is_green():
     lines = [
-        f"    {name:<42} {words}" for name, words in (("proved", "not proved"), ("a", "holds"))
+        f"    {name:<42} {words}" for name, words in (("proved" * 9, "not proved"), ("a", "holds"))
     ]
     assert re.findall(r"\[1;(\d+)m([\w ]+)", with_colours("\n".join([*lines, "proved: P"]))) == [
         ("33", "not proved"),

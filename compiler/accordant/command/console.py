@@ -26,7 +26,8 @@ _COLOURS: Final = {
     "does not happen": _RED,
     **dict.fromkeys(("holds", "not proved", "not checked", "nothing violated"), _YELLOW),
 }
-_VERDICT: Final = rf"(?m)^(| {{4}}\S.{{41}} | {{4}}\S.{{41,}}?  )({'|'.join(_COLOURS)})(?=[:,; ]|$)"
+_NAME: Final = r" {4}\S.{41} | {4}\S.{41,}? (?: |(?=(?:not )?proved$|refuted$))"
+_VERDICT: Final = rf"(?m)^(|{_NAME})({'|'.join(_COLOURS)})(?=[:,; ]|$)"
 """A verdict begins a line, or is in the second column of a list of claims."""
 
 

@@ -29,6 +29,7 @@ from accordant.model.clocks import NANOSECONDS, REAL_TIME
 from accordant.model.layout import Flat, symbols_in
 from accordant.model.sorts import EnumSort, IntegerSort, ListSort, MapSort, OrderedSort, SetSort
 from accordant.model.system import (
+    Action,
     CallSite,
     Crashed,
     FieldParameters,
@@ -457,7 +458,8 @@ def trace_data(model: Model, trace: Trace, found: Reachable | None = None) -> Da
             changed["implied"] = [*dict.fromkeys(implied)]
         changed["previous"] = {change.place: change.before for change in reversed(one.changes)}
         action = trace.steps[one.steps[-1]].action
-        at = common.place(action.span) if action.handler.startswith("on_") else None
+        written = action.handler.startswith("on_") or _is_periodic(model, action)
+        at = common.place(action.span) if written else None
         at = at if one.call is None else one.call.place
         steps.append(data | {"changed": changed, "place": to_builtins(at)})
     drawn = _diagram(model, trace, shown, endless=endless)
@@ -470,6 +472,12 @@ def trace_data(model: Model, trace: Trace, found: Reachable | None = None) -> Da
         "final": _state(painter, trace.states[-1]),
         "text": f"{_listing(model, trace, shown, stable)}\n\n{drawn}",
     }
+
+
+def _is_periodic(model: Model, action: Action) -> bool:
+    """Whether an action begins a round of an `every`."""
+    ignored = action.skips or action.handler.startswith("ignore_")
+    return isinstance(action.trigger, TimedOut) and not (ignored or model.resumes(action))
 
 
 def _instance(
