@@ -312,7 +312,7 @@ def test_a_stuck_run_is_saved_and_replays(tmp_path):
     found = simulate(ONCE, seeds=24, save=file)
     assert found.status == "violation"
     assert "the network becomes stable" in found.text
-    assert "The network is stable after step 1." in found.html()
+    assert '[1,"the network is stable from here on"]' in found.html()
     assert simulate(ONCE, replay=file).violation == found.violation
     assert simulate(PING, replay=file).status == "no violation"
     data = json.loads(file.read_text())

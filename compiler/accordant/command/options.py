@@ -315,6 +315,22 @@ def _step_options(commands: argparse._SubParsersAction[Parser]) -> None:
         help="numbers of nodes and values, parameter values, int=N for integers from -N to N, and "
         "list=N for lists of up to N elements",
     )
+    parser.add_argument(
+        "--counterexample",
+        nargs="?",
+        const="",
+        metavar="NAME",
+        help="start at the end of the first counterexample that `verify` finds, of that to the "
+        "claim NAME, or of the scenario NAME",
+    )
+    parser.add_argument("--web", action="store_true", help="explore in the browser")
+    parser.add_argument(
+        "--port",
+        type=int,
+        default=0,
+        metavar="N",
+        help="the port for `--web` (default: a free one)",
+    )
     parser.set_defaults(run=lazily("step"))
 
 

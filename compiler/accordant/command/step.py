@@ -3,34 +3,20 @@
 from __future__ import annotations
 
 import argparse
-import pathlib
-import re
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 
-from accordant import library
 from accordant.command.console import color
-from accordant.describe.clocks import readings
-from accordant.describe.executions import describe_step, shown_steps, trace_diagram, trace_text
-from accordant.describe.scenario import scenario_text
+from accordant.describe.executions import shown_steps, trace_diagram, trace_text
 from accordant.describe.states import Painter, added, changes
-from accordant.diagnostics import Code, Source, SpecError
 from accordant.errors import UsageError
-from accordant.frontend import Compiled, compile_file, compile_source
-from accordant.model.system import Ticked
-from accordant.modelcheck.interactive import NoInstance, Offer, Path, small_scope
-from accordant.modelcheck.scenarios.search import decide
-from accordant.pipeline.sizes import instance_sizes
-from accordant.pipeline.spec_file import replace_text
+from accordant.modelcheck.interactive import Offer
+from accordant.pipeline.stepping import Stepper
 from accordant.report.text.plurals import plural
-from accordant.verdict import Reachable
 
 _SHOWN = 30
 """How many steps are listed at once."""
-
-_CHECKING = 10.0
-"""Seconds for which it is looked whether an execution fits a scenario that was made of one."""
 
 HELP = (
     "  3              take step 3 of the list\n"
@@ -42,18 +28,21 @@ HELP = (
     "  path           show the steps so far, with a diagram\n"
     "  scenario NAME  print the path as a scenario\n"
     "  save NAME      add that scenario to the spec\n"
+    "  schedule NAME  write the path to NAME.json, for `simulate --replay`\n"
     "  quit           exit, as does the end of the input\n"
 )
 
 
 def run(options: argparse.Namespace) -> int:
     """Offer steps, and take those that are read from standard input, to its end."""
-    one = compile_file(options.file)
-    try:
-        path = Path(one.model, small_scope(one.model, instance_sizes(options.size, one.model)))
-    except NoInstance as error:
-        raise UsageError(f"--size: {error}") from None
-    session = _Session(one, path)
+    if options.port and not options.web:
+        raise UsageError("--port needs --web")
+    stepper = Stepper(options.file, options.size, options.counterexample)
+    if options.web:
+        from accordant.command.step_web import serve
+
+        return serve(stepper, options.port)
+    session = _Session(stepper)
     session.begin()
     for line in _lines():
         words = line.split()
@@ -79,31 +68,34 @@ def _lines() -> Iterator[str]:
 
 
 class _Session:
-    def __init__(self, one: Compiled, path: Path) -> None:
-        self.one = one
-        self.model = one.model
-        self.path = path
-        self.painter = Painter(one.model, path.trace.states[0])
-        self.plain = Painter(one.model, path.trace.states[0], plain=True)
+    def __init__(self, stepper: Stepper) -> None:
+        self.stepper, self.model, self.path = stepper, stepper.model, stepper.path
+        self.painter, self._text = stepper.painter, stepper.text
+        trace = self.path.trace
+        self.plain = Painter(self.model, trace.states[0], trace.named, plain=True)
         self.commands: Mapping[str, Callable[[list[str]], None]] = {
             "all": lambda _: self._list(self.path.offers, all_=True),
             "back": self._back,
             "state": lambda _: self._state(),
             "properties": lambda _: self._properties(),
             "path": lambda _: self._path(),
-            "scenario": lambda words: print(self._scenario(words)[0], end=""),
-            "save": self._save,
+            "scenario": lambda words: print(stepper.scenario(" ".join(words))[0], end=""),
+            "save": lambda words: print(stepper.save_scenario(" ".join(words))),
+            "schedule": lambda words: print(stepper.save_schedule(" ".join(words))),
             "help": lambda _: print(HELP, end=""),
         }
 
     def begin(self) -> None:
         """Say what there is, and offer the first steps."""
-        print(f"{self.one.source.path}: {self.model.name}")
+        print(f"{self.stepper.source.path}: {self.model.name}")
         start = self.path.trace.states[0]
         for line in self.painter.elements(start):
             print(f"  {line}")
         for place, value in self.painter.constants(start).items():
             print(f"  {place} = {value}")
+        if self.path.trace.steps:
+            self._path()
+            self._verdict()
         print("choose a step by its number or by words from it; `help` lists the commands")
         self._list(self.path.offers)
 
@@ -120,13 +112,6 @@ class _Session:
             self._choose(words)
 
     # --- steps ------------------------------------------------------------------------------
-
-    def _text(self, offer: Offer) -> str:
-        text = str(describe_step(self.painter, offer.step, self.path.trace.states[-1]))
-        if not isinstance(offer.step.action.trigger, Ticked):
-            return text
-        clocks = readings(self.path.model, offer.after, self.painter.naming)
-        return f"{text}, until {', '.join(f'{place} = {value}' for place, value in clocks)}"
 
     def _list(self, offers: list[Offer], *, all_: bool = False) -> None:
         """List steps by their numbers among all that are offered."""
@@ -216,47 +201,6 @@ class _Session:
         print(trace_text(self.model, trace))
         if trace.steps:
             print(f"\n{trace_diagram(self.model, trace)}")
-
-    # --- the scenario -----------------------------------------------------------------------
-
-    def _scenario(self, words: list[str]) -> tuple[str, str]:
-        """Return the path as a scenario, and the spec with it. It is made sure that it happens."""
-        if len(words) != 1 or not re.fullmatch(r"[a-z]\w*", words[0]):
-            raise UsageError("a scenario needs a name, such as `save two_leaders`")
-        if not self.path.trace.steps:
-            raise UsageError("no step was taken")
-        name, problem = words[0], ""
-        broken = self.path.broken()
-        shown = [p.name for p in self.model.properties if p.name in broken]
-        for mark in ("", "_"):
-            text = scenario_text(
-                self.model, self.path.trace, name, shown[0] if shown else None, mark
-            )
-            whole = f"{self.one.source.text.rstrip()}\n\n{text}"
-            try:
-                model = compile_source(Source(self.one.source.path, whole)).model
-            except SpecError as error:
-                problem = error.diagnostics[0].message
-                if error.diagnostics[0].code is Code.SHADOWED_NAME:
-                    continue
-                break
-            scenario = next(s for s in model.scenarios if s.name == name)
-            result = decide(model, scenario, _CHECKING)
-            if not isinstance(result.verdict, Reachable):
-                print(f"the scenario could not be reproduced: {result.verdict.reason}")
-            return text, whole
-        raise UsageError(f"this path cannot be written as a scenario: {problem}")
-
-    def _save(self, words: list[str]) -> None:
-        place = pathlib.Path(self.one.source.path).resolve()
-        if place.is_relative_to(library.ROOT) and not place.is_relative_to(pathlib.Path.cwd()):
-            name = place.relative_to(library.ROOT / "specs").with_suffix("").as_posix()
-            raise UsageError(f"{name} is bundled; copy it first: accordant library --copy {name}")
-        text, whole = self._scenario(words)
-        replace_text(self.one.source, whole)
-        self.one = compile_source(Source(self.one.source.path, whole))
-        print(text, end="")
-        print(f"{self.one.source.path}: written")
 
 
 def _has(text: str, words: list[str]) -> bool:

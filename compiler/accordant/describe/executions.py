@@ -98,10 +98,12 @@ class Shown:
     records: Sequence[str]
 
 
-def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> list[Shown]:
+def shown_steps(
+    model: Model, trace: Trace, found: Reachable | None = None, fold: bool = True
+) -> list[Shown]:
     """Return the steps of a report on an execution, which may be that of a verdict.
 
-    Those of a lasso include messages that were sent before.
+    Those of a lasso include messages that were sent before. With `fold`, a call is one step.
     """
     painter = Painter(model, trace.states[0], trace.named, plain=True)
     endless = None if found is None else found.endless
@@ -124,7 +126,8 @@ def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> l
         crashes |= text.event is None and any(s.declared in mailboxes for s in step.action.changed)
         moments.append(calls.Moment(None if timed else node, text.event, quiet, crashes))
         before = after
-    entries = calls.folded(moments, () if endless is None else (endless.since, endless.again))
+    cuts = () if endless is None else (endless.since, endless.again)
+    entries = calls.folded(moments, cuts if fold else range(len(moments)))
     number, steps = calls.numbers(entries), []
     for entry in entries:
         parts = [single[index] for index in entry.steps]
@@ -431,10 +434,12 @@ def _unsent(model: Model, state: Structure, step: Step) -> Structure:
     return replace(state, relations={**state.relations, **others})
 
 
-def trace_data(model: Model, trace: Trace, found: Reachable | None = None) -> Data:
+def trace_data(
+    model: Model, trace: Trace, found: Reachable | None = None, fold: bool = True
+) -> Data:
     """Return an execution as JSON-ready data: elements, and steps with their changes."""
     painter = Painter(model, trace.states[0], trace.named, plain=True)
-    shown, steps = shown_steps(model, trace, found), list[Data]()
+    shown, steps = shown_steps(model, trace, found, fold), list[Data]()
     endless = None if found is None else found.endless
     stable = endless.again if endless is not None and endless.stable else None
     for one in shown:

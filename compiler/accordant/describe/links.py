@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import Literal, TypeAlias
 
+from accordant.finite.naming import Naming
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
 from accordant.model.claims import assertions_of
@@ -166,6 +167,16 @@ def duplicated(model: Model, trace: Trace) -> set[int]:
     return {one.step for one in _traffic(model, trace)[1]}
 
 
+def lost(model: Model, execution: Reachable) -> Iterator[tuple[int, str, str]]:
+    """Yield the step, the name and the receiver of each message whose loss a lasso needs."""
+    trace = execution.trace
+    naming = Naming.of(model, trace.states[0], trace.named)
+    for loss in _losses(model, execution, _traffic(model, trace)[0]):
+        assert loss.other is not None
+        (_, receiver), send = loss.other
+        yield send.step, send.message[0], naming(*receiver)
+
+
 def never_resent(model: Model, execution: Reachable, silent: Collection[str]) -> list[str]:
     """Return the messages that a lasso loses before its cycle, which it needs and never sends.
 
@@ -279,7 +290,7 @@ def _losses(
                 continue
             if _has_effect(model, trace, len(trace.steps), link, send.message):
                 fault = f"the {name} that was sent in step {send.step} is lost"
-                yield Exclusion("reliable", send.step, fault)
+                yield Exclusion("reliable", send.step, fault, (link, send))
 
 
 def _has_effect(model: Model, trace: Trace, at: int, link: _Link, message: _Message) -> bool:

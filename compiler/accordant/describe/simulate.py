@@ -25,6 +25,7 @@ from accordant.document import runs as doc
 from accordant.document.common import Action
 from accordant.model.system import Model
 from accordant.report.html.document import Execution
+from accordant.report.html.executions import STABLE
 from accordant.report.html.runs import claim_lines, ending_of, titled
 from accordant.testing.campaign import CampaignResult, Failure, Plan
 from accordant.testing.liveness.seeds import Tally
@@ -278,12 +279,12 @@ def run_again(
     """Return the steps of the code on a schedule. A violation ends it, and replaces the title."""
     whole = schedule.with_steps((*schedule.steps, *stable[: 3 * STABLE_SHOWN]))
     monitor = None if model is None else Monitor(model, check="end", invariants=False)
-    log, end = _logged(model, module, whole, monitor, 1000), len(schedule.steps)
+    log = _logged(model, module, whole, monitor, 1000)
     cuts = [sum(not isinstance(step, Tick) for step in schedule.steps)]
-    end -= sum(len(one.steps) - 1 for one, _ in log.folded(cuts) if one.steps[0] < cuts[0])
-    remarks = [f"The network is stable after step {end}."] * bool(schedule.stable)
+    end = sum(one.steps[0] < cuts[0] for one, _ in log.folded(cuts))
+    marks = ((end, STABLE),) if schedule.stable else ()
     if violation is None:
-        return replace(log.execution(title, "plain", cuts=cuts), remarks=tuple(remarks))
+        return replace(log.execution(title, "plain", cuts=cuts), marks=marks)
     shown = log.execution(
         titled(violation.kind, violation.name),
         "bad",
@@ -291,4 +292,11 @@ def run_again(
         ending_lines=claim_lines(common.claims(model), violation.name),
         cuts=cuts,
     )
-    return replace(shown, remarks=tuple(remarks))
+    steps = list(shown.steps)
+    # A stable network delivers what is in flight before any timer fires. The rest was lost.
+    if marks and (len(stable) <= 3 * STABLE_SHOWN or any(s.kind == "timeout" for s in steps[end:])):
+        for index, step in enumerate(steps[:end]):
+            arrived = {(s.event, s.node) for s in steps[index:] if s.sender == step.node}
+            sends = (replace(s, lost=(s.message, s.receiver) not in arrived) for s in step.sends)
+            steps[index] = replace(step, sends=tuple(sends))
+    return replace(shown, steps=tuple(steps), marks=marks)

@@ -34,7 +34,7 @@ from accordant_runtime.step import Step as Taken
 from accordant.conformance import Monitor
 from accordant.describe import calls
 from accordant.model.system import Model
-from accordant.report.html.document import ABSENT, Change, Execution, Kind, Lines, Step, Tone
+from accordant.report.html.document import ABSENT, Change, Execution, Kind, Lines, Send, Step, Tone
 from accordant.report.html.executions import with_call
 
 _LONGEST: Final = 240
@@ -118,6 +118,7 @@ class StepLog(Observer):
                 choices=tuple(choice for part in parts for choice in part.choices),
                 changes=tuple(change for part in parts for change in part.changes),
                 records=tuple(record for part in parts for record in part.records),
+                sends=tuple(send for part in parts for send in part.sends),
             )
             yield entry, step if entry.call is None else with_call(step, entry.call)
 
@@ -198,6 +199,11 @@ class StepLog(Observer):
             lines=self._lines(of_call=kind == "other" and isinstance(step, Request)),
             up=up,
             duplicate=duplicate,
+            sends=tuple(
+                Send(self._text(effect.message), effect.receiver)
+                for effect in effects or ()
+                if isinstance(effect, self._module.Send)
+            ),
         )
 
     def _name(self, node: NodeId) -> str:

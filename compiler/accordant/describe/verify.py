@@ -378,7 +378,7 @@ def _checked(
     verdict, lasso, warning = result.verdict, None, None
     shown, command = execution(model, verdict), None
     if shown is not None and isinstance(verdict, Reachable) and verdict.endless is not None:
-        lasso = _lasso(model, verdict, verdict.endless)
+        lasso = lasso_of(model, verdict, verdict.endless)
         shown = structs.replace(shown, text=f"{shown.text}\n\n{lasso.text}")
     if isinstance(verdict, Unknown) and verdict.options:
         command = common.command("verify", path, "--only", claim.name, *verdict.options)
@@ -430,11 +430,13 @@ def _assumes(model: Model, result: Result) -> Iterator[str]:
             yield f"not checked with lost messages: {reason}"
 
 
-def _lasso(model: Model, found: Reachable, endless: Endless) -> doc.Lasso:
+def lasso_of(model: Model, found: Reachable, endless: Endless, fold: bool = True) -> doc.Lasso:
+    """Return how an execution continues forever. For `fold`, see `shown_steps`."""
     from accordant.describe.executions import shown_before, step_numbers
+    from accordant.describe.links import lost
     from accordant.describe.stalls import why_stalled
 
-    numbers = step_numbers(model, found)
+    numbers = step_numbers(model, found) if fold else {n: n for n in range(len(found.trace.states))}
     cuts = endless.since, endless.again, len(found.trace.steps)
     since, start, steps = (shown_before(numbers, cut) for cut in cuts)
     endless = structs.replace(endless, since=since, again=start)
@@ -460,7 +462,8 @@ def _lasso(model: Model, found: Reachable, endless: Endless) -> doc.Lasso:
         stable = f"after step {endless.again}" if endless.again else "from the start"
         text = f"{what} {due}, the network is stable {stable}, and {ending}; {reason}"
     marks = endless.since, endless.again
-    return doc.Lasso(*marks, values, list(endless.raised), text, endless.stable, reason)
+    losses = [doc.Loss(numbers[step], name, to) for step, name, to in lost(model, found)]
+    return doc.Lasso(*marks, values, list(endless.raised), text, endless.stable, reason, losses)
 
 
 def _scenario(model: Model, result: ScenarioResult) -> doc.Scenario:

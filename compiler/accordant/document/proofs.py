@@ -120,6 +120,14 @@ class Property(Record, frozen=True):
     notes: list[str] = []
 
 
+class Loss(Record, frozen=True):
+    """A `message` that is sent in a `step` and lost, although its `receiver` would act on it."""
+
+    step: int
+    message: str
+    receiver: str
+
+
 class Lasso(Record, frozen=True):
     """How an execution continues forever.
 
@@ -135,6 +143,7 @@ class Lasso(Record, frozen=True):
     text: str
     stable: bool
     reason: str | None
+    lost: list[Loss] = []
 
 
 class LossWarning(Record, frozen=True):

@@ -10,13 +10,15 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from itertools import islice
 
+from msgspec.structs import replace
+
 from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.integers import RADIUS
 from accordant.finite.priority import Rivals, event_fields
 from accordant.finite.ranges import LENGTH
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Structure, Value
-from accordant.finite.successors import machine
+from accordant.finite.successors import extend, machine
 from accordant.model.system import Action, Model, Started
 from accordant.model.term import BOOL, Var
 from accordant.modelcheck.explicit.exhaustive import begin
@@ -25,6 +27,9 @@ from accordant.modelcheck.scope import Scope, Sizes, is_single, with_parameters
 from accordant.verdict import Step, Trace
 
 _MOST_NODES = 7
+
+_LINK = 16
+"""How many messages a link can hold."""
 
 _SECONDS = 60.0
 """How long the solver may look for constants."""
@@ -51,7 +56,7 @@ def small_scope(model: Model, sizes: Mapping[str, int]) -> Scope:
     `sizes` are given, of sorts and of parameters. Raises `NoInstance` if the spec allows none.
     """
     counted = {q.of.name for q in model.quorums} | {b.role.name for b in model.byzantine}
-    kinds = Sizes(2, 2, ordered=4, integer=RADIUS, length=LENGTH, link=16, fresh=3, call=1)
+    kinds = Sizes(2, 2, ordered=4, integer=RADIUS, length=LENGTH, link=_LINK, fresh=3, call=1)
     usual = kinds.by_name(model)
     for more in range(_MOST_NODES - 2):
         growing = {name: more + 1 for name in counted & set(usual) if not is_single(model, name)}
@@ -67,8 +72,8 @@ def small_scope(model: Model, sizes: Mapping[str, int]) -> Scope:
 class Path:
     """The steps taken so far, and what can come next."""
 
-    def __init__(self, model: Model, scope: Scope) -> None:
-        """Begin in an instance; of Byzantine nodes as many are faulty as may be.
+    def __init__(self, model: Model, start: Scope | Trace) -> None:
+        """Continue an execution, or begin in an instance with as many faulty nodes as may be.
 
         Sets that are constants have as many elements as they may: with nothing in them, a protocol
         that hands them out has nothing to do.
@@ -76,26 +81,42 @@ class Path:
         self.model = model
         self._machine = machine(model)
         self._rivals = Rivals(model)
-        self._parameters = scope.parameters
+        if isinstance(start, Trace):
+            self.open(_with_room(model, start))
+            return
         try:
-            states, _ = begin(model, scope, in_turn=True, deadline=Deadline(_SECONDS))
+            states, _ = begin(model, start, in_turn=True, deadline=Deadline(_SECONDS))
         except OutOfTime:
             raise NoInstance("found no constants that satisfy the assumptions in time") from None
         if not states:
             raise NoInstance("no constants satisfy the spec's assumptions")
-        self._states = [self._started(max(states, key=self._given))]
-        self._steps: list[Step] = []
-        self._offers: list[list[Offer]] = [list(self._next())]
+        self.open(Trace((max(states, key=self._given),), (), start.parameters))
+        self._start_nodes()
+
+    def open(self, trace: Trace, count: int | None = None) -> None:
+        """Replace the path with an execution, or with its first `count` steps."""
+        self._steps = list(trace.steps[:count])
+        self._states = list(trace.states[: len(self._steps) + 1])
+        self._opened, self._starts = trace, 0
+        self._offers: list[Offer] | None = None
+
+    @property
+    def with_starts(self) -> Trace:
+        """The execution from the initial state."""
+        return replace(self._opened, states=tuple(self._states), steps=tuple(self._steps))
 
     @property
     def trace(self) -> Trace:
-        """The execution so far."""
-        return Trace(tuple(self._states), tuple(self._steps), self._parameters)
+        """The execution so far, without the starts that were taken automatically."""
+        whole, first = self.with_starts, self._starts
+        return replace(whole, states=whole.states[first:], steps=whole.steps[first:])
 
     @property
     def offers(self) -> list[Offer]:
         """The steps that can be taken; those that change nothing are last."""
-        return self._offers[-1]
+        if self._offers is None:
+            self._offers = list(self._next())
+        return self._offers
 
     def changes(self, offer: Offer) -> bool:
         """Whether a step leads to another state."""
@@ -105,13 +126,14 @@ class Path:
         """Take a step that was offered."""
         self._states.append(offer.after)
         self._steps.append(offer.step)
-        self._offers.append(list(self._next()))
+        self._offers = None
 
     def back(self, count: int = 1) -> int:
         """Take steps back; return how many."""
-        count = min(count, len(self._steps))
+        count = min(count, len(self._steps) - self._starts)
         if count:
-            del self._states[-count:], self._steps[-count:], self._offers[-count:]
+            del self._states[-count:], self._steps[-count:]
+            self._offers = None
         return count
 
     def broken(self) -> frozenset[str]:
@@ -129,23 +151,21 @@ class Path:
             sum(len(state.relations[symbol]) for symbol in sets - faulty),
         )
 
-    def _started(self, state: Structure) -> Structure:
-        """Return the state after all nodes have started."""
+    def _start_nodes(self) -> None:
         for action in self.model.actions:
             if not isinstance(action.trigger, Started):
                 continue
-            for node in state.carriers[action.node.sort]:
-                for arguments in self._machine.enabled(action, state, {action.node: node}):
-                    state = self._machine.apply(action, state, arguments)
-                    break
-        return state
+            for node in self._states[0].carriers[action.node.sort]:
+                state = self._states[-1]
+                for given in islice(self._machine.enabled(action, state, {action.node: node}), 1):
+                    after = self._machine.apply(action, state, given)
+                    self.take(Offer(Step(action, dict(given)), after))
+        self._starts = len(self._steps)
 
     def _next(self) -> Iterator[Offer]:
         state = self._states[-1]
         idle = []
         for action in self.model.actions:
-            if isinstance(action.trigger, Started):
-                continue
             seen, unseen = set(), _unseen(self.model, action)
             most = _OFFERS if self._machine.large_inputs(action, state, ()) else None
             for arguments in islice(self._machine.enabled(action, state, {}), most):
@@ -162,6 +182,15 @@ class Path:
                 else:
                     idle.append(offer)
         yield from idle
+
+
+def _with_room(model: Model, trace: Trace) -> Trace:
+    """Return an execution whose links have room for more messages than it sends."""
+    states = trace.states
+    if (sort := model.positions) is not None:
+        for number in range(_LINK):
+            states = tuple(extend(model, state, sort, f"spare {number}") for state in states)
+    return replace(trace, states=states)
 
 
 def _unseen(model: Model, action: Action) -> set[Var]:

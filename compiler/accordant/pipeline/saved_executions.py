@@ -30,7 +30,7 @@ def save_executions(
             path = settings.itf / f"{stem}.itf.json"
             if (free := schedule_path(path, ITF)) != path:
                 warn(f"accordant: {path} was not written by Accordant; writing {free} instead\n")
-            _write(free, json.dumps(itf_trace(one.model, execution, one.source.path)) + "\n")
+            write_file(free, json.dumps(itf_trace(one.model, execution, one.source.path)) + "\n")
     if not found or settings.save_executions is None:
         return
     from accordant_runtime.schedule import dumps
@@ -50,10 +50,11 @@ def save_executions(
             continue
         if (free := schedule_path(path)) != path:
             warn(f"accordant: {path} is not a schedule; writing {free} instead\n")
-        _write(free, dumps(module, schedule))
+        write_file(free, dumps(module, schedule))
 
 
-def _write(path: Path, text: str) -> None:
+def write_file(path: Path, text: str) -> None:
+    """Write a file, with its directory. Raises `UsageError`."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)

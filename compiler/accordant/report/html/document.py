@@ -92,6 +92,15 @@ class Change:
 
 
 @dataclass(frozen=True, slots=True)
+class Send:
+    """A message that a step sends. It is `lost` if the counterexample needs it not to arrive."""
+
+    message: str
+    receiver: str
+    lost: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class Step:
     """A step of one node.
 
@@ -116,6 +125,7 @@ class Step:
     up: bool | None = None
     duplicate: bool = False
     arrow: tuple[str, str] | None = None
+    sends: tuple[Send, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,7 +134,9 @@ class Execution:
 
     `ending` says what is so in the last state, in a sentence, and `ending_lines` where the spec
     says it. `facts` say what there is: elements, parameters, constants. `past` has the records of
-    what was sent, asked and told before the first step.
+    what was sent, asked and told before the first step, and `given` the places whose first values
+    matter. `marks` are texts about the state after so many steps. The steps from the index `loop`
+    repeat forever. `because` has the values that make the claim false.
     """
 
     title: str
@@ -137,6 +149,10 @@ class Execution:
     ending: str = ""
     ending_lines: Lines | None = None
     past: tuple[str, ...] = ()
+    given: tuple[str, ...] = ()
+    marks: tuple[tuple[int, str], ...] = ()
+    loop: int | None = None
+    because: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -198,6 +214,23 @@ class Part:
     claims_first: bool = False
     graph: tuple[GraphNode, ...] = ()
     next: NextStep | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Position:
+    """The explorer's answer: the state `at` so many steps of the path with this `revision`.
+
+    Of the enabled steps, the `offers`, the first `changing` ones lead to another state. The
+    `execution` is there if the page has to draw the path again.
+    """
+
+    revision: int
+    at: int
+    claims: tuple[Claim, ...]
+    offers: tuple[str, ...]
+    changing: int
+    execution: Execution | None = None
+    message: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,19 +6,24 @@ before, and each message the step in which it was sent.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from msgspec.structs import asdict
 
 from accordant.document import common
-from accordant.document.proofs import Counterexample
-from accordant.report.html.document import Change, Execution, Kind, Lines, Step, Tone
+from accordant.document.proofs import Counterexample, Lasso
+from accordant.report.html.document import Change, Execution, Kind, Lines, Send, Step, Tone
 from accordant.report.text.calls import call_arrow, call_node, call_text
 
 Handlers: TypeAlias = Mapping[str, Lines | None]
 """Every action by its name (`Acceptor.on_prepare`), with the lines of its handler if it has one."""
+
+STABLE: Final = "the network is stable from here on"
+
+_FAULTY: Final = "faulty "
 
 
 def sentence(words: str) -> str:
@@ -61,31 +66,81 @@ def execution(
     steps: list[Step] = []
     now = dict(data.initial)
     for step in data.steps:
-        steps.append(_step(step, steps, now, handlers))
+        sends = tuple(_sends(step.changed.records, data.elements))
+        steps.append(replace(_step(step, steps, now, handlers), sends=sends))
         now |= step.changed.variables
     return Execution(
         title=title,
         tone=tone,
-        nodes=_nodes(data.elements, steps, handlers),
+        nodes=_nodes(data, steps, handlers),
         initial=data.initial,
         steps=tuple(steps),
         remarks=tuple(remarks),
         facts=_facts(data),
         ending=ending,
         ending_lines=ending_lines,
+        marks=tuple(
+            (0, f"Byzantine: {', '.join(nodes)}")
+            for name, nodes in data.elements.items()
+            if name.startswith(_FAULTY)
+        ),
     )
 
 
 def broken_step(
-    data: Counterexample, handlers: Handlers, *, title: str, remarks: Sequence[str], ending: str
+    data: Counterexample,
+    handlers: Handlers,
+    *,
+    title: str,
+    remarks: Sequence[str],
+    ending: str,
+    ending_lines: Lines | None,
 ) -> Execution:
     """Return a counterexample: a state, and the one step after which something does not hold."""
     changed = data.changed or common.State({}, [])
     steps = [] if data.step is None else [common.Step(**asdict(data.step), changed=changed)]
     before, parameters = data.initial | data.before.variables, data.parameters or {}
     states = common.Execution(data.elements, parameters, data.constants, before, steps, changed, "")
-    found = execution(states, handlers, title=title, tone="bad", remarks=remarks, ending=ending)
-    return replace(found, past=tuple(data.before.records))
+    found = execution(
+        states,
+        handlers,
+        title=title,
+        tone="bad",
+        remarks=remarks,
+        ending=ending,
+        ending_lines=ending_lines,
+    )
+    return replace(found, past=tuple(data.before.records), given=tuple(data.before.variables))
+
+
+def with_lasso(shown: Execution, lasso: Lasso) -> Execution:
+    """Return an execution with its loop, the state in which the premise holds, and its losses."""
+    values = ", ".join(f"{name} = {value}" for name, value in lasso.values.items())
+    marks = [(lasso.since, f"the premise holds here{values and f' for {values}'}")]
+    steps = list(shown.steps)
+    for loss in lasso.lost:
+        step, lost = steps[loss.step - 1], (loss.message, loss.receiver)
+        sends = (
+            replace(one, lost=True)
+            if (one.message.partition("(")[0], one.receiver) == lost
+            else one
+            for one in step.sends
+        )
+        steps[loss.step - 1] = replace(step, sends=tuple(sends))
+    return replace(
+        shown,
+        steps=tuple(steps),
+        ending=sentence(lasso.text),
+        marks=(*shown.marks, *marks, *[(lasso.again, STABLE)] * lasso.stable),
+        loop=lasso.again if lasso.again < len(shown.steps) else None,
+    )
+
+
+def _sends(records: Iterable[str], elements: Mapping[str, Iterable[str]]) -> Iterator[Send]:
+    for record in records:
+        if sent := re.fullmatch(r"sent (.*) from \S+ to (every )?(\S+)", record):
+            for receiver in elements.get(sent[3], ()) if sent[2] else (sent[3],):
+                yield Send(sent[1], receiver)
 
 
 def _step(
@@ -163,18 +218,20 @@ def _sent(sender: str, message: str, data: common.Step, earlier: Sequence[Step])
 
 
 def _nodes(
-    elements: Mapping[str, Iterable[str]], steps: Sequence[Step], handlers: Handlers
+    data: common.Execution, steps: Sequence[Step], handlers: Handlers
 ) -> dict[str, tuple[str, ...]]:
-    """Return by role, in the order of the spec, the nodes that take part."""
-    taking_part = {step.node for step in steps} | {step.sender for step in steps}
-    taking_part |= {end for step in steps for end in step.arrow or ()}
+    """Return by role, in the order of the spec, all nodes: a claim may speak of an idle one."""
+    known = {step.node for step in steps} | {step.sender for step in steps}
+    known |= {end for step in steps for end in step.arrow or ()}
+    known |= {send.receiver for step in steps for send in step.sends}
+    known |= {place.partition(".")[0] for place in data.initial if "." in place}
     roles = {name.partition(".")[0] for name in handlers}
-    found = {
-        role: tuple(node for node in elements[role] if node in taking_part)
-        for role in elements
-        if role in roles
+    return {
+        role: tuple(nodes)
+        for role, nodes in data.elements.items()
+        if isinstance(nodes, list) and not role.startswith(_FAULTY)
+        if known & {*nodes} or (role in roles and role.isidentifier())  # `real time` is no role
     }
-    return {role: nodes for role, nodes in found.items() if nodes}
 
 
 def _facts(data: common.Execution) -> dict[str, str]:

@@ -8,24 +8,26 @@ from typing import Final
 from accordant.document.runs import Distribution, Liveness
 from accordant.report.html.document import Picture
 
-_WIDTH: Final = 320
+_WIDTH: Final = 270
 _HEIGHT: Final = 160
 
 
 def recovery_plots(claims: Iterable[Liveness]) -> Iterator[Picture]:
     """Yield for each claim the share of the runs that have recovered, by time and by messages."""
     for claim in claims:
-        if claim.milliseconds is not None and claim.messages is not None:
-            svg = (
-                '<svg xmlns="http://www.w3.org/2000/svg" width="840" height="240" '
-                'font-family="sans-serif" font-size="12" fill="#444">'
-                f"{_plot(claim.milliseconds, 'simulated milliseconds', 60)}"
-                f"{_plot(claim.messages, 'messages delivered', 480)}</svg>"
-            )
-            yield Picture(f"{claim.name}: runs recovered since the network became stable", svg)
+        for values, unit in (
+            (claim.milliseconds, "simulated milliseconds"),
+            (claim.messages, "messages delivered"),
+        ):
+            if values is not None:
+                svg = (
+                    '<svg xmlns="http://www.w3.org/2000/svg" width="350" height="240" '
+                    f'font-family="sans-serif" font-size="12" fill="#444">{_plot(values, unit)}</svg>'
+                )
+                yield Picture(f"{claim.name}: runs recovered since the network became stable", svg)
 
 
-def _plot(values: Distribution, unit: str, left: int) -> str:
+def _plot(values: Distribution, unit: str) -> str:
     """Return a cumulative distribution with its axes."""
     magnitude = 10 ** max(0, len(str(values.max // 4)) - 1)
     tick = next(n * magnitude for n in (1, 2, 5, 10) if 5 * n * magnitude >= values.max)
@@ -47,4 +49,4 @@ def _plot(values: Distribution, unit: str, left: int) -> str:
         parts.append(text(-8, y(percent) + 4, "end", f"{percent}%"))
     curve = "".join(f"H{x(value):.1f}V{y(p):.1f}" for p, value in enumerate(values.percentiles))
     parts.append(f'<path d="M0 {_HEIGHT}{curve}" fill="none" stroke="#2563eb" stroke-width="2"/>')
-    return f'<g transform="translate({left} 24)">{"".join(parts)}</g>'
+    return f'<g transform="translate(50 24)">{"".join(parts)}</g>'

@@ -26,6 +26,7 @@ from accordant.report.html.executions import (
     handlers_of,
     lines_of,
     sentence,
+    with_lasso,
 )
 from accordant.report.html.proof import graph_of, next_step
 from accordant.report.html.runs import unchecked_claims
@@ -214,8 +215,9 @@ class _Executions:
                 title = ending = f"{goal.name} is unreachable from this state"
                 if goal.endless is not None:
                     title = f"{goal.name} is violated by a fair execution"
-                    ending = sentence(goal.endless.text)
                 self._add([goal], title, "bad", ending)
+                if goal.endless is not None:
+                    self.found[-1] = with_lasso(self.found[-1], goal.endless)
         self._steps()
         for scenario in data.scenarios:
             if scenario.execution is not None:
@@ -296,6 +298,9 @@ class _Executions:
                     title=title,
                     remarks=remarks,
                     ending=f"{name} is false here",
+                    ending_lines=next(
+                        (lines_of(p.place) for p in properties if p.name == name), None
+                    ),
                 )
             )
 

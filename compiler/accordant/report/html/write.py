@@ -33,13 +33,13 @@ SCRIPTS: Final = (
 _WORDS: Final = re.compile(r"\{\{(\w+)\}\}")
 
 
-def html(document: Document) -> str:
-    """Return the whole page."""
-    script = _joined(SCRIPTS)
+def html(document: Document, explorer: bool = False) -> str:
+    """Return the whole page. That of the `explorer` has one more script, and asks its server."""
+    script = _joined((*SCRIPTS, "explorer.js") if explorer else SCRIPTS)
     words = {
         "title": escape(_title(document)),
         "policy": f"default-src 'none'; style-src 'unsafe-inline'; img-src data:; "
-        f"script-src 'sha256-{_digest(script)}'",
+        f"script-src 'sha256-{_digest(script)}'" + "; connect-src 'self'" * explorer,
         "style": _joined(("page.css",)),
         "data": _inert(document),
         "plain": escape(_plain(document)),

@@ -1,5 +1,6 @@
 // Space-time diagrams: a lane a node, time downwards, a row a step, and the messages between them.
 
+/** The height of a row with one line of text. */
 const ROW = 34;
 
 /** How many rows a message may pass for all of its way to be drawn while it is not the chosen one. */
@@ -10,6 +11,9 @@ const LONG = 12;
  * @typedef {object} Sight
  * @property {string[]} lanes the nodes, from left to right
  * @property {number[]} shown the indices of the steps, from the top
+ * @property {Map<number, number>} tops where the row of each step begins
+ * @property {number} height
+ * @property {number | null} loop where the rows of a loop begin
  */
 
 /**
@@ -20,13 +24,12 @@ const LONG = 12;
  * @param {number} lane the width of a lane in pixels
  */
 function diagram(execution, sight, roles, lane) {
-  const { lanes, shown } = sight;
+  const { lanes, shown, tops, height, loop } = sight;
   const rows = new Map(shown.map((index, row) => [index, row]));
   /** @param {string} node */
   const x = (node) => (lanes.indexOf(node) + 0.5) * lane;
   /** @param {number} index */
-  const y = (index) => ((rows.get(index) ?? 0) + 1.5) * ROW;
-  const height = (shown.length + 1) * ROW;
+  const y = (index) => (tops.get(index) ?? 0) + ROW / 2;
   const picture = draw("svg", {
     class: "lanes", width: lanes.length * lane, height, "aria-hidden": "true", focusable: "false",
   });
@@ -35,6 +38,19 @@ function diagram(execution, sight, roles, lane) {
     for (const [from, to] of absences(execution, node, shown)) {
       const end = to === null ? height : y(to);
       picture.append(draw("line", { class: "down", x1: x(node), x2: x(node), y1: y(from), y2: end }));
+    }
+  }
+  if (loop !== null) {
+    const top = loop + ROW / 3;
+    const line = draw("path", { d: `M4 ${height - 4} h-8 q-6 0 -6 -6 V${top + 6} q0 -6 6 -6 h3` });
+    picture.append(draw("g", { class: "again" }, line, draw("path", { class: "head", d: `M7 ${top} l-9 -4.5 v9 Z` })));
+  }
+  const received = new Set(execution.steps.map(({ sent, node, event }) => `${sent} ${node} ${event}`));
+  for (const index of shown) {
+    const { node, sends } = execution.steps[index];
+    for (const send of lanes.includes(node) ? sends : []) {
+      if (!lanes.includes(send.receiver) || (!send.lost && received.has(`${index} ${send.receiver} ${send.message}`))) continue;
+      picture.append(undelivered([x(node), y(index)], x(send.receiver), lane, index, send.lost));
     }
   }
   const dots = shown.map((index) => [x(execution.steps[index].node), y(index)]);
@@ -65,6 +81,24 @@ function diagram(execution, sight, roles, lane) {
     picture.append(dot(kind, x(node), y(index), index, roles.get(node) ?? 0));
   }
   return picture;
+}
+
+/**
+ * Return a message that stops short of its receiver: in a cross if it is lost, else in a ring.
+ * @param {number[]} from
+ * @param {number} to the receiver's lane
+ * @param {number} lane
+ * @param {number} index
+ * @param {boolean} lost
+ */
+function undelivered([x1, y1], to, lane, index, lost) {
+  const [x, y] = [to - (Math.sign(to - x1) || -1) * Math.min(16, lane * 0.4), y1 + ROW * 0.4];
+  return draw(
+    "g",
+    { class: lost ? "lost" : "undelivered", "data-step": index },
+    draw("path", { d: `M${x1} ${y1} L${x} ${y}` }),
+    lost ? draw("path", { class: "cross", d: `M${x - 4.5} ${y - 4.5} l9 9 m0 -9 l-9 9` }) : draw("circle", { cx: x, cy: y, r: 2.5 }),
+  );
 }
 
 /**

@@ -6,6 +6,12 @@ const EXCERPT = 24;
 /** How many messages, requests and outputs of the past are listed. */
 const MOST = 200;
 
+/** A state with up to so many places is shown whole. */
+const FEW = 16;
+
+/** After so many characters of a step's effects, its row only counts the others. */
+const EFFECTS = 200;
+
 /** The value of a place that there is not. */
 const ABSENT = "—";
 
@@ -32,7 +38,7 @@ class ExecutionView {
     this.hiddenNames = new Set();
     /** @type {Set<number> | null} */
     this.led = null;
-    this.allValues = false;
+    this.allValues = Object.keys(execution.initial).length <= FEW;
     this.historyOpen = execution.past.length > 0;
     /** The index of the chosen step; -1 is the state before the first. */
     this.at = execution.steps.length - 1;
@@ -40,7 +46,8 @@ class ExecutionView {
     this.hasState = Object.keys(execution.initial).length > 0 || execution.steps.some((step) => step.changes.length);
 
     this.chart = make("div", { class: "chart" });
-    this.moment = make("aside", { class: "moment", "aria-label": "Selected step" });
+    this.details = make("div", { class: "details" });
+    this.moment = make("aside", { class: "moment", "aria-label": "Selected step" }, this.details);
     this.spoken = make("p", { class: "spoken", role: "status" });
     this.count = make("output", { class: "count" });
     this.slider = make("input", {
@@ -140,66 +147,79 @@ class ExecutionView {
   redraw() {
     const lanes = this.nodes.filter((node) => !this.hiddenNodes.has(node));
     this.steps = this.shown();
-    const widest = Math.max(2, ...lanes.map((node) => node.length)) * 8 + 8;
-    const room = Math.min((this.chart.clientWidth || 800) * 0.45, 400);
-    const lane = Math.max(Math.min(widest, 26), Math.min(64, room / Math.max(1, lanes.length)));
+    const { steps, marks, loop, ending } = this.execution;
+    const widest = Math.max(2, ...lanes.map((node) => node.length)) * 8.5 + 6;
+    const room = Math.min((this.chart.clientWidth || 800) * 0.36, 400);
+    const lane = Math.max(16, Math.min(Math.max(64, widest), room / Math.max(1, lanes.length)));
     this.chart.style.setProperty("--lanes", `${Math.max(1, lanes.length) * lane}px`);
-    this.chart.style.setProperty("--lane", `${lane}px`);
-    const left = this.execution.steps.length - this.steps.length;
-    this.chart.replaceChildren(
-      this.heads(lanes, widest > lane),
-      make(
-        "div",
-        { class: "body" },
-        diagram(this.execution, { lanes, shown: this.steps }, this.roles, lane),
-        make("ol", { class: "rows" }, this.row(-1), ...this.steps.map((index) => this.row(index))),
-      ),
-    );
-    if (left) this.chart.append(make("p", { class: "hint" }, `${plural(left, "step")} hidden by the filter`));
-    if (this.execution.ending) this.chart.append(make("p", { class: "ending" }, this.execution.ending));
+    const [rows, shown] = [make("ol", { class: "rows" }), new Set([-1, ...this.steps])];
+    for (let index = -1; index < steps.length; index++) {
+      const repeats = loop !== null && index >= loop;
+      if (shown.has(index)) rows.append(make("li", { class: repeats && "loop" }, this.row(index)));
+      for (const [, text] of marks.filter(([after]) => after === index + 1)) {
+        rows.append(make("li", { class: repeats ? "label loop" : "label" }, text));
+      }
+      if (loop !== index + 1) continue;
+      const which = loop + 1 === steps.length ? `step ${steps.length} repeats` : `steps ${loop + 1} to ${steps.length} repeat`;
+      rows.append(make("li", { class: "label loop first" }, `${which} forever`));
+    }
+    const body = make("div", { class: "body" }, rows);
+    this.chart.replaceChildren(this.heads(lanes, lane, widest), body);
+    // Texts wrap, so the lanes are drawn to fit the rows.
+    const tops = new Map([...rows.querySelectorAll("button")].map((row, n) => [Number(row.dataset.step), row.offsetTop || n * ROW]));
+    const first = /** @type {HTMLElement | null} */ (rows.querySelector(".first"));
+    const sight = { lanes, shown: this.steps, tops, height: rows.offsetHeight, loop: first && first.offsetTop };
+    body.prepend(diagram(this.execution, sight, this.roles, lane));
+    const left = steps.length - this.steps.length;
+    fill(this.chart, [
+      left > 0 && make("p", { class: "hint" }, `${plural(left, "step")} hidden by the filter`),
+      ending && make("div", { class: "ending" }, make("p", {}, ending), this.because()),
+      body.querySelector(".undelivered") && make("p", { class: "hint" }, "A dotted line with a ring is a message that is not delivered in these steps."),
+    ]);
     this.show();
   }
 
   /**
+   * The names of the nodes, on several lines if they are wider than their lanes; and of the roles.
    * @param {string[]} lanes
-   * @param {boolean} narrow whether names do not fit above their lanes
+   * @param {number} lane
+   * @param {number} widest
    */
-  heads(lanes, narrow) {
-    const roles = make("div", { class: "roles" });
-    for (const [role, nodes] of Object.entries(this.execution.nodes)) {
-      const width = nodes.filter((node) => lanes.includes(node)).length;
-      if (!width) continue;
-      const head = make("span", { class: `role role-${(this.roles.get(nodes[0]) ?? 0) % 6}`, title: role }, role);
-      head.style.width = `calc(var(--lane) * ${width})`;
-      roles.append(head);
-    }
-    const heads = lanes.map((node) =>
-      make("span", { class: `head role-${(this.roles.get(node) ?? 0) % 6}`, title: node }, node),
-    );
-    return make("div", { class: narrow ? "heads narrow" : "heads" }, roles, make("div", { class: "names" }, ...heads));
+  heads(lanes, lane, widest) {
+    const levels = Math.min(lanes.length, Math.ceil(widest / lane));
+    const names = make("div", { class: "names" });
+    names.style.height = `${levels * 18}px`;
+    lanes.forEach((node, index) => {
+      const head = make("span", { class: `head role-${(this.roles.get(node) ?? 0) % 6}` }, node);
+      Object.assign(head.style, { left: `max(-14px, ${(index + 0.5) * lane}px - ${node.length / 2}ch)`, top: `${(index % levels) * 18}px` });
+      names.append(head);
+    });
+    const roles = Object.keys(this.execution.nodes).map((role, index) => make("span", { class: `role role-${index % 6}` }, role));
+    names.style.marginRight = `${Math.max(0, widest - lane) / 2}px`;
+    return make("div", { class: "heads" }, names, make("div", { class: "roles" }, ...roles));
   }
 
   /** @param {number} index */
   row(index) {
     const step = this.execution.steps[index];
-    const choose = () => this.go(index);
-    if (!step) {
-      return make("li", {}, make("button", { class: "row", "data-step": -1, onclick: choose }, make("span", { class: "number" }), make("span", { class: "event quiet" }, "before the first step")));
-    }
-    const own = `${step.node}.`;
-    const effects = step.changes
-      .filter(({ place, implied }) => !implied && place !== `${own}phase`) // the diagram shows it
-      .map(({ place, after }) => `${place.replace(own, "")} = ${after}`);
+    const { given, initial, past } = this.execution;
+    const effects = step ? effectsOf(step) : [...given.map((place) => `${place} = ${initial[place]}`), ...past];
+    let length = 0;
+    const listed = effects.filter((text, n) => (length += text.length) <= EFFECTS || !n);
+    if (listed.length < effects.length) listed.push(`and ${effects.length - listed.length} more`);
+    const lost = (step?.sends ?? []).filter((send) => send.lost);
     return make(
-      "li",
-      {},
+      "button",
+      { class: `row ${step?.kind ?? ""}`, "data-step": index, onclick: () => this.go(index) },
+      make("span", { class: "number" }, step && String(index + 1)),
       make(
-        "button",
-        { class: `row ${step.kind}`, "data-step": index, onclick: choose },
-        make("span", { class: "number" }, String(index + 1)),
-        make("span", { class: `node role-${(this.roles.get(step.node) ?? 0) % 6}` }, step.node),
-        make("span", { class: "event" }, ...this.said(step)),
-        make("span", { class: "effects" }, effects.join(", ")),
+        "span",
+        { class: "what" },
+        step
+          ? make("span", { class: "event" }, make("span", { class: `node role-${(this.roles.get(step.node) ?? 0) % 6}` }, step.node), " ", ...this.said(step))
+          : make("span", { class: "event quiet" }, "before the first step"),
+        make("span", { class: "effects" }, listed.join(", ")),
+        ...lost.map(({ message, receiver }) => make("span", { class: "loss" }, `${message} to ${receiver} is lost`)),
       ),
     );
   }
@@ -248,7 +268,7 @@ class ExecutionView {
     this.spoken.textContent = step ? `${step.node}: ${SAID[step.kind]}${step.event}` : "before the first step";
     this.slider.value = String(this.at + 1);
     this.count.value = this.at < 0 ? `start of ${total}` : `${this.at + 1} of ${total}`;
-    this.moment.replaceChildren(...this.told().filter((part) => part !== null));
+    this.details.replaceChildren(...this.told().filter((part) => part !== null));
   }
 
   /** @returns {Array<HTMLElement | null>} */
@@ -277,7 +297,13 @@ class ExecutionView {
    */
   ending(text, place) {
     const code = place && this.source ? this.source.excerpt(place) : null;
-    return make("div", { class: "verdict" }, make("p", {}, text), code);
+    return make("div", { class: "verdict" }, make("p", {}, text), code, this.because());
+  }
+
+  /** The values that make the claim false. */
+  because() {
+    const { because } = this.execution;
+    return because.length > 0 && make("p", { class: "because" }, ...because.map((text) => make("span", {}, text)));
   }
 
   /** @param {Step} step */
@@ -309,7 +335,8 @@ class ExecutionView {
     /** @type {Map<string, HTMLElement[]>} */
     const groups = new Map(this.nodes.map((node) => [node, []]));
     for (const [place, value] of inOrder(now)) {
-      if (!this.allValues && value === (this.execution.initial[place] ?? ABSENT)) continue;
+      const same = value === (this.execution.initial[place] ?? ABSENT);
+      if (same && !this.allValues && !changed.has(place) && !this.execution.given.includes(place)) continue;
       const node = this.nodes.find((name) => place.startsWith(`${name}.`)) ?? "";
       const name = node ? place.slice(node.length + 1) : place;
       const mark = changed.has(place) ? "changed" : "";
@@ -321,7 +348,7 @@ class ExecutionView {
         "table",
         { class: rows.length ? "card" : "card empty" },
         make("caption", { class: `role-${(this.roles.get(node) ?? 0) % 6}` }, node || "all"),
-        make("tbody", {}, ...(rows.length ? rows : [make("tr", {}, make("td", {}, "unchanged"))])),
+        make("tbody", {}, ...(rows.length ? rows : [make("tr", {}, make("td", {}, this.allValues ? "no variables" : "as at the start"))])),
       ),
     );
     return make(
@@ -369,6 +396,20 @@ class ExecutionView {
     );
     return make("ol", { class: "listing" }, ...steps);
   }
+}
+
+/**
+ * Return what a step chooses, changes and outputs. For a crash, that is what it erases.
+ * @param {Step} step
+ */
+function effectsOf({ node, kind, choices, changes, records }) {
+  const own = `${node}.`;
+  const changed = changes
+    .filter(({ place, implied }) => !implied && place !== `${own}phase`) // the diagram shows it
+    .map(({ place, before, after }) => [place.startsWith(own) ? place.slice(own.length) : place, before, after])
+    .map(([name, before, after]) => (kind === "crash" ? `erases ${name}: ${before} → ${after}` : `${name} = ${after}`));
+  const outputs = records.filter((record) => record.startsWith("output ")).map((record) => record.replace(` at ${node}`, ""));
+  return [...choices, ...outputs, ...changed];
 }
 
 /**

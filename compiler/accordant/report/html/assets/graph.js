@@ -3,7 +3,7 @@
 // Lemmas need each other in cycles, so the graph has no natural layers. Columns are the distances
 // from the safety properties, and one shortest path to each lemma is drawn solid.
 
-const BOX = { height: 22, row: 28, gap: 56, margin: 8, letter: 7.3, letters: 34 };
+const BOX = { height: 22, row: 28, gap: 56, margin: 8, letter: 7.3 };
 
 /** In a graph with more edges, the other edges are drawn only for the selected claim. */
 const FEW_EDGES = 60;
@@ -70,8 +70,7 @@ class GraphView {
     /** @type {number[]} */
     this.widths = [];
     for (const { claim, column } of all) {
-      const letters = Math.min(claim.name.length, BOX.letters);
-      this.widths[column] = Math.max(this.widths[column] ?? 0, 32 + letters * BOX.letter);
+      this.widths[column] = Math.max(this.widths[column] ?? 0, 32 + claim.name.length * BOX.letter);
     }
     this.edges = all.flatMap((from) => from.claim.needs.map((name) => this.edge(from, /** @type {Placed} */ (this.placed.get(name)))));
     this.boxes = new Map(all.map((one) => [one.claim.name, this.box(one)]));
@@ -110,7 +109,6 @@ class GraphView {
 
   /** @param {Placed} one */
   box({ claim, column, row }) {
-    const label = claim.name.length > BOX.letters ? `${claim.name.slice(0, BOX.letters - 1)}…` : claim.name;
     const toggle = () => this.select(this.selected === claim.name ? "" : claim.name);
     return draw(
       "g",
@@ -125,7 +123,7 @@ class GraphView {
       draw("title", {}, `${claim.name}: ${claim.status}`),
       draw("rect", { width: this.widths[column], height: BOX.height, rx: claim.kind === "fact" ? BOX.height / 2 : 4 }),
       draw("text", { x: 8, y: 15, class: "symbol" }, SIGNS[claim.tone]),
-      draw("text", { x: 23, y: 15 }, label),
+      draw("text", { x: 23, y: 15 }, claim.name),
     );
   }
 

@@ -10,6 +10,9 @@ let active = null;
  */
 const papers = [];
 
+/** @type {ExecutionView[]} The first views, whose rows can be measured once they are in the page. */
+const opened = [];
+
 /** @param {Document_} data */
 function page(data) {
   const overview = make("nav", { class: "overview", "aria-label": "Protocols" });
@@ -67,13 +70,17 @@ function partView(part, index) {
   };
   const graph = part.graph.length > 0 && new GraphView(part.graph, part.next?.claim ?? "", play).element;
   if (part.next) fill(section, [nextStep(part.next), graph, ...remarks]);
+  const pictures = part.pictures.map(({ title, svg }) => {
+    const image = make("img", { alt: title });
+    image.src = `data:image/svg+xml,${encodeURIComponent(svg)}`;
+    return make("figure", {}, make("figcaption", {}, title), image);
+  });
+  const gallery = pictures.length > 0 && make("div", { class: "pictures" }, ...pictures);
+  const failed = part.executions.some((execution) => execution.tone === "bad");
+  if (!failed) fill(section, [gallery]);
   const show = executions(part, index, source, section);
+  if (failed) fill(section, [gallery]);
   if (!part.next) fill(section, [graph]);
-  for (const picture of part.pictures) {
-    const image = make("img", { alt: picture.title });
-    image.src = `data:image/svg+xml,${encodeURIComponent(picture.svg)}`;
-    section.append(make("figure", {}, make("figcaption", {}, picture.title), image));
-  }
   const beside = source && part.claims.length && !part.claims_first;
   const columns = make("div", { class: beside ? "columns" : "column" });
   /** @type {SpecView | null} */
@@ -124,6 +131,7 @@ function executions(part, index, source, section) {
     const view = viewOf(number);
     tabs.forEach((tab, other) => tab.setAttribute("aria-pressed", String(other === number)));
     place.replaceChildren(view.element);
+    view.redraw();
     active = view;
     const top = section.querySelector(".tabs");
     if (top && top.getBoundingClientRect().top < 0) top.scrollIntoView({ block: "start" });
@@ -134,12 +142,13 @@ function executions(part, index, source, section) {
       make("div", { class: "printed" }, make("h3", {}, sign(execution.tone), execution.title), viewOf(number).element, viewOf(number).listing()),
     );
     place.replaceChildren(...all);
-    for (const view of made) view.redraw();
+    for (const view of made) view.redraw(); // at the width of paper, which `.printed` has
     return () => place.replaceChildren(...shown);
   });
   section.append(make("div", { class: "tabs", role: "group", "aria-label": "Executions" }, ...tabs), place);
   const [wantedPart, wanted, at] = wantedPlace();
   show(wantedPart === index && part.executions[wanted] ? wanted : 0);
+  opened.push(...made.filter(Boolean));
   if (wantedPart === index) {
     wish = () => made[wanted]?.go(at - 1);
   }
@@ -171,7 +180,7 @@ addEventListener("keydown", (event) => {
   if (event.altKey || event.ctrlKey || event.metaKey || event.shiftKey || !active?.element.isConnected) return;
   const target = /** @type {HTMLElement} */ (event.target);
   const inside = active.element.contains(target);
-  if (target.matches("input[type=range], textarea, select")) return;
+  if (target.matches("input:not([type=checkbox]), textarea, select")) return;
   const moves = { ArrowLeft: -1, ArrowRight: 1, ...(inside && { ArrowUp: -1, ArrowDown: 1, Home: -1e9, End: 1e9 }) };
   const by = /** @type {Record<string, number>} */ (moves)[event.key];
   if (!by || target.closest(".code")) return;
@@ -194,4 +203,5 @@ addEventListener("afterprint", () => {
 
 const data = /** @type {Document_} */ (JSON.parse(document.getElementById("document")?.textContent ?? ""));
 fill(/** @type {HTMLElement} */ (document.getElementById("page")), page(data));
+for (const view of opened) view.redraw();
 wish();

@@ -41,6 +41,13 @@
  */
 
 /**
+ * @typedef {object} Send
+ * @property {string} message
+ * @property {string} receiver
+ * @property {boolean} lost
+ */
+
+/**
  * @typedef {object} Step
  * @property {string} node
  * @property {"message" | "request" | "timeout" | "crash" | "forge" | "call" | "late" | "other"} kind
@@ -55,6 +62,7 @@
  * @property {boolean | null} up
  * @property {boolean} duplicate
  * @property {[string, string] | null} arrow
+ * @property {Send[]} sends
  */
 
 /**
@@ -69,6 +77,10 @@
  * @property {string} ending
  * @property {Lines | null} ending_lines
  * @property {string[]} past
+ * @property {string[]} given
+ * @property {Array<[number, string]>} marks
+ * @property {number | null} loop
+ * @property {string[]} because
  */
 
 /**
@@ -115,6 +127,17 @@
  * @property {boolean} claims_first
  * @property {GraphNode[]} graph
  * @property {NextStep | null} next
+ */
+
+/**
+ * @typedef {object} Position
+ * @property {number} revision
+ * @property {number} at
+ * @property {Claim[]} claims
+ * @property {string[]} offers
+ * @property {number} changing
+ * @property {Execution | null} execution
+ * @property {string} message
  */
 
 /**

@@ -1,0 +1,184 @@
+"""`accordant step --web`: the report's page, served on loopback, with steps to choose from."""
+
+from __future__ import annotations
+
+import os
+import secrets
+import sys
+import webbrowser
+from dataclasses import replace
+from http import HTTPStatus
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from queue import SimpleQueue
+from threading import Thread
+from typing import Any, Literal
+
+import msgspec
+
+from accordant.describe.stepping import claims_at, drawn
+from accordant.errors import UsageError
+from accordant.pipeline.stepping import Stepper
+from accordant.report.html.document import Document, Part, Position, Spec
+from accordant.report.html.write import html
+from accordant.version import VERSION
+
+_LONGEST = 4096
+"""The most bytes of a request's body."""
+
+
+class Request(msgspec.Struct, frozen=True):
+    """What to do in the state `at` so many steps of the path with this `revision`."""
+
+    do: Literal["open", "reset", "look", "take", "scenario", "schedule"]
+    revision: int = 0
+    at: int = 0
+    offer: int = 0
+    name: str = ""
+
+
+class Explorer:
+    """One path. Looking at an earlier state keeps the later steps; taking a step replaces them."""
+
+    def __init__(self, stepper: Stepper) -> None:
+        self._stepper, self._path = stepper, stepper.path
+        self._first = self._whole = stepper.path.with_starts
+        self._revision = 0
+
+    def page(self) -> str:
+        """Return the page, which asks for the path when it has loaded."""
+        stepper = self._stepper
+        elements = stepper.painter.elements(self._first.states[0])
+        elements += (f"{name} = {value}" for name, value in self._first.parameters)
+        part = Part(
+            stepper.model.name,
+            "plain",
+            "exploring one instance",
+            "; ".join(elements),
+            spec=Spec(stepper.source.path, stepper.source.text),
+        )
+        return html(Document("step", VERSION, (part,)), explorer=True)
+
+    def answer(self, request: Request) -> Position:
+        """Carry out a request. One that fails changes nothing, and its answer says why."""
+        path, stepper = self._path, self._stepper
+        if request.do == "reset":
+            self._whole, self._revision = self._first, self._revision + 1
+        if request.do in ("open", "reset"):
+            return self._end()
+        if request.revision != self._revision or not 0 <= request.at <= len(self._whole.steps):
+            return replace(self._end(), message="The path was changed in another window.")
+        path.open(self._whole, request.at)
+        try:
+            if request.do == "take":
+                if not 0 <= request.offer < len(path.offers):
+                    raise UsageError("there is no such step")
+                path.take(path.offers[request.offer])
+                self._whole, self._revision = path.trace, self._revision + 1
+                return self._end()
+            save = {"scenario": stepper.save_scenario, "schedule": stepper.save_schedule}
+            message = save[request.do](request.name) if request.do in save else ""
+        except UsageError as error:
+            message = str(error)
+        return replace(self._here(), message=message)
+
+    def _end(self) -> Position:
+        self._path.open(self._whole)
+        found = self._stepper.found if self._whole is self._first else None
+        return replace(self._here(), execution=drawn(self._path, found))
+
+    def _here(self) -> Position:
+        path = self._path
+        offers = tuple(map(self._stepper.text, path.offers))
+        changing = sum(map(path.changes, path.offers))
+        return Position(
+            self._revision, len(path.trace.steps), (*claims_at(path),), offers, changing
+        )
+
+
+class _Server(ThreadingHTTPServer):
+    """Its threads only read requests. The main thread, where time limits work, answers them."""
+
+    def __init__(self, port: int) -> None:
+        super().__init__(("127.0.0.1", port), _Handler)
+        self.secret = f"/{secrets.token_urlsafe(12)}/"  # other users can reach loopback too
+        self.work = SimpleQueue[tuple[Request | None, SimpleQueue[bytes]]]()
+
+    def handle_error(self, request: Any, client_address: Any) -> None:
+        if not isinstance(sys.exception(), OSError):  # the browser has gone
+            super().handle_error(request, client_address)
+
+
+class _Handler(BaseHTTPRequestHandler):
+    server: _Server
+    timeout = 60
+
+    def do_GET(self) -> None:
+        if self._admits():
+            self._reply(None, "text/html")
+
+    def do_POST(self) -> None:
+        if not self._admits():
+            return
+        try:
+            if not 0 <= (length := int(self.headers.get("Content-Length", ""))) <= _LONGEST:
+                raise ValueError("the body is too long")
+            request = msgspec.json.decode(self.rfile.read(length), type=Request)
+        except (ValueError, msgspec.DecodeError, RecursionError) as error:
+            self.send_error(HTTPStatus.BAD_REQUEST, explain=str(error))
+            return
+        self._reply(request, "application/json")
+
+    def _admits(self) -> bool:
+        """Refuse other sites, also those whose own name resolves to this machine."""
+        host, port = self.headers.get("Host"), self.server.server_port
+        if (
+            host in (f"127.0.0.1:{port}", f"localhost:{port}")
+            and self.headers.get("Origin") in (None, f"http://{host}")
+            and self.headers.get("Sec-Fetch-Site") in (None, "none", "same-origin")
+            and secrets.compare_digest(self.path.encode(), self.server.secret.encode())
+        ):
+            return True
+        self.send_error(HTTPStatus.FORBIDDEN, explain="Open the address that `step --web` printed")
+        return False
+
+    def _reply(self, request: Request | None, kind: str) -> None:
+        reply = SimpleQueue[bytes]()
+        self.server.work.put((request, reply))
+        body = reply.get()
+        self.send_response(HTTPStatus.OK)
+        self.send_header("Content-Type", f"{kind}; charset=utf-8")
+        self.send_header("Content-Length", str(len(body)))
+        self.send_header("Cache-Control", "no-store")
+        self.send_header("X-Frame-Options", "DENY")
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_message(self, format: str, *args: Any) -> None:
+        """Log nothing."""
+
+
+def serve(stepper: Stepper, port: int) -> int:
+    """Serve the explorer until Ctrl-C."""
+    explorer = Explorer(stepper)
+    try:
+        server = _Server(port)
+    except (OSError, OverflowError) as error:
+        raise UsageError(f"--port: cannot listen on port {port}: {error}") from None
+    with server:
+        Thread(target=server.serve_forever, daemon=True).start()
+        address = f"http://127.0.0.1:{server.server_port}{server.secret}"
+        try:
+            print(f"{stepper.model.name}: open {address} (Ctrl-C stops the server)", flush=True)
+            has_screen = sys.platform != "linux" or {"DISPLAY", "WAYLAND_DISPLAY"} & {*os.environ}
+            if sys.stdout.isatty() and has_screen:
+                Thread(target=webbrowser.open, args=(address,), daemon=True).start()
+            while True:
+                request, reply = server.work.get()
+                if request is None:
+                    reply.put(explorer.page().encode())
+                else:
+                    reply.put(msgspec.json.encode(explorer.answer(request)))
+        except KeyboardInterrupt:
+            return 0
+        finally:
+            server.shutdown()

@@ -1,0 +1,79 @@
+"""A path that is taken by hand, for the explorer's page."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import product
+
+from msgspec import convert
+
+from accordant.describe import common
+from accordant.describe.executions import trace_data
+from accordant.describe.verify import lasso_of
+from accordant.document.common import Action, Execution
+from accordant.finite.evaluate import carrier, evaluate
+from accordant.finite.naming import Naming
+from accordant.model.system import Eventuality, Model
+from accordant.modelcheck.interactive import Path
+from accordant.modelcheck.replay import violations
+from accordant.report.html import document as page
+from accordant.report.html.executions import execution, handlers_of, with_lasso
+from accordant.report.html.runs import claim_lines, unchecked_claims
+from accordant.verdict import Reachable, Trace
+
+
+def drawn(path: Path, found: Reachable | None) -> page.Execution:
+    """Return a path with one row for each step of the model. It may be a verdict's execution."""
+    model, trace = path.model, path.trace
+    data = convert(trace_data(model, trace, found, fold=False), Execution)
+    handlers = handlers_of([Action(one.name, common.place(one.span)) for one in model.actions])
+    shown = execution(data, handlers, title="The path", tone="plain")
+    if found is not None and found.endless is not None:
+        return with_lasso(shown, lasso_of(model, found, found.endless, fold=False))
+    broken = path.broken()
+    if name := next(
+        (p.name for p in model.properties if p.name in broken), min(broken, default="")
+    ):
+        lines = claim_lines(common.claims(model), name)
+        return replace(shown, ending=f"{name} is false here", ending_lines=lines)
+    return shown
+
+
+def claims_at(path: Path) -> Iterator[page.Claim]:
+    """Yield what the last state of a path says about each claim."""
+    model, trace = path.model, path.trace
+    broken, false = path.broken(), violations(model, trace)
+    kinds = {p.name: p.kind for p in model.properties}
+    for name in (*kinds, *sorted(false - kinds.keys())):
+        tone: page.Tone = "bad" if name in broken else "open" if name in false else "good"
+        verdict = {"bad": "violated", "open": "depends on values outside this instance"}
+        yield page.Claim(kinds.get(name, "assertion"), name, tone, verdict.get(tone, "true here"))
+    for claim in model.eventualities:
+        due = next(_due(model, claim, trace), None)
+        text = "nothing is due" if due is None else f"waiting for the goal{due and f' ({due})'}"
+        tone = "plain" if due is None else "open"
+        yield page.Claim("eventually", claim.name, tone, text)
+    for goal in model.possibilities:
+        text = (
+            "goal reached" if evaluate(goal.formula, trace.states[-1], {}) else "goal not reached"
+        )
+        yield page.Claim("possible", goal.name, "plain", text)
+    for one in model.linearizabilities:
+        yield page.Claim("linearizable", one.name, "open", "not checked")
+    yield from unchecked_claims("on demand", common.on_demand(model))
+
+
+def _due(model: Model, claim: Eventuality, trace: Trace) -> Iterator[str]:
+    """Yield the values for which the premise has held, and the goal has not held since."""
+    naming = Naming.of(model, trace.states[0], trace.named)
+    for row in product(*(carrier(trace.states[-1], v.sort) for v in claim.variables)):
+        values = dict(zip(claim.variables, row, strict=True))
+        for state in reversed(trace.states):
+            if evaluate(claim.after, state, values) and (
+                not claim.always or state is trace.states[-1]
+            ):
+                break
+            if evaluate(claim.before, state, values):
+                yield ", ".join(f"{v.name} = {naming(v.sort, x)}" for v, x in values.items())
+                break

@@ -1,0 +1,126 @@
+"""`step`, for the terminal and the browser: where a path starts, and how it is saved."""
+
+from __future__ import annotations
+
+import pathlib
+import re
+
+from accordant import library
+from accordant.describe.clocks import readings
+from accordant.describe.executions import describe_step
+from accordant.describe.scenario import scenario_text
+from accordant.describe.states import Painter
+from accordant.diagnostics import Code, Source, SpecError
+from accordant.errors import UsageError
+from accordant.frontend import Compiled, compile_file, compile_source, demanding
+from accordant.model.claims import names_of
+from accordant.model.system import Ticked
+from accordant.modelcheck.interactive import NoInstance, Offer, Path, small_scope
+from accordant.modelcheck.scenarios.search import decide
+from accordant.options.kinds import sizes_of
+from accordant.options.settings import VerifySettings
+from accordant.pipeline.calls import Call
+from accordant.pipeline.overwriting import schedule_path
+from accordant.pipeline.saved_executions import write_file
+from accordant.pipeline.sizes import instance_sizes
+from accordant.pipeline.spec_file import replace_text
+from accordant.verdict import Reachable
+
+_CHECKING = 10.0
+"""The time limit, in seconds, for checking that a new scenario happens."""
+
+
+class Stepper:
+    """A spec, and a path through one of its instances."""
+
+    def __init__(self, file: pathlib.Path, size: str, claim: str | None) -> None:
+        """Start in an initial state, or after a counterexample to `claim` ("" for any claim)."""
+        one = compile_file(file)
+        self.source, self.one = one.source, demanding(one, [claim or ""])
+        self.model = model = self.one.model
+        sizes = instance_sizes(size, model)
+        self.found = None if claim is None else _counterexample(self.one, size, claim)
+        try:
+            self.path = Path(model, self.found.trace if self.found else small_scope(model, sizes))
+        except NoInstance as error:
+            raise UsageError(f"--size: {error}") from None
+        self.painter = Painter(model, self.path.trace.states[0], self.path.trace.named)
+
+    def text(self, offer: Offer) -> str:
+        """Return an enabled step in words."""
+        text = str(describe_step(self.painter, offer.step, self.path.trace.states[-1]))
+        if not isinstance(offer.step.action.trigger, Ticked):
+            return text
+        clocks = readings(self.model, offer.after, self.painter.naming)
+        return f"{text}, until {', '.join(f'{place} = {value}' for place, value in clocks)}"
+
+    def scenario(self, name: str) -> tuple[str, str]:
+        """Return the path as a scenario, after a warning if it fails; and the spec with it."""
+        self._check("scenario", name)
+        broken, problem = self.path.broken(), ""
+        violated = next((p.name for p in self.model.properties if p.name in broken), None)
+        for mark in ("", "_"):
+            text = scenario_text(self.model, self.path.trace, name, violated, mark)
+            whole = f"{self.source.text.rstrip()}\n\n{text}"
+            try:
+                model = compile_source(Source(self.source.path, whole)).model
+            except SpecError as error:
+                problem = error.diagnostics[0].message
+                if error.diagnostics[0].code is Code.SHADOWED_NAME:
+                    continue
+                break
+            result = decide(model, next(s for s in model.scenarios if s.name == name), _CHECKING)
+            if not isinstance(result.verdict, Reachable):
+                text = f"the scenario could not be reproduced: {result.verdict.reason}\n{text}"
+            return text, whole
+        raise UsageError(f"this path cannot be written as a scenario: {problem}")
+
+    def save_scenario(self, name: str) -> str:
+        """Add the path to the spec as a scenario. Return a message."""
+        place = pathlib.Path(self.source.path).resolve()
+        if place.is_relative_to(library.ROOT) and not place.is_relative_to(pathlib.Path.cwd()):
+            name = place.relative_to(library.ROOT / "specs").with_suffix("").as_posix()
+            raise UsageError(f"{name} is bundled; copy it first: accordant library --copy {name}")
+        text, whole = self.scenario(name)
+        replace_text(self.source, whole)
+        self.source = Source(self.source.path, whole)
+        return f"{text}{self.source.path}: written"
+
+    def save_schedule(self, name: str) -> str:
+        """Write the path to `NAME.json`, as a schedule for generated code. Return a message."""
+        from accordant_runtime.schedule import dumps
+
+        from accordant.pipeline.modules import module_of
+        from accordant.pipeline.schedules import schedule_of
+
+        self._check("schedule", name)
+        module = module_of(self.one.protocol)
+        if (schedule := schedule_of(self.model, self.path.with_starts, module)) is None:
+            raise UsageError(
+                "this path cannot be written as a schedule, since generated code picks different "
+                "values; save it as a scenario"
+            )
+        file = schedule_path(pathlib.Path(f"{name}.json"))
+        write_file(file, dumps(module, schedule))
+        return f"{file}: written; run it with accordant simulate {self.source.path} --replay {file}"
+
+    def _check(self, kind: str, name: str) -> None:
+        if not re.fullmatch(r"[a-z]\w{0,99}", name):
+            raise UsageError(f"a {kind} needs a name, such as `two_leaders`")
+        if not self.path.trace.steps:
+            raise UsageError("no step was taken")
+
+
+def _counterexample(one: Compiled, size: str, claim: str) -> Reachable:
+    """Return the first execution that `verify` finds against a claim, or for a scenario."""
+    from accordant.pipeline.proof import prove
+
+    if claim and claim not in names_of(one.model):
+        raise UsageError(f"--counterexample: {one.model.name} has no claim or scenario `{claim}`")
+    sizes = tuple(sizes_of("--size", size).items())
+    settings = VerifySettings(only=(claim,) if claim else (), infer=False, size=sizes)
+    report = prove(one, settings, None, Call())
+    for found in (*report.executions, *(r.verdict for r in report.scenarios if claim)):
+        if isinstance(found, Reachable):
+            return found
+    raise UsageError(f"--counterexample: none was found; the verdict is `{report.status}`")

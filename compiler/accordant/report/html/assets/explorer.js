@@ -1,0 +1,92 @@
+// `step --web`: the claims and the enabled steps of the selected state, beside the path.
+
+/** How many enabled steps are listed at once. */
+const OFFERED = 50;
+
+class Explorer {
+  /** @param {Part} part */
+  constructor(part) {
+    this.source = part.spec && new Source(part.spec);
+    this.pending = Promise.resolve();
+    /** @type {Position} */
+    this.position = { revision: 0, at: 0, claims: [], offers: [], changing: 0, execution: null, message: "" };
+    /** @type {ExecutionView | null} */
+    this.view = null;
+    this.claims = make("div", { class: "here" });
+    this.offers = make("div", { class: "offers" });
+    this.search = make("input", { type: "search", placeholder: "Filter by words", "aria-label": "Filter the enabled steps", oninput: () => this.list() });
+    this.panel = make("div", { class: "choose" }, make("h5", {}, "Enabled steps"), this.search, this.offers, make("h5", {}, "Claims in this state"), this.claims);
+    this.message = make("pre", { class: "answer", role: "status" });
+    this.place = make("div", {});
+    const name = make("input", { value: "explored", "aria-label": "Name to save under", size: 14 });
+    /** @param {string} text @param {string} action @param {string} title */
+    const button = (text, action, title) => make("button", { class: "step", title, onclick: () => this.ask(action, { name: name.value }) }, text);
+    const save = make(
+      "div",
+      { class: "save" },
+      name,
+      button("Save as scenario", "scenario", "Add the steps up to the selected one to the spec"),
+      button("Save as schedule", "schedule", "Write the steps up to the selected one to NAME.json"),
+      button("Reset", "reset", "Return to the path that was opened"),
+    );
+    const hint = make("p", { class: "hint" }, "Select a step to go back to it. Taking an enabled step there replaces the later ones.");
+    this.element = make("div", { class: "explorer" }, save, this.message, hint, this.place);
+    this.ask("open");
+  }
+
+  /**
+   * Send a request about the selected state, after the earlier ones were answered.
+   * @param {string} action
+   * @param {object} [more]
+   */
+  ask(action, more = {}) {
+    this.pending = this.pending.then(async () => {
+      const at = (this.view?.at ?? -1) + 1;
+      if (action === "look" && at === this.position.at) return;
+      this.element.setAttribute("aria-busy", "true");
+      try {
+        const body = JSON.stringify({ do: action, revision: this.position.revision, at, ...more });
+        this.show(await (await fetch(location.pathname, { method: "POST", body })).json());
+      } catch {
+        this.message.textContent = "No answer from `accordant step --web`. Is it still running?";
+      }
+      this.element.removeAttribute("aria-busy");
+    });
+  }
+
+  /** @param {Position} position */
+  show(position) {
+    this.position = position;
+    this.message.textContent = position.message;
+    const rows = position.claims.toSorted((a, b) => Number(b.tone === "bad") - Number(a.tone === "bad")).map((claim) =>
+      make("p", { class: `claim ${claim.tone}` }, sign(claim.tone), breakable(claim.name), make("span", { class: "word" }, claim.verdict)),
+    );
+    this.claims.replaceChildren(...(rows.length ? rows : ["The spec has no claims."]));
+    const hadFocus = this.offers.contains(document.activeElement);
+    if (position.execution) this.search.value = "";
+    this.list();
+    if (!position.execution) return;
+    active = this.view = new ExecutionView(position.execution, this.source, () => this.ask("look"));
+    this.view.moment.prepend(this.panel);
+    this.place.replaceChildren(this.view.element);
+    this.view.redraw();
+    this.view.go(position.at - 1);
+    if (hadFocus) this.offers.querySelector("button")?.focus({ preventScroll: true });
+  }
+
+  list() {
+    const { offers, changing, revision, at } = this.position;
+    const words = this.search.value.toLowerCase().split(/\s+/);
+    const found = [...offers.entries()].filter(([, text]) => words.every((word) => text.toLowerCase().includes(word)));
+    const buttons = found.slice(0, OFFERED).map(([offer, text]) => {
+      const take = () => this.element.hasAttribute("aria-busy") || this.ask("take", { offer, revision, at });
+      return make("button", { class: "offer", onclick: take }, text, offer >= changing && make("span", { class: "quiet" }, " (changes nothing)"));
+    });
+    const rest = found.length > OFFERED ? `and ${found.length - OFFERED} more: use the filter` : "";
+    const none = found.length ? "" : offers.length ? "No enabled step matches." : "No step is enabled.";
+    this.offers.replaceChildren(...buttons, make("p", { class: "hint" }, rest || none));
+  }
+}
+
+const explorer = new Explorer(data.parts[0]);
+document.querySelector("article > header")?.after(explorer.element);
