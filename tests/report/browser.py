@@ -7,6 +7,9 @@ import os
 import re
 import shutil
 import subprocess
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from html import unescape
 from pathlib import Path
 from typing import Any
@@ -50,17 +53,11 @@ def see(page: str, script: str, folder: Path, width: int = 1400) -> Any:
 
 def dump(page: str, folder: Path, width: int = 1400) -> str:
     """Open a page as it is, and return what the browser has made of it."""
-    assert BROWSER is not None
     path = folder / "page.html"
     path.write_text(page, "utf-8")
-    # Chromium does not start as root with its sandbox.
-    root = ["--no-sandbox"] if hasattr(os, "geteuid") and os.geteuid() == 0 else []
     done = subprocess.run(
         [
-            BROWSER,
-            *QUIET,
-            *root,
-            f"--user-data-dir={folder / 'browser'}",
+            *_command(folder),
             f"--window-size={width},900",
             "--virtual-time-budget=10000",
             "--dump-dom",
@@ -72,3 +69,79 @@ def dump(page: str, folder: Path, width: int = 1400) -> str:
         check=True,
     )
     return done.stdout
+
+
+def _command(folder: Path) -> list[str]:
+    assert BROWSER is not None
+    # Chromium does not start as root with its sandbox.
+    root = ["--no-sandbox"] if hasattr(os, "geteuid") and os.geteuid() == 0 else []
+    return [BROWSER, *QUIET, *root, f"--user-data-dir={folder / 'browser'}"]
+
+
+class Tab:
+    """A tab that is driven through the DevTools protocol, so pages keep their own policy."""
+
+    def __init__(self, process: subprocess.Popen) -> None:
+        self.process, self.sent, self.unread, self.session = process, 0, b"", {}
+        target = self.call("Target.createTarget", url="about:blank")
+        self.session = self.call("Target.attachToTarget", **target, flatten=True)
+
+    def call(self, method: str, **params: Any) -> Any:
+        self.sent += 1
+        request = {"id": self.sent, "method": method, "params": params, **self.session}
+        self.process.stdin.write(json.dumps(request).encode() + b"\0")
+        self.process.stdin.flush()
+        while True:
+            while b"\0" not in self.unread:
+                more = self.process.stdout.read1()
+                assert more, "the browser has ended"
+                self.unread += more
+            message, _, self.unread = self.unread.partition(b"\0")
+            if (answer := json.loads(message)).get("id") == self.sent:
+                assert "error" not in answer, answer
+                return answer["result"]
+
+    def open(self, address: str, width: int = 1400, height: int = 900) -> None:
+        size = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
+        self.call("Emulation.setDeviceMetricsOverride", **size)
+        self.value("window.stale = true")
+        self.call("Page.navigate", url=address)
+        self.wait("!window.stale && document.readyState === 'complete'")
+
+    def value(self, expression: str) -> Any:
+        found = self.call(
+            "Runtime.evaluate", expression=expression, returnByValue=True, awaitPromise=True
+        )
+        assert "exceptionDetails" not in found, found
+        return found["result"].get("value")
+
+    def wait(self, condition: str) -> None:
+        end = time.monotonic() + 120
+        while not self.value(f"Boolean({condition})"):
+            assert time.monotonic() < end, condition
+            time.sleep(0.02)
+
+    def texts(self, selector: str) -> list[str]:
+        return self.value(f"{_all(selector)}.map((e) => e.textContent)")
+
+    def click(self, selector: str, text: str = "") -> None:
+        """Click the first element with a text, and wait for the explorer's answer, if any."""
+        found = f"{_all(selector)}.find((e) => e.textContent.includes({json.dumps(text)}))"
+        self.value(f"{found}.click()")
+        self.wait("!document.querySelector('[aria-busy]')")
+
+
+def _all(selector: str) -> str:
+    return f"[...document.querySelectorAll({json.dumps(selector)})]"
+
+
+@contextmanager
+def browser_tab(folder: Path) -> Iterator[Tab]:
+    """Start a browser, which reads commands from descriptor 3 and answers on 4."""
+    shell = ["sh", "-c", 'exec "$@" 3<&0 4>&1 >/dev/null 2>&1', "sh"]
+    command = [*shell, *_command(folder), "--remote-debugging-pipe"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        try:
+            yield Tab(process)
+        finally:
+            process.terminate()

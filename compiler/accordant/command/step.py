@@ -7,11 +7,12 @@ import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 
-from accordant.command.console import color
+from accordant.command.console import Silent, color, progress
 from accordant.describe.executions import shown_steps, trace_diagram, trace_text
 from accordant.describe.states import Painter, added, changes
 from accordant.errors import UsageError
 from accordant.modelcheck.interactive import Offer
+from accordant.pipeline.calls import Call
 from accordant.pipeline.stepping import Stepper
 from accordant.report.text.plurals import plural
 
@@ -37,7 +38,8 @@ def run(options: argparse.Namespace) -> int:
     """Offer steps, and take those that are read from standard input, to its end."""
     if options.port and not options.web:
         raise UsageError("--port needs --web")
-    stepper = Stepper(options.file, options.size, options.counterexample)
+    with progress("searching", enabled=options.counterexample is not None) as bar:
+        stepper = Stepper(options.file, options.size, options.counterexample, _Searching(bar))
     if options.web:
         from accordant.command.step_web import serve
 
@@ -50,6 +52,14 @@ def run(options: argparse.Namespace) -> int:
             break
         session.obey(words)
     return 0
+
+
+class _Searching(Call):
+    def __init__(self, bar: Silent) -> None:
+        self._bar = bar
+
+    def advance(self, done: int, total: int | None, message: str) -> None:
+        self._bar(done, total, message)
 
 
 def _lines() -> Iterator[str]:

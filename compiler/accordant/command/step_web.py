@@ -9,7 +9,7 @@ import webbrowser
 from dataclasses import replace
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from queue import SimpleQueue
+from queue import Empty, SimpleQueue
 from threading import Thread
 from typing import Any, Literal
 
@@ -165,7 +165,7 @@ def serve(stepper: Stepper, port: int) -> int:
     except (OSError, OverflowError) as error:
         raise UsageError(f"--port: cannot listen on port {port}: {error}") from None
     with server:
-        Thread(target=server.serve_forever, daemon=True).start()
+        Thread(target=server.serve_forever, args=(0.1,), daemon=True).start()
         address = f"http://127.0.0.1:{server.server_port}{server.secret}"
         try:
             print(f"{stepper.model.name}: open {address} (Ctrl-C stops the server)", flush=True)
@@ -173,7 +173,10 @@ def serve(stepper: Stepper, port: int) -> int:
             if sys.stdout.isatty() and has_screen:
                 Thread(target=webbrowser.open, args=(address,), daemon=True).start()
             while True:
-                request, reply = server.work.get()
+                try:  # once the solver has run, Ctrl-C does not end a wait without a timeout
+                    request, reply = server.work.get(timeout=0.2)
+                except Empty:
+                    continue
                 if request is None:
                     reply.put(explorer.page().encode())
                 else:

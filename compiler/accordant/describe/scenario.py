@@ -101,7 +101,8 @@ def _ending(model: Model, trace: Trace, painter: Painter, known: set[str]) -> It
             text = f"{'' if change.after == 'true' else 'not '}{change.place}"
         if change.place.endswith(".phase") or change.place in clocks or _TOO_LONG.search(text):
             continue
-        if _speaks_of(model, painter, text, known):
+        is_ghost = " " in change.place.partition("[")[0]  # such as `invoked Write[c1]`
+        if not is_ghost and _speaks_of(model, painter, text, known):
             yield text
     for record in added(before, after):
         text = record.partition(" to every ")[0]

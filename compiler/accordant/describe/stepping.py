@@ -10,6 +10,7 @@ from msgspec import convert
 
 from accordant.describe import common
 from accordant.describe.executions import trace_data
+from accordant.describe.relevant import witness
 from accordant.describe.verify import lasso_of
 from accordant.document.common import Action, Execution
 from accordant.finite.evaluate import carrier, evaluate
@@ -18,8 +19,8 @@ from accordant.model.system import Eventuality, Model
 from accordant.modelcheck.interactive import Path
 from accordant.modelcheck.replay import violations
 from accordant.report.html import document as page
-from accordant.report.html.executions import execution, handlers_of, with_lasso
-from accordant.report.html.runs import claim_lines, unchecked_claims
+from accordant.report.html.executions import execution, handlers_of, lines_of, with_lasso
+from accordant.report.html.runs import unchecked_claims
 from accordant.verdict import Reachable, Trace
 
 
@@ -28,16 +29,22 @@ def drawn(path: Path, found: Reachable | None) -> page.Execution:
     model, trace = path.model, path.trace
     data = convert(trace_data(model, trace, found, fold=False), Execution)
     handlers = handlers_of([Action(one.name, common.place(one.span)) for one in model.actions])
-    shown = execution(data, handlers, title="The path", tone="plain")
+    broken = path.broken()
+    if found is not None and any(one.name == found.name for one in model.scenarios):
+        found = None
+    if found is None and broken:
+        first = next((p.name for p in model.properties if p.name in broken), min(broken))
+        found = Reachable(first, trace)
+    why = None if found is None else witness(model, found)
+    shown = execution(data, handlers, title="The path", tone="plain", witness=why)
     if found is not None and found.endless is not None:
         return with_lasso(shown, lasso_of(model, found, found.endless, fold=False))
-    broken = path.broken()
-    if name := next(
-        (p.name for p in model.properties if p.name in broken), min(broken, default="")
-    ):
-        lines = claim_lines(common.claims(model), name)
-        return replace(shown, ending=f"{name} is false here", ending_lines=lines)
-    return shown
+    if found is not None and any(one.name == found.name for one in model.linearizabilities):
+        return replace(shown, ending=f"{found.name} is violated: this history is not linearizable")
+    if found is None or why is None:
+        return shown
+    verdict = "is false here" if found.name in broken else "is unreachable from this state"
+    return replace(shown, ending=f"{found.name} {verdict}", ending_lines=lines_of(why.place))
 
 
 def claims_at(path: Path) -> Iterator[page.Claim]:

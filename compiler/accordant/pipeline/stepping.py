@@ -24,7 +24,7 @@ from accordant.pipeline.overwriting import schedule_path
 from accordant.pipeline.saved_executions import write_file
 from accordant.pipeline.sizes import instance_sizes
 from accordant.pipeline.spec_file import replace_text
-from accordant.verdict import Reachable
+from accordant.verdict import FactResult, PropertyResult, Reachable, Result, ScenarioResult
 
 _CHECKING = 10.0
 """The time limit, in seconds, for checking that a new scenario happens."""
@@ -33,13 +33,13 @@ _CHECKING = 10.0
 class Stepper:
     """A spec, and a path through one of its instances."""
 
-    def __init__(self, file: pathlib.Path, size: str, claim: str | None) -> None:
+    def __init__(self, file: pathlib.Path, size: str, claim: str | None, call: Call) -> None:
         """Start in an initial state, or after a counterexample to `claim` ("" for any claim)."""
         one = compile_file(file)
         self.source, self.one = one.source, demanding(one, [claim or ""])
         self.model = model = self.one.model
         sizes = instance_sizes(size, model)
-        self.found = None if claim is None else _counterexample(self.one, size, claim)
+        self.found = None if claim is None else _counterexample(self.one, size, claim, call)
         try:
             self.path = Path(model, self.found.trace if self.found else small_scope(model, sizes))
         except NoInstance as error:
@@ -59,6 +59,9 @@ class Stepper:
         self._check("scenario", name)
         broken, problem = self.path.broken(), ""
         violated = next((p.name for p in self.model.properties if p.name in broken), None)
+        if self.found and self.path.trace.steps == self.found.trace.steps:
+            checked = (one.name for one in self.model.linearizabilities)
+            violated = violated or next((n for n in checked if n == self.found.name), None)
         for mark in ("", "_"):
             text = scenario_text(self.model, self.path.trace, name, violated, mark)
             whole = f"{self.source.text.rstrip()}\n\n{text}"
@@ -111,7 +114,7 @@ class Stepper:
             raise UsageError("no step was taken")
 
 
-def _counterexample(one: Compiled, size: str, claim: str) -> Reachable:
+def _counterexample(one: Compiled, size: str, claim: str, call: Call) -> Reachable:
     """Return the first execution that `verify` finds against a claim, or for a scenario."""
     from accordant.pipeline.proof import prove
 
@@ -119,8 +122,23 @@ def _counterexample(one: Compiled, size: str, claim: str) -> Reachable:
         raise UsageError(f"--counterexample: {one.model.name} has no claim or scenario `{claim}`")
     sizes = tuple(sizes_of("--size", size).items())
     settings = VerifySettings(only=(claim,) if claim else (), infer=False, size=sizes)
-    report = prove(one, settings, None, Call())
-    for found in (*report.executions, *(r.verdict for r in report.scenarios if claim)):
-        if isinstance(found, Reachable):
-            return found
+
+    def stop_at_execution(result: Result) -> None:
+        if isinstance(result, FactResult) or (isinstance(result, ScenarioResult) and not claim):
+            return
+        found = result.execution if isinstance(result, PropertyResult) else result.verdict
+        if isinstance(found, Reachable) and claim in ("", found.name):
+            raise _Found(found)
+
+    try:
+        report = prove(one, settings, None, call, stop_at_execution)
+    except _Found as stopped:
+        return stopped.execution
     raise UsageError(f"--counterexample: none was found; the verdict is `{report.status}`")
+
+
+class _Found(Exception):
+    """Ends verification early."""
+
+    def __init__(self, execution: Reachable) -> None:
+        self.execution = execution

@@ -61,6 +61,7 @@ def execution(
     remarks: Sequence[str] = (),
     ending: str = "",
     ending_lines: Lines | None = None,
+    witness: common.Witness | None = None,
 ) -> Execution:
     """Return an execution."""
     steps: list[Step] = []
@@ -79,6 +80,7 @@ def execution(
         facts=_facts(data),
         ending=ending,
         ending_lines=ending_lines,
+        because=() if witness is None else because(witness),
         marks=tuple(
             (0, f"Byzantine: {', '.join(nodes)}")
             for name, nodes in data.elements.items()
@@ -87,29 +89,21 @@ def execution(
     )
 
 
+def because(witness: common.Witness) -> tuple[str, ...]:
+    """Return the values for which a claim is false, and those of the state that make it so."""
+    instance = ", ".join(f"{name} = {value}" for name, value in witness.instance.items())
+    return (*[f"for {instance}:"] * bool(instance), *witness.values)
+
+
 def broken_step(
-    data: Counterexample,
-    handlers: Handlers,
-    *,
-    title: str,
-    remarks: Sequence[str],
-    ending: str,
-    ending_lines: Lines | None,
+    data: Counterexample, handlers: Handlers, *, title: str, remarks: Sequence[str]
 ) -> Execution:
     """Return a counterexample: a state, and the one step after which something does not hold."""
     changed = data.changed or common.State({}, [])
     steps = [] if data.step is None else [common.Step(**asdict(data.step), changed=changed)]
     before, parameters = data.initial | data.before.variables, data.parameters or {}
     states = common.Execution(data.elements, parameters, data.constants, before, steps, changed, "")
-    found = execution(
-        states,
-        handlers,
-        title=title,
-        tone="bad",
-        remarks=remarks,
-        ending=ending,
-        ending_lines=ending_lines,
-    )
+    found = execution(states, handlers, title=title, tone="bad", remarks=remarks)
     return replace(found, past=tuple(data.before.records), given=tuple(data.before.variables))
 
 

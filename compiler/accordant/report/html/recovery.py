@@ -22,7 +22,8 @@ def recovery_plots(claims: Iterable[Liveness]) -> Iterator[Picture]:
             if values is not None:
                 svg = (
                     '<svg xmlns="http://www.w3.org/2000/svg" width="350" height="240" '
-                    f'font-family="sans-serif" font-size="12" fill="#444">{_plot(values, unit)}</svg>'
+                    f'font-family="sans-serif" font-size="12" fill="#444">'
+                    f"{_plot(values, unit)}</svg>"
                 )
                 yield Picture(f"{claim.name}: runs recovered since the network became stable", svg)
 

@@ -55,6 +55,7 @@ def _execution(title: str, trace: UpgradeExecution, data: Verification) -> Execu
         remarks=(f"Versions at first: {first}.", trace.searched),
         ending=f"{trace.violates} is false here",
         ending_lines=lines(trace.place),
+        witness=trace.witness,
     )
     steps = (
         replace(step, lines=lines(own.place), choices=(*step.choices, own.version))

@@ -238,7 +238,9 @@ class _Executions:
             for one in same:
                 for other in one.others:
                     title = f"Another counterexample to {one.name}"
-                    further = structs.replace(one, execution=other, searched=None, excluded_by=[])
+                    further = structs.replace(
+                        one, execution=other, searched=None, excluded_by=[], witness=None
+                    )
                     self._add([further], title, "bad", f"{one.name} is false here")
 
     def _add(
@@ -265,6 +267,7 @@ class _Executions:
                 ),
                 ending=ending,
                 ending_lines=lines_of(first.place),
+                witness=None if isinstance(first, Scenario) else first.witness,
             )
         )
 
@@ -291,18 +294,17 @@ class _Executions:
             ]
             if searched:
                 remarks.append(f"No execution that violates {name} was found.")
-            self.found.append(
-                broken_step(
-                    one.counterexample,
-                    self._handlers,
-                    title=title,
-                    remarks=remarks,
-                    ending=f"{name} is false here",
-                    ending_lines=next(
-                        (lines_of(p.place) for p in properties if p.name == name), None
-                    ),
-                )
-            )
+            shown = broken_step(one.counterexample, self._handlers, title=title, remarks=remarks)
+            place = next((p.place for p in properties if p.name == name), None)
+            shown = replace(shown, ending=f"{name} is false here", ending_lines=lines_of(place))
+            if (
+                failure
+                and failure.relevant
+                and failure.relevant.instance
+                and chosen == (name, one.action)
+            ):
+                shown = replace(shown, because=(f"for {', '.join(failure.relevant.instance)}",))
+            self.found.append(shown)
 
 
 # --- the spec ------------------------------------------------------------------------------------

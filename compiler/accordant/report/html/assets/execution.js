@@ -149,7 +149,7 @@ class ExecutionView {
     this.steps = this.shown();
     const { steps, marks, loop, ending } = this.execution;
     const widest = Math.max(2, ...lanes.map((node) => node.length)) * 8.5 + 6;
-    const room = Math.min((this.chart.clientWidth || 800) * 0.36, 400);
+    const room = Math.min((this.chart.clientWidth || 800) * Math.min(0.36, lanes.length * 0.09), 400);
     const lane = Math.max(16, Math.min(Math.max(64, widest), room / Math.max(1, lanes.length)));
     this.chart.style.setProperty("--lanes", `${Math.max(1, lanes.length) * lane}px`);
     const [rows, shown] = [make("ol", { class: "rows" }), new Set([-1, ...this.steps])];

@@ -1,0 +1,182 @@
+"""`step --web`: the explorer in a browser, what it saves, and whom it answers."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+from contextlib import contextmanager
+from http.client import HTTPConnection
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import pytest
+from accordant.command.step_web import Explorer, Request
+from accordant.pipeline.calls import Call
+from accordant.pipeline.stepping import Stepper
+
+from tests.command.running import ROOT, run
+from tests.report.browser import browser_tab, needs_browser
+from tests.report.causes import CRASH, LASSO, LOST
+
+
+@pytest.fixture(autouse=True)
+def in_temporary_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def spec(text):
+    Path("spec.accord").write_text(text)
+    return Path("spec.accord")
+
+
+@contextmanager
+def served(*arguments):
+    command = [sys.executable, "-m", "accordant", "step", "--web", *map(str, arguments)]
+    with subprocess.Popen(
+        command,
+        stdout=subprocess.PIPE,
+        text=True,
+        preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL),
+    ) as server:
+        try:
+            yield re.search(r"http://\S+", server.stdout.readline())[0]
+            server.send_signal(signal.SIGINT)
+            assert server.wait(120) == 0
+        finally:
+            server.kill()
+
+
+def assert_accepted(file, name, replayed):
+    """Check that `simulate --replay` and `verify` accept what was saved under a name."""
+    result = run("simulate", str(file), "--replay", f"{name}.json")
+    assert result.out.splitlines()[-1].startswith(replayed), result
+    result = run("verify", str(file), "--only", name, "--jobs", "1", "--json")
+    assert '"happens"' in result.out, result
+
+
+@pytest.mark.slow
+@needs_browser
+def test_a_counterexample_is_varied_and_saved_in_the_browser(tmp_path):
+    with served(spec(CRASH), "--counterexample") as address, browser_tab(tmp_path) as tab:
+        tab.open(address)
+        tab.wait("document.querySelector('.offer')")
+        assert tab.texts(".here .claim") == ["✗exclusiveviolated"]
+        tab.click(".save button", "scenario")
+        assert "expect violation of exclusive" in tab.texts(".answer")[0]
+        tab.click(".save button", "schedule")
+        assert tab.texts(".answer")[0].startswith("explored.json: written")
+
+        # Going back keeps the later steps, until another step is taken.
+        tab.click(".row", "Acquire")
+        assert tab.texts(".here .claim") == ["✓exclusivetrue here"]
+        assert len(tab.texts(".row")) == 8
+        assert "s1: crash" in tab.texts(".offer")
+        tab.value("document.querySelector('.choose input').focus()")
+        tab.call("Input.insertText", text="granted ON")
+        assert len(tab.texts(".offer")) == 1
+        tab.click(".offer")
+        assert re.fullmatch(r"c\d Granted from s1", tab.texts(".row .event")[-1])
+        assert not tab.texts(".row.crash") + tab.texts(".ending")
+
+        tab.value("document.querySelector('.save input').value = '../<b>'")
+        tab.click(".save button", "schedule")
+        assert tab.texts(".answer") == ["a schedule needs a name, such as `two_leaders`"]
+        tab.click(".save button", "Reset")
+        assert tab.texts(".ending p")[0] == "exclusive is false here"
+    assert_accepted("spec.accord", "explored", "violation: property `exclusive`")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "wanted"),
+    [
+        ("timed_lease", ["request", "ms pass", " from "]),
+        ("table_commit", ["request", "runs", "await"]),
+        ("linearizable_register", ["request Write"]),
+    ],
+)
+def test_paths_with_clocks_services_and_objects_are_saved(name, wanted):
+    file = Path(shutil.copy(ROOT / "specs" / f"{name}.accord", "spec.accord"))
+    explorer = Explorer(Stepper(file, "", None, Call()))
+    here = explorer.answer(Request("open"))
+    for words in wanted:
+        offer = next(n for n, text in enumerate(here.offers) if words in text)
+        here = explorer.answer(Request("take", here.revision, here.at, offer))
+        assert len(here.execution.steps) == here.at
+    for kind in ("schedule", "scenario"):
+        saved = explorer.answer(Request(kind, here.revision, here.at, name="mine"))
+        assert ": written" in saved.message
+    assert_accepted(file, "mine", "no violation")
+
+
+def test_a_path_has_its_starts_and_liveness_claims_wait_for_their_goal():
+    explorer = Explorer(Stepper(spec(LOST), "", None, Call()))
+    here = explorer.answer(Request("open"))
+    assert [step.event for step in here.execution.steps] == ["start"]
+    assert [claim.verdict for claim in here.claims] == ["waiting for the goal"]
+    assert explorer.answer(Request("look", 0, 0)).offers == ("c1: on start",)
+    assert explorer.answer(Request("take", 0, 1, 99)).message == "there is no such step"
+    here = explorer.answer(Request("take", 0, 1, 0))
+    assert [claim.verdict for claim in here.claims] == ["nothing is due"]
+    stale = explorer.answer(Request("take", 0, 1, 0))
+    assert (stale.at, stale.message) == (2, "The path was changed in another window.")
+
+
+def test_a_lasso_keeps_its_loop_until_it_is_changed():
+    explorer = Explorer(Stepper(spec(LASSO), "", "finishes", Call()))
+    assert explorer.answer(Request("open")).execution.loop is not None
+    assert explorer.answer(Request("take", 0, 1, 0)).execution.loop is None
+    assert explorer.answer(Request("reset")).execution.loop is not None
+
+
+def test_bad_options_are_usage_errors():
+    file = str(spec(LOST.partition("eventually")[0] + "safety trivial: true\n"))
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        for options, message in {
+            ("--web", "--port", str(taken.getsockname()[1])): "cannot listen",
+            ("--web", "--port", "70000"): "cannot listen",
+            ("--port", "1"): "--port needs --web",
+            ("--counterexample", "nothing"): "has no claim or scenario `nothing`",
+            ("--counterexample", "trivial"): "none was found",
+        }.items():
+            result = run("step", file, *options)
+            assert (result.code, message in result.err) == (2, True), result
+
+
+@pytest.mark.ci
+def test_only_the_page_itself_is_answered():
+    with served(spec(LOST)) as address:
+        url = urlsplit(address)
+        assert url.hostname == "127.0.0.1"
+
+        def status(body, headers, path=url.path):
+            connection = HTTPConnection(url.netloc)
+            try:
+                connection.request("GET" if body is None else "POST", path, body, headers)
+                return connection.getresponse().status
+            finally:
+                connection.close()
+
+        save = json.dumps({"do": "scenario", "at": 1, "name": "saved"})
+        for body in (None, save):
+            for headers in (
+                {"Host": f"other.example:{url.port}"},
+                {"Host": "other.example", "Origin": "http://other.example"},
+                {"Origin": "http://other.example"},
+                {"Origin": "http://127.0.0.1"},
+                {"Origin": "null"},
+                {"Sec-Fetch-Site": "cross-site"},
+            ):
+                assert status(body, headers) == 403, headers
+            assert status(body, {}, "/") == 403
+        for body in ("", "{", '{"do": "fly"}', '{"do": "look", "at": "1"}'):
+            assert status(body, {}) == 400, body
+        assert Path("spec.accord").read_text() == LOST
+        assert status(None, {}) == 200
+        assert status(save, {"Origin": f"http://{url.netloc}"}) == 200
+        assert "scenario saved:" in Path("spec.accord").read_text()
