@@ -212,7 +212,8 @@ class _Executions:
                 self._add([marks], f"A mark of {name} is misplaced or missing", "open", ending)
         for _, goal in _in_instances(data):
             if goal.execution is not None:
-                title = ending = f"{goal.name} is unreachable from this state"
+                title = f"{goal.name} is unreachable from this state"
+                ending = f"{goal.title} is unreachable from this state"
                 if goal.endless is not None:
                     title = f"{goal.name} is violated by a fair execution"
                 self._add([goal], title, "bad", ending)

@@ -218,7 +218,7 @@ class ExecutionView {
         step
           ? make("span", { class: "event" }, make("span", { class: `node role-${(this.roles.get(step.node) ?? 0) % 6}` }, step.node), " ", ...this.said(step))
           : make("span", { class: "event quiet" }, "before the first step"),
-        make("span", { class: "effects" }, listed.join(", ")),
+        make("span", { class: "effects" }, ...listed.map((text, n) => make("span", {}, n + 1 < listed.length ? `${text}, ` : text))),
         ...lost.map(({ message, receiver }) => make("span", { class: "loss" }, `${message} to ${receiver} is lost`)),
       ),
     );
@@ -402,12 +402,13 @@ class ExecutionView {
  * Return what a step chooses, changes and outputs. For a crash, that is what it erases.
  * @param {Step} step
  */
-function effectsOf({ node, kind, choices, changes, records }) {
+function effectsOf({ node, kind, event, choices, changes, records }) {
   const own = `${node}.`;
+  const erases = kind === "crash" || (kind === "other" && event === "restart"); // generated code has both steps
   const changed = changes
     .filter(({ place, implied }) => !implied && place !== `${own}phase`) // the diagram shows it
     .map(({ place, before, after }) => [place.startsWith(own) ? place.slice(own.length) : place, before, after])
-    .map(([name, before, after]) => (kind === "crash" ? `erases ${name}: ${before} → ${after}` : `${name} = ${after}`));
+    .map(([name, before, after]) => (erases ? `erases ${name}: ${before} → ${after}` : `${name} = ${after}`));
   const outputs = records.filter((record) => record.startsWith("output ")).map((record) => record.replace(` at ${node}`, ""));
   return [...choices, ...outputs, ...changed];
 }

@@ -71,7 +71,7 @@ function partView(part, index) {
   const graph = part.graph.length > 0 && new GraphView(part.graph, part.next?.claim ?? "", play).element;
   if (part.next) fill(section, [nextStep(part.next), graph, ...remarks]);
   const pictures = part.pictures.map(({ title, svg }) => {
-    const image = make("img", { alt: title });
+    const image = make("img", { alt: title, onload: () => (image.style.minWidth = `${0.75 * image.naturalWidth}px`) });
     image.src = `data:image/svg+xml,${encodeURIComponent(svg)}`;
     return make("figure", {}, make("figcaption", {}, title), image);
   });

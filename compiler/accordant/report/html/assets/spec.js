@@ -59,6 +59,17 @@ function tinted(line, documentation) {
 }
 
 /**
+ * Return a line of code. If it wraps, it continues to the right of its indentation.
+ * @param {number} number
+ * @param {string} text
+ * @param {Child[]} children
+ */
+function codeLine(number, text, children) {
+  const hang = Math.min(16, text.length - text.trimStart().length + 2);
+  return make("div", { class: "line", "data-line": number, style: `--hang: ${hang}ch` }, ...children);
+}
+
+/**
  * A spec's text, from which pieces are shown.
  */
 class Source {
@@ -77,7 +88,7 @@ class Source {
   line(number, tint) {
     const text = this.lines[number - 1] ?? "";
     const children = tint ? tinted(text, this.documentation[number - 1]) : [text];
-    return make("div", { class: "line", "data-line": number }, ...children);
+    return codeLine(number, text, children);
   }
 
   /**
@@ -91,7 +102,7 @@ class Source {
     for (let number = first; number <= last; number++) {
       const text = (this.lines[number - 1] ?? "").slice(indent);
       const children = tinted(text, this.documentation[number - 1]);
-      block.append(make("div", { class: "line", "data-line": number }, ...children));
+      block.append(codeLine(number, text, children));
     }
     return block;
   }
