@@ -294,7 +294,7 @@ def test_the_report_has_percentiles_and_the_faulty_runs_are_unchanged():
     assert time["percentiles"] == sorted(time["percentiles"])
     assert time["max"] > 0
     assert f"recovery in simulated ms: p50 {time['p50']}, p90 {time['p90']}" in result.text
-    (plot,) = recovery_plots(result._document.liveness)
+    _, plot = recovery_plots(result._document.liveness)
     assert "messages delivered" in "".join(ElementTree.fromstring(plot.svg).itertext())
     assert "runs recovered" in result.html()
     assert 'name="answered"' in result.junit()
