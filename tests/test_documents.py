@@ -31,7 +31,8 @@ CLAIMS = {
         "docs/coming-from.md": "console",
         "docs/generated-code.md": "console",
         "docs/operating.md#moving-a-node-to-a-new-disk": "sh=2",
-        "docs/services.md": "console",
+        "docs/running-services.md": "python=1 sh=1 toml=1",
+        "docs/services.md": "console python=1 sh=2",
         "docs/tutorial.md": "console python=2 sh=3",
         "docs/upgrades.md": "console",
     },
@@ -63,7 +64,9 @@ CLAIMS = {
     "tests/kv/test_moving.py": {"docs/kv.md": "python=1"},
     "tests/testing/test_javascript.py": {"docs/existing-code.md#model-based-testing": "sh=1"},
     "tests/testing/test_objects.py": {"docs/existing-code.md#model-based-testing": "python=1"},
+    "tests/services/test_raft.py": {"docs/raft-services.md": "python=1 sh=2"},
     "tests/replicated/test_documentation.py": {"docs/embedding.md#replicated-classes": "python=4"},
+    "tests/services/test_check_adapter.py": {"docs/adapters.md": "python=2"},
 }
 """For each test file: the pages or sections that it reads, and the kinds of block that it tests.
 

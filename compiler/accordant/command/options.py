@@ -227,6 +227,21 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         kinds=[settings.HistorySettings],
         html=True,
     ).add_argument("file", type=Path, metavar="HISTORY")
+    adapter = add(
+        "check-adapter",
+        help="test an adapter of a service for linearizability",
+        description=(
+            "Call a service from several connections at once, and check that the history is "
+            "linearizable to its declaration. This WRITES to the service: use a test instance that "
+            "nobody else uses. Exit code 0: no violation; 1: a violation; 2: invalid input; "
+            "3: unknown, or the check could not have failed."
+        ),
+        kinds=[settings.AdapterSettings],
+        html=False,
+    )
+    adapter.add_argument("file", type=library.spec, metavar="SPEC", help="a spec or its module")
+    adapter.add_argument("service", metavar="SERVICE")
+    adapter.add_argument("place", metavar="URL", help="python:MODULE:FACTORY, or another URL")
 
 
 def _show_options(commands: argparse._SubParsersAction[Parser]) -> None:
@@ -399,11 +414,16 @@ def _explain_options(commands: argparse._SubParsersAction[Parser]) -> None:
     )
     parser.add_argument("codes", nargs="*", metavar="CODE")
     parser.set_defaults(run=lazily("explain"))
-    commands.add_parser(
+    parser = commands.add_parser(
         "guide",
-        help="print a short guide to the language",
-        description="Print a guide to the language in Markdown, short enough for a prompt.",
-    ).set_defaults(run=lazily("guide"))
+        help="print a short guide to the language, or one topic",
+        description=(
+            "Print a guide to the language in Markdown, short enough for a prompt. With a topic "
+            "that it lists, such as clocks, print that part of the language reference."
+        ),
+    )
+    parser.add_argument("topic", nargs="*", metavar="TOPIC")
+    parser.set_defaults(run=lazily("guide"))
 
 
 def _format_options(commands: argparse._SubParsersAction[Parser]) -> None:

@@ -29,7 +29,7 @@ from accordant_runtime.cluster.launch import (
     line,
     order_decoder,
 )
-from accordant_runtime.cluster.message_faults import MessageFaultHost
+from accordant_runtime.cluster.message_faults import CallFaults, MessageFaultHost
 from accordant_runtime.cluster.variables import brief, variables
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.contract import Message, Module, NodeId
@@ -110,6 +110,7 @@ class Controlled:
         self.pause_on_stop = not forgets(self._inner)
         self.answers: dict[str, object] = {}
         self.awaited: Collection[str] = getattr(self._inner, "awaited", ())
+        self.operations = getattr(self._inner, "operations", {})
         self.peers_changed = getattr(self._inner, "peers_changed", lambda: None)
         self.line: Line
 
@@ -266,6 +267,8 @@ class Child:
                 self._clock.shift += argument
             case "message faults":
                 self.host.set_message_faults(*argument)
+            case "call faults":
+                self.host.faulty_calls.faults = CallFaults(*argument)
             case "disk":
                 self._disk.fail(argument)
             case "room":
