@@ -37,6 +37,7 @@ from collections.abc import Hashable, Iterable, Mapping
 from collections.abc import Sequence as _Sequence
 from dataclasses import dataclass
 from typing import ClassVar, Final, Never, TypeAlias, cast
+from typing import Protocol as _Protocol
 from typing import TypeVar as _TypeVar
 
 PROTOCOL: Final = "BankTransfer"
@@ -1182,6 +1183,34 @@ class Teller:
     def on_recover(self) -> Effects | None:
         """After a crash."""
         return [Arm(EveryTimer(), 50, 100)]
+
+
+# --- what an adapter of a service implements ---
+
+
+class EastAdapter(_Protocol):
+    """Your own implementation of East. A method that raises has an unknown outcome."""
+
+    async def deposit(self, id: Id, account: Account, amount: int, /) -> None:
+        """The operation deposit."""
+
+    async def debit(
+        self, id: Id, payer: Account, payee: Account, amount: int, /
+    ) -> tuple[Account, int]:
+        """The operation debit."""
+
+    async def settle(self, id: Id, /) -> None:
+        """The operation settle."""
+
+    async def unsettled(self) -> tuple[Id, Account, int] | None:
+        """The operation unsettled."""
+
+
+class WestAdapter(_Protocol):
+    """Your own implementation of West. A method that raises has an unknown outcome."""
+
+    async def credit(self, id: Id, payee: Account, amount: int, /) -> None:
+        """The operation credit."""
 
 
 # --- calls to services: what a driver passes between the nodes; see `CALLS` ---

@@ -28,6 +28,7 @@ import enum
 from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, Never, TypeAlias, cast
+from typing import Protocol as _Protocol
 
 PROTOCOL: Final = "TableCommit"
 # Relative to the directory of this file.
@@ -674,6 +675,25 @@ class Writer:
         self.publish_seen = VERSION_ZERO
         self.publish_awaits = WriterPublishAwaits.NONE
         return []
+
+
+# --- what an adapter of a service implements ---
+
+
+class TableAdapter(_Protocol):
+    """Your own implementation of Table. A method that raises has an unknown outcome."""
+
+    async def current(self) -> Version:
+        """The operation current."""
+
+    async def put(self, file: File, /) -> None:
+        """The operation put."""
+
+    async def swap(self, expected: Version, file: File, /) -> bool:
+        """The operation swap."""
+
+    async def delete(self, file: File, /) -> None:
+        """The operation delete."""
 
 
 # --- calls to services: what a driver passes between the nodes; see `CALLS` ---
