@@ -111,6 +111,20 @@ def test_a_node_refuses_another_instance_of_its_service(tmp_path):
     assert not (tmp_path / "typo.db").exists()
 
 
+def test_a_forgotten_adapter_is_not_replaced_by_sqlite(tmp_path):
+    async def open_(name, **services):
+        async with start(built(COUNTER), name, data=tmp_path / name, services=services):
+            pass
+
+    asyncio.run(open_("w1", Store=Store()))
+    with pytest.raises(ServiceError, match="has used an adapter"):
+        asyncio.run(open_("w1"))
+    assert not list(tmp_path.glob("*.db"))
+    asyncio.run(open_("w2"))
+    with pytest.raises(ServiceError, match="has used the state"):
+        asyncio.run(open_("w2", Store=Store()))
+
+
 def test_a_call_leaves_after_its_writes_are_durable(tmp_path):
     module, seen = built(COUNTER), []
 
@@ -280,7 +294,8 @@ def test_a_wrong_cluster_file_stops_the_start(tmp_path, more, message):
 def test_a_role_that_depends_on_other_nodes_needs_a_cluster(tmp_path, old, new, reason):
     text = (
         COUNTER
-        + "message Ping\nrole Other single:\n    on start: send Ping to self\n    on Ping from o: Other: pass\n"
+        + "message Ping\nrole Other single:\n    on start: send Ping to self\n"
+        + "    on Ping from o: Other: pass\n"
     )
     assert "Writer" not in needing_cluster(built(text))
     with pytest.raises(ConfigError, match=f"a Writer needs a cluster file: .*{reason}"):

@@ -24,7 +24,7 @@ from accordant_runtime.contract import Message
 from accordant_runtime.module_copies import adopted
 from accordant_runtime.payload_boundary import converted
 from accordant_runtime.payloads import pack, unpack
-from accordant_runtime.services.connection import Caller, ServiceError, Unknown
+from accordant_runtime.services.connection import ADAPTED, Caller, ServiceError, Unknown
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.types import NodeShape, Shape, within
 from accordant_runtime.user_modules import import_user_module
@@ -83,7 +83,7 @@ async def _made(service: str, place: Any, node: str, stack: AsyncExitStack) -> o
 class Adapter:
     """The connection to an adapter. Raises `ServiceError` unless that has all operations."""
 
-    instance: str | None = None
+    instance: str | None = ADAPTED
 
     def __init__(self, declaration: Declaration, adapter: object, caller: Caller) -> None:
         self.resources = AsyncExitStack()

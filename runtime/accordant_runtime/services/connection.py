@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, NamedTuple, Protocol
+from typing import Any, Final, NamedTuple, Protocol
 
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.calls import Values
 from accordant_runtime.contract import Message, NodeId, Role
 from accordant_runtime.storage.directory import StorageError
+
+ADAPTED: Final = "adapter"
+"""The instance of every adapter, which has no name of its own."""
 
 
 class Unknown(AccordantError):
@@ -51,8 +54,7 @@ class State(NamedTuple):
 class Connection(Protocol):
     """An open service. Arguments, results and outputs are packed (payloads.py).
 
-    `instance` is the random name that the stored state got when it was created; None if the place
-    has no such name.
+    `instance` is the random name that the stored state got when it was created, or `ADAPTED`.
     """
 
     instance: str | None

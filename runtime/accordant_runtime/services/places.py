@@ -5,7 +5,7 @@ from __future__ import annotations
 from importlib import import_module
 from typing import Final
 
-from accordant_runtime.services.connection import Caller, Connection, ServiceError
+from accordant_runtime.services.connection import ADAPTED, Caller, Connection, ServiceError
 from accordant_runtime.services.declaration import Declaration
 
 _ADAPTER: Final = "accordant_runtime.services.adapter"
@@ -32,6 +32,12 @@ async def connect(declaration: Declaration, place: object, caller: Caller) -> Co
     name = _MODULES.get(place.partition(":")[0]) if isinstance(place, str) else _ADAPTER
     if name is None:  # it is not shown, since it may have a password
         raise ServiceError(f"{declaration.name}: its URL should be one of {_FORMS}")
+    if caller.instance is not None and (caller.instance == ADAPTED) != (name == _ADAPTER):
+        before = "an adapter" if caller.instance == ADAPTED else f"the state {caller.instance}"
+        raise ServiceError(
+            f"{declaration.name}: this node has used {before}; give it the same again, or a new "
+            "data directory if the service is to be another one"
+        )
     try:
         module = import_module(name)
     except ModuleNotFoundError as error:
