@@ -302,6 +302,14 @@ def test_a_role_that_depends_on_other_nodes_needs_a_cluster(tmp_path, old, new, 
         start(built(text.replace(old, new)), "w1", role="Writer", data=tmp_path)
 
 
+def test_so_does_a_role_whose_names_reach_such_a_node():
+    last = "    last: option Writer\n    operation get(): option Writer = last\nrole Writer:"
+    text = COUNTER.replace("role Writer:", last) + "role Other:\n    every 5: await Store.get()\n"
+    assert not needing_cluster(built(text))
+    reasons = needing_cluster(built(text.replace("role Other", "role Other single")))
+    assert "tells its name to the role Other" in reasons["Writer"]
+
+
 def test_constants_without_a_cluster(tmp_path):
     text = COUNTER.replace("opaque Key", "opaque Key\nconst step: int")
     module = built(

@@ -55,6 +55,7 @@ def needing_cluster(protocol: checked.Protocol, names: Names) -> dict[str, str]:
 
     A node of another role is open and has no messages. Neither its code nor that of a service that
     it calls reads which nodes there are, and no setting that it checks or shares depends on that.
+    Nor can an answer tell its name to a node that needs a cluster, and would not know it.
     """
     found = fixed_roles(protocol, names)
     shared = [c.span for c in protocol.constants if any(_roles(c.type))]
@@ -79,6 +80,12 @@ def needing_cluster(protocol: checked.Protocol, names: Names) -> dict[str, str]:
         called = (call.service for call in protocol.calls if call.role == name)
         for span in (*naming[name], *(s for one in called for s in naming[one]), *shared):
             found.setdefault(name, f"{_line(protocol, span)} depends on which nodes there are")
+    results = {output.name: output.fields for output in protocol.outputs}
+    for call in protocol.calls * len(protocol.roles):  # a round for each role reaches a fixed point
+        for result in results[call.returns] if call.role in found else ():
+            for named in _roles(result.type):
+                why = f"tells its name to the role {call.role}, which knows only its cluster"
+                found.setdefault(named.name, f"{_line(protocol, call.span)} {why}")
     services = {role.type.name for role in protocol.roles if role.service}
     return {name: why for name, why in sorted(found.items()) if name not in services}
 
