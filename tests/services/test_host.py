@@ -310,6 +310,42 @@ def test_so_does_a_role_whose_names_reach_such_a_node():
     assert "tells its name to the role Other" in reasons["Writer"]
 
 
+@pytest.mark.parametrize(
+    ("more", "reason"),
+    [
+        (
+            "role Other single:\n    async on request Try(key): await Store.add(key)",
+            "Other: a, and here b",
+        ),
+        (
+            "ordered Ballot owned by Other\nrole Other:\n    last: Ballot\n"
+            "    async on request Try(key):\n        if last.owner = self: await Store.add(key)",
+            "`zero` for Other: a",
+        ),
+    ],
+    ids=["single", "zero"],
+)
+def test_a_service_refuses_a_second_cluster(tmp_path, more, reason):
+    module = built(f"{COUNTER}{more}\n")
+
+    async def open_(name):
+        roles = {name: "Other", "w0": "Writer"}.items()
+        nodes = "".join(f'[nodes.{n}]\nrole = "{r}"\naddress = "127.0.0.1:0"\n' for n, r in roles)
+        (file := tmp_path / f"{name}.toml").write_text(f'protocol = "Tally"\n{nodes}')
+        async with start(module, name, file, tmp_path / name):
+            pass
+
+    async def main():
+        async with start(module, "w1", role="Writer", data=tmp_path / "w1") as alone:
+            await open_("a")
+            with pytest.raises(ServiceError, match=reason):
+                await open_("b")
+            await open_("a")
+            assert (await alone.call(module.Add("k"), module.Added)).total == 1
+
+    asyncio.run(main())
+
+
 def test_constants_without_a_cluster(tmp_path):
     text = COUNTER.replace("opaque Key", "opaque Key\nconst step: int")
     module = built(

@@ -45,6 +45,7 @@ from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.config import Address, ClusterConfig
+from accordant_runtime.host.identity import founding
 from accordant_runtime.host.requests import Requests
 from accordant_runtime.integers import show
 from accordant_runtime.load import LoadError, ModuleLike, load, locate
@@ -221,9 +222,10 @@ class Cluster(Membership):
         await self.connected()
 
     async def _open_services(self, config: ClusterConfig) -> None:
+        module, agreed = self.module, founding(self.module, config, {})
         for name, url in absolute(config.services, self.layout.directory).items():
             path = self.layout.directory / "traces" / f"{name}.state"
-            service = Declaration(self.module, name, config.cluster(self.module)), url, path
+            service = Declaration(module, name, config.cluster(module), agreed), url, path
             try:
                 empty = await before_start(*service, traced=self._trace)
             except ServiceError as error:

@@ -311,7 +311,9 @@ class Host:
         if begins == "go on" and PAUSED in notes:
             resume(self.code, notes[PAUSED])
         incarnation = store.incarnation + 1
-        instances = await self.service_calls.connect(self._cluster_config, self._data, notes)
+        instances = await self.service_calls.connect(
+            self._cluster_config, self._data, notes, owners
+        )
         clock = await self._open_clock(notes)
         if options.trace is not None:
             read = None if clock is None else clock.read

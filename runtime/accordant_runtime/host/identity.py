@@ -12,6 +12,7 @@ from accordant_runtime.contract import Module, NodeId, clock_drift, links, time_
 from accordant_runtime.host.config import ClusterConfig
 from accordant_runtime.host.zero import choose, remembered
 from accordant_runtime.membership import parameters
+from accordant_runtime.roster import fixed_roles
 from accordant_runtime.shared import encode_shared
 from accordant_runtime.storage.store import Identity
 from accordant_runtime.types import spec_name
@@ -93,3 +94,16 @@ def shared(
         }
         found[f"constants of {node.id}"] = json.dumps(constants, sort_keys=True)
     return found
+
+
+def founding(module: Module, config: ClusterConfig, zero: Mapping[str, NodeId]) -> dict[str, str]:
+    """Return what all callers of a service must agree on, besides their settings.
+
+    Nodes with other cluster files refuse each other as peers, but could still meet in a service.
+    """
+    roles = () if config.alone else fixed_roles(module).keys() & node_roles(module)
+    nodes = sorted(config.founders.items())
+    return {
+        f"nodes of the role {role}": " ".join(id for id, node in nodes if node.role == role)
+        for role in sorted(roles)
+    } | {f"owner of `zero` for {role}": node for role, node in zero.items()}

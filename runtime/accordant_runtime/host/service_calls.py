@@ -22,6 +22,7 @@ from accordant_runtime.calls import Call, Calls, needing_cluster, services
 from accordant_runtime.contract import Message, Module
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.config import ClusterConfig, ConfigError
+from accordant_runtime.host.identity import founding
 from accordant_runtime.host.tls import is_loopback
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import Caller, Connection, Unknown
@@ -77,7 +78,7 @@ class ServiceCalls:
         self._logged: dict[str, float] = {}
 
     async def connect(
-        self, config: ClusterConfig, data: Path, notes: Mapping[Any, Any]
+        self, config: ClusterConfig, data: Path, notes: Mapping[Any, Any], zero: Mapping[str, str]
     ) -> dict[str, str]:
         """Open the services; return the notes to store. Raises `ConfigError` and `ServiceError`."""
         host, found = self._host, {}
@@ -86,7 +87,9 @@ class ServiceCalls:
         for name in sorted(called):
             place, directory = locate(host.module, name, config, host.options.services, data)
             own = replace(caller, directory=directory, instance=notes.get(INSTANCE + name))
-            declaration = Declaration(host.module, name, host.cluster)
+            declaration = Declaration(
+                host.module, name, host.cluster, founding(host.module, config, zero)
+            )
             self._connections[name] = connection = await places.connect(declaration, place, own)
             if connection.instance not in (None, own.instance):
                 found[INSTANCE + name] = str(connection.instance)

@@ -131,7 +131,8 @@ class Server(Service[Machine]):
                 f"{self.node.id} serves {self._name} of another spec or version; start each server "
                 f"with {advice}"
             )
-        others = {*voters(self.node), *learners(self.node)} - {self.node.id} if before else ()
+        upgrades = before is not None and before.identity.versions[-1] != spec
+        others = {*voters(self.node), *learners(self.node)} - {self.node.id} if upgrades else ()
         if lacking := sorted(id for id in others if spec not in self._versions.get(id, ())):
             raise Unavailable(f"the upgrade waits for {', '.join(lacking)} to run with {advice}")
 

@@ -178,7 +178,7 @@ class DatabaseConnection:
         identity, is_new = admit(self._declaration, stored, self.instance)
         names = [self._own, self._outputs, *(table.name for table in self._stored.values())]
         if is_new:
-            had = loads(stored)["variables"] if stored else ()
+            had = (*loads(stored)["variables"], *loads(stored)["removed"]) if stored else ()
             added = [table.name for name, table in self._stored.items() if name not in had]
             create = self._database.sql["create"].format
             run([sql("exclusive")] if exists else [])
@@ -263,7 +263,9 @@ class DatabaseConnection:
                     kept = changes[self._outputs]
                     row = dumps(self._plain.name(output)), dumps(self._plain.encode_fields(output))
                     kept[f"{clock:019} {len(kept):09} {uuid4().hex}"] = row
-                if self._keeps_outputs and (record := declaration.record(name, arguments, now, ran)):
+                if self._keeps_outputs and (
+                    record := declaration.record(name, arguments, now, ran)
+                ):
                     count += 1
                     changes[self._outputs][f"~{count:019}"] = "null", dumps(record)
                     changes[self._own]["records"] = "null", str(count)

@@ -58,11 +58,15 @@ class Declaration:
     """The service `name` of a module, whose `Cluster` is `cluster`.
 
     `variables` has the shapes by the spec's names. All values are packed (payloads.py). `brief`
-    encodes them as traces do.
+    encodes them as traces do. `founding` is what a cluster file says about the nodes, as far as the
+    proof needs all callers to agree on it.
     """
 
-    def __init__(self, module: Module, name: str, cluster: Any) -> None:
+    def __init__(
+        self, module: Module, name: str, cluster: Any, founding: Mapping[str, str] | None = None
+    ) -> None:
         self.module, self.name, self.cluster = module, name, cluster
+        self.founding = dict(founding or {})
         self.is_bucket = name in buckets(module)
         self.codec, self.brief = Codec(module), Codec(module, fingerprint)
         self._calls, self._questions = Calls(module), Questions(module)

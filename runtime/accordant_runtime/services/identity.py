@@ -24,7 +24,7 @@ class Identity(msgspec.Struct, frozen=True):
 
     `versions` are the hashes of all versions that it has had, the newest last. `admitted` has the
     `Declaration.settings` of those that may use it now. `variables` are those of the newest one,
-    and `removed` those that only earlier ones had.
+    and `removed` those that only earlier ones had. `founding` has that of all its callers.
     """
 
     format: int
@@ -35,6 +35,7 @@ class Identity(msgspec.Struct, frozen=True):
     admitted: dict[str, str]
     variables: tuple[str, ...]
     removed: tuple[str, ...] = ()
+    founding: dict[str, str] = {}
 
     @property
     def text(self) -> str:
@@ -76,10 +77,17 @@ def admit(
         )
     if old is None:
         first = module.PROTOCOL, name, uuid4().hex, (own,), {own: settings}, variables
-        return Identity(FORMAT, *first), True
+        return Identity(FORMAT, *first, founding=declaration.founding), True
+    founding = declaration.founding | old.founding
+    for what, given in declaration.founding.items():
+        if founding[what] != given:
+            raise ServiceError(
+                f"{name}: its state belongs to another cluster ({what}: {founding[what]}, and here "
+                f"{given}); use that cluster's file, or another URL"
+            )
     if own in old.admitted:
         _compare(name, old.admitted[own], settings)
-        return old, False
+        return msgspec.structs.replace(old, founding=founding), founding != old.founding
     last = old.versions[-1]
     upgrade = upgrade_from(module, last)
     head = f"{name}: its state belongs to version {last[:12]} of the spec, and this is {own[:12]}"
@@ -104,6 +112,7 @@ def admit(
         admitted={own: settings}
         | ({last: old.admitted[last]} if upgrade.proved == "rolling" else {}),
         variables=variables,
+        founding=founding,
         removed=(*old.removed, *(one for one in old.variables if one not in variables)),
     ), True
 
