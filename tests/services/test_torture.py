@@ -593,6 +593,8 @@ def test_a_service_is_no_node(tmp_path):
         for refused in (cluster.back_up(tmp_path / "backup"), cluster.restore(tmp_path / "backup")):
             with pytest.raises(ClusterFailure, match=r"would not cover the services \(Table\)"):
                 await refused
+        with pytest.raises(ClusterFailure, match="wall clocks cannot be set"):
+            await cluster.set_clock("w1", 60)
         with pytest.raises(ClusterFailure, match="upgraded while it is down"):
             await cluster.upgrade(TABLE)
         await publish(cluster)

@@ -481,6 +481,11 @@ class Cluster(Membership):
 
     async def set_clock(self, node: NodeId, shift: float) -> None:
         """Set a node's wall clock ahead, or back, by `shift` seconds, also for later lives."""
+        if self.config.services:
+            raise ClusterFailure(
+                "wall clocks cannot be set in a cluster with services: they are SQLite's `now`, "
+                "and `check-trace` orders the calls by them"
+            )
         process = self.process(node)
         process.shift_clock(shift)
         if process.state == "up":
