@@ -20,6 +20,7 @@ from accordant_runtime import (
 from accordant_runtime.calls import needing_cluster
 from accordant_runtime.host.config import dump_config
 from accordant_runtime.load import load
+from accordant_runtime.node_command.main import main as node_main
 
 from tests.command.running import run
 from tests.compiling import ROOT, compile_text
@@ -376,3 +377,21 @@ def test_a_trace_has_the_calls(tmp_path):
 
     asyncio.run(main())
     assert '"result":4' in trace.read_text()
+
+
+@pytest.mark.parametrize("url", ["postgresql://me:secret@/db", "postgresql:///db?password=secret"])
+def test_a_misplaced_url_is_shown_without_its_password(tmp_path, capsys, url):
+    node = str(COMMIT), "--id", "w1", "--data", str(tmp_path)
+    for arguments in (
+        ("node", *node, "--servce", f"Table={url}"),
+        ("node", *node, "--cluster", url),
+        ("torture", COMMIT, "--service", "Table", url),
+        ("check-adapter", url, COMMIT, "Table"),
+    ):
+        result = run(*arguments)
+        assert (result.code, "secret" in result.out + result.err) == (2, False)
+    with pytest.raises(SystemExit):
+        node_main([*node, url])
+    assert node_main([*node, "--cluster", url]) == 2
+    shown = capsys.readouterr().err
+    assert (shown.count("***"), "secret" in shown) == (2, False)

@@ -7,6 +7,8 @@ from argparse import Namespace
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
+from accordant_common.errors import without_passwords
+
 from accordant.api.calls import run
 from accordant.api.functions import verify_all
 from accordant.command.arguments import settings_of
@@ -168,6 +170,8 @@ def check_adapter(options: Namespace) -> int:
     """Run `accordant check-adapter`."""
     from accordant.pipeline.check_adapter import check_adapter
 
+    if without_passwords(str(options.file)) != str(options.file):  # a report would quote it
+        raise UsageError("the arguments are SPEC SERVICE URL, in this order")
     with output(options, "check-adapter") as shown:
         given = options.file, options.service, options.place, {}
         run(check_adapter, given, settings_of(settings.AdapterSettings, options), shown)

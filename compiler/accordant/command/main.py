@@ -19,6 +19,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from accordant_common import hangups
+from accordant_common.errors import without_passwords
 
 from accordant.interrupts import INTERRUPTED, end_now
 
@@ -103,7 +104,7 @@ def _run(arguments: Sequence[str] | None) -> int:
             sys.stderr.write(f"run `accordant explain {first}` for details\n")
         return INPUT_ERROR
     except UsageError as error:
-        sys.stderr.write(f"accordant: {error}\n")
+        sys.stderr.write(f"accordant: {without_passwords(str(error))}\n")
         return INPUT_ERROR
     except OutOfTime as error:
         sys.stderr.write(f"unknown: {str(error) or 'the time limit was reached'}\n")

@@ -8,6 +8,7 @@ import sys
 from collections.abc import Sequence
 
 from accordant_common import hangups
+from accordant_common.errors import without_passwords
 
 from accordant_runtime.node_command.options import DESCRIPTION, add_options
 
@@ -22,7 +23,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser("accordant-node", description=DESCRIPTION, allow_abbrev=False)
     add_options(parser)
     parser.add_argument("--unproved-upgrade", action="store_true", help=argparse.SUPPRESS)
-    options = parser.parse_args(arguments)
+    options, unknown = parser.parse_known_args(arguments)
+    if unknown:
+        parser.error(without_passwords(f"unrecognized arguments: {' '.join(unknown)}"))
     if options.unproved_upgrade:
         parser.error(
             "--unproved-upgrade needs the compiler, which checks the stored state; install the "
@@ -41,7 +44,7 @@ def _run(options: argparse.Namespace) -> int:
     try:
         return run(options)
     except (*INPUT_ERRORS, OSError) as error:
-        sys.stderr.write(f"accordant-node: {error}\n")
+        sys.stderr.write(f"accordant-node: {without_passwords(str(error))}\n")
         return 2
     except Exception as error:
         if os.environ.get("ACCORDANT_DEBUG"):
