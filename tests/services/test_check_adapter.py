@@ -178,7 +178,14 @@ def test_a_run_that_shows_too_little_does_not_pass() -> None:
         async def delete(self, key):
             raise NotImplementedError
 
+    class BlockingPut(Store):
+        async def put_if_absent(self, key, value):  # between processes, this is a race
+            if is_absent := key not in self.objects:
+                self.objects[key] = value
+            return is_absent
+
     assert reason(job_queue, "Payments", Blocking()) == "sequential"
+    assert reason(bucket_log, "Log", partial(BlockingPut, {}, False)) == "sequential"
     assert reason(job_queue, "Payments", Hanging(), call_timeout=0.001) == "unanswered"
     assert reason(job_queue, "Payments", Hanging(), timeout=0.01) == "time"
     assert reason(bucket_log, "Log", partial(NeverDeletes, {}, True)) == "unanswered"

@@ -79,7 +79,10 @@ def check_adapter(
     elif 2 * len(answered) < len(calls) or {*declaration.operations} - {c.name for c in answered}:
         reason = "unanswered"
     else:
-        reason = None if overlapping else "sequential"
+        # Time counts events, so a call that lasts one tick has run without interruption.
+        raced = {one.name for one in answered if one.responded != one.invoked + 1}
+        changing = {name for name, one in declaration.operations.items() if one.changes}
+        reason = None if overlapping and changing <= raced else "sequential"
     document = AdapterCheck(
         file=str(source.__file__ if isinstance(source, ModuleType) else source),
         protocol=module.PROTOCOL,

@@ -15,7 +15,8 @@ _REASONS: Final = {
     "start": "a single caller already got a result that the declaration does not allow; either the "
     "adapter is wrong, or the service was not in its initial state: empty it, and run this again",
     "unanswered": "most calls had an unknown outcome, or all calls of one operation",
-    "sequential": "no calls overlapped; a method that blocks must be `def`, not `async def`",
+    "sequential": "no calls overlapped, or none with those of one operation; a method that blocks "
+    "must be `def`, not `async def`, and each operation with an effect needs one of the --rounds",
     "assert": "no order was found, but in some a call fails an `assert`, an index or a `pick` of "
     "the declaration, which then does not say what the service does",
     "search": "the search reached its limit; raise --search, or lower --rounds or --callers",
