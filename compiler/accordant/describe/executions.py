@@ -13,7 +13,7 @@ from typing import TypeAlias, assert_never, cast
 
 from msgspec import to_builtins
 
-from accordant.describe import calls
+from accordant.describe import calls, common
 from accordant.describe.clocks import milliseconds
 from accordant.describe.histories import history_lines
 from accordant.describe.links import duplicated
@@ -29,6 +29,7 @@ from accordant.model.clocks import NANOSECONDS, REAL_TIME
 from accordant.model.layout import Flat, symbols_in
 from accordant.model.sorts import EnumSort, IntegerSort, ListSort, MapSort, OrderedSort, SetSort
 from accordant.model.system import (
+    Action,
     CallSite,
     Crashed,
     FieldParameters,
@@ -43,8 +44,8 @@ from accordant.model.system import (
 )
 from accordant.model.term import Var, symbols_of
 from accordant.report.text.calls import call_arrow, call_node, call_text
-from accordant.report.text.sequence_diagram import Event, diagram
-from accordant.verdict import Counterexample, Reachable, Step, Trace
+from accordant.report.text.sequence_diagram import Event, diagram, lasso_marks
+from accordant.verdict import Counterexample, Endless, Reachable, Step, Trace
 
 Data: TypeAlias = "bool | int | str | list[Data] | dict[str, Data] | None"
 
@@ -98,10 +99,12 @@ class Shown:
     records: Sequence[str]
 
 
-def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> list[Shown]:
+def shown_steps(
+    model: Model, trace: Trace, found: Reachable | None = None, fold: bool = True
+) -> list[Shown]:
     """Return the steps of a report on an execution, which may be that of a verdict.
 
-    Those of a lasso include messages that were sent before.
+    Those of a lasso include messages that were sent before. With `fold`, a call is one step.
     """
     painter = Painter(model, trace.states[0], trace.named, plain=True)
     endless = None if found is None else found.endless
@@ -124,7 +127,8 @@ def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> l
         crashes |= text.event is None and any(s.declared in mailboxes for s in step.action.changed)
         moments.append(calls.Moment(None if timed else node, text.event, quiet, crashes))
         before = after
-    entries = calls.folded(moments, () if endless is None else (endless.since, endless.again))
+    cuts = () if endless is None else (endless.since, endless.again)
+    entries = calls.folded(moments, cuts if fold else range(len(moments)))
     number, steps = calls.numbers(entries), []
     for entry in entries:
         parts = [single[index] for index in entry.steps]
@@ -396,7 +400,13 @@ def trace_diagram(model: Model, trace: Trace, width: int = 100) -> str:
     return _diagram(model, trace, shown_steps(model, trace), width)
 
 
-def _diagram(model: Model, trace: Trace, steps: Sequence[Shown], width: int = 100) -> str:
+def _diagram(
+    model: Model,
+    trace: Trace,
+    steps: Sequence[Shown],
+    width: int = 100,
+    endless: Endless | None = None,
+) -> str:
     naming, events = Naming.of(model, trace.states[0], trace.named), []
     for step in steps:
         text, crash = step.text, isinstance(trace.steps[step.steps[0]].action.trigger, Crashed)
@@ -413,7 +423,11 @@ def _diagram(model: Model, trace: Trace, steps: Sequence[Shown], width: int = 10
         for node in trace.states[0].carriers[role.sort]
     ]
     nodes += model.enums.get(REAL_TIME, ())
-    return diagram([node for node in nodes if node in taking_part], events, width)
+    marks: dict[int, list[str]] = {}
+    if endless is not None:
+        since, again = (shown_before(_numbers(steps), n) for n in (endless.since, endless.again))
+        marks = lasso_marks(since, again, len(steps), endless.stable)
+    return diagram([node for node in nodes if node in taking_part], events, width, marks)
 
 
 def _counts_events(model: Model) -> bool:
@@ -431,10 +445,12 @@ def _unsent(model: Model, state: Structure, step: Step) -> Structure:
     return replace(state, relations={**state.relations, **others})
 
 
-def trace_data(model: Model, trace: Trace, found: Reachable | None = None) -> Data:
+def trace_data(
+    model: Model, trace: Trace, found: Reachable | None = None, fold: bool = True
+) -> Data:
     """Return an execution as JSON-ready data: elements, and steps with their changes."""
     painter = Painter(model, trace.states[0], trace.named, plain=True)
-    shown, steps = shown_steps(model, trace, found), list[Data]()
+    shown, steps = shown_steps(model, trace, found, fold), list[Data]()
     endless = None if found is None else found.endless
     stable = endless.again if endless is not None and endless.stable else None
     for one in shown:
@@ -445,7 +461,13 @@ def trace_data(model: Model, trace: Trace, found: Reachable | None = None) -> Da
         changed: dict[str, Data] = {"variables": variables, "records": [*one.records]}
         if implied := [change.place for change in one.changes if change not in one.told]:
             changed["implied"] = [*dict.fromkeys(implied)]
-        steps.append(data | {"changed": changed})
+        changed["previous"] = {change.place: change.before for change in reversed(one.changes)}
+        action = trace.steps[one.steps[-1]].action
+        written = action.handler.startswith("on_") or _is_periodic(model, action)
+        at = common.place(action.span) if written else None
+        at = at if one.call is None else one.call.place
+        steps.append(data | {"changed": changed, "place": to_builtins(at)})
+    drawn = _diagram(model, trace, shown, endless=endless)
     return {
         "elements": _elements(painter, trace.states[0]),
         "parameters": dict(trace.parameters),
@@ -453,8 +475,14 @@ def trace_data(model: Model, trace: Trace, found: Reachable | None = None) -> Da
         "initial": _initial(painter, trace.states),
         "steps": steps,
         "final": _state(painter, trace.states[-1]),
-        "text": f"{_listing(model, trace, shown, stable)}\n\n{_diagram(model, trace, shown)}",
+        "text": f"{_listing(model, trace, shown, stable)}\n\n{drawn}",
     }
+
+
+def _is_periodic(model: Model, action: Action) -> bool:
+    """Whether an action begins a round of an `every`."""
+    ignored = action.skips or action.handler.startswith("ignore_")
+    return isinstance(action.trigger, TimedOut) and not (ignored or model.resumes(action))
 
 
 def _instance(

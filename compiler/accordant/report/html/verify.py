@@ -26,6 +26,7 @@ from accordant.report.html.executions import (
     handlers_of,
     lines_of,
     sentence,
+    with_lasso,
 )
 from accordant.report.html.proof import graph_of, next_step
 from accordant.report.html.runs import unchecked_claims
@@ -211,11 +212,13 @@ class _Executions:
                 self._add([marks], f"A mark of {name} is misplaced or missing", "open", ending)
         for _, goal in _in_instances(data):
             if goal.execution is not None:
-                title = ending = f"{goal.name} is unreachable from this state"
+                title = f"{goal.name} is unreachable from this state"
+                ending = f"{goal.title} is unreachable from this state"
                 if goal.endless is not None:
                     title = f"{goal.name} is violated by a fair execution"
-                    ending = sentence(goal.endless.text)
                 self._add([goal], title, "bad", ending)
+                if goal.endless is not None:
+                    self.found[-1] = with_lasso(self.found[-1], goal.endless)
         self._steps()
         for scenario in data.scenarios:
             if scenario.execution is not None:
@@ -236,7 +239,9 @@ class _Executions:
             for one in same:
                 for other in one.others:
                     title = f"Another counterexample to {one.name}"
-                    further = structs.replace(one, execution=other, searched=None, excluded_by=[])
+                    further = structs.replace(
+                        one, execution=other, searched=None, excluded_by=[], witness=None
+                    )
                     self._add([further], title, "bad", f"{one.name} is false here")
 
     def _add(
@@ -263,6 +268,7 @@ class _Executions:
                 ),
                 ending=ending,
                 ending_lines=lines_of(first.place),
+                witness=None if isinstance(first, Scenario) else first.witness,
             )
         )
 
@@ -289,15 +295,17 @@ class _Executions:
             ]
             if searched:
                 remarks.append(f"No execution that violates {name} was found.")
-            self.found.append(
-                broken_step(
-                    one.counterexample,
-                    self._handlers,
-                    title=title,
-                    remarks=remarks,
-                    ending=f"{name} is false here",
-                )
-            )
+            shown = broken_step(one.counterexample, self._handlers, title=title, remarks=remarks)
+            place = next((p.place for p in properties if p.name == name), None)
+            shown = replace(shown, ending=f"{name} is false here", ending_lines=lines_of(place))
+            if (
+                failure
+                and failure.relevant
+                and failure.relevant.instance
+                and chosen == (name, one.action)
+            ):
+                shown = replace(shown, because=(f"for {', '.join(failure.relevant.instance)}",))
+            self.found.append(shown)
 
 
 # --- the spec ------------------------------------------------------------------------------------
