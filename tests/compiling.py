@@ -30,5 +30,5 @@ def model_of(text: str) -> Model:
 
 
 def runs_on_nodes(name: str) -> bool:
-    """Whether a bundled protocol has no service. tests/services has the refusals of the others."""
+    """Whether a bundled protocol has no service. Logs and played roles need that."""
     return "\nservice " not in (ROOT / f"specs/{name}.accord").read_text("utf-8")

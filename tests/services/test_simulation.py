@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 from collections import Counter
 from dataclasses import replace
@@ -22,9 +21,6 @@ from accordant.testing.campaign import Plan, attempt_for, reproduce, simulate_se
 from accordant.testing.liveness.seeds import stabilized
 from accordant.testing.state_machine import protocol_machine
 from accordant_runtime.calls import KINDS, Calls
-from accordant_runtime.cluster.cluster import Cluster
-from accordant_runtime.cluster.errors import ClusterFailure
-from accordant_runtime.cluster.simulated import SimulatedCluster
 from accordant_runtime.host.application import NoApplication
 from accordant_runtime.host.bridge import Bridge
 from accordant_runtime.load import load
@@ -387,28 +383,18 @@ def test_hypothesis_drives_calls(built: Any) -> None:
 @pytest.mark.parametrize(
     "command",
     [
-        "cluster up {module} --data data",
-        "torture {module}",
+        "torture {module} --upgrade {module}",
         "simulate {module} --play Writer=cat",
-        "check-trace . --spec {spec}",
     ],
 )
 def test_commands_that_cannot_run_services_say_so(
     built: Any, command: str, capsys: Any, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    paths = {"module": built("commit").path, "spec": SPECS / "commit.accord"}
+    paths = {"module": built("commit").path}
     assert main([word.format(**paths) for word in command.split()]) == 2
     assert "service" in capsys.readouterr().err
     assert not any(tmp_path.iterdir())
-
-
-def test_programs_cannot_start_services(built: Any, tmp_path: Path) -> None:
-    path = built("commit").path
-    with pytest.raises(ClusterFailure, match="it has services"):
-        SimulatedCluster(path)
-    with pytest.raises(ClusterFailure, match="it has services"):
-        asyncio.run(Cluster(path).start())
 
 
 def test_a_node_answers_fresh_itself(built: Any) -> None:

@@ -16,7 +16,8 @@ from functools import cache
 import pytest
 from accordant.conformance.recorded import read_recording, trace_files
 from accordant.conformance.trace import Conforms, Deviates, TraceOptions, check_trace
-from accordant.emit import emit
+from accordant.emit import Previous, emit
+from accordant.upgrade import migrations
 from accordant_runtime import Cluster, ClusterFailure, RequestError, start
 from accordant_runtime.calls import Calls, services
 from accordant_runtime.cluster.plan import write_config
@@ -29,6 +30,8 @@ from tests.compiling import ROOT, compile_text
 from tests.servers import postgresql
 from tests.servers.minio import s3  # noqa: F401
 from tests.servers.proxy import Proxy, Rule
+from tests.services.test_databases import COUNTER, having
+from tests.upgrade.versions import versions
 
 TABLE, TABLE_SPEC = ROOT / "generated/table_commit.py", ROOT / "specs/table_commit.accord"
 PATIENCE = 90
@@ -604,6 +607,28 @@ def test_a_service_is_no_node(tmp_path):
     assert result.code == 2
     assert "copy its whole directory" in result.err
     assert not (tmp_path / "backup").exists()
+
+
+@pytest.mark.slow
+def test_a_stopped_cluster_is_upgraded_with_its_services(tmp_path):
+    old, new = versions(COUNTER, having("more"))
+    previous = Previous(old.protocol, "stop", "", False, migrations(old, new).moves, None, ())
+    paths, data = (tmp_path / "old.py", tmp_path / "new.py"), tmp_path / "data"
+    for path, one, upgrades in zip(paths, (old, new), ([], [previous]), strict=True):
+        path.write_text(emit(one.protocol, spec_path="none", proved=False, upgrades=upgrades))
+
+    async def body(cluster):
+        request = cluster.request("c1", cluster.module.Go())
+        await asyncio.gather(more(cluster, 1, "answered", "Store.go_right"), request)
+
+    drive(paths[0], data, body)
+    assert run("cluster", "upgrade", paths[1], "--data", data).code == 0
+    drive(paths[1], data, body)
+    variables = json.loads((data / "traces/Store.state").read_text())["final"]["variables"]
+    assert (variables["total"], "more" in variables) == (2, True)
+    result = run("cluster", "rollback", paths[0], "--from", paths[1], "--data", data)
+    assert result.code == 2
+    assert "a rollback would not cover the services" in result.err
 
 
 @pytest.mark.ci
