@@ -294,7 +294,7 @@ def test_the_report_has_percentiles_and_the_faulty_runs_are_unchanged():
     assert time["percentiles"] == sorted(time["percentiles"])
     assert time["max"] > 0
     assert f"recovery in simulated ms: p50 {time['p50']}, p90 {time['p90']}" in result.text
-    (plot,) = recovery_plots(result._document.liveness)
+    _, plot = recovery_plots(result._document.liveness)
     assert "messages delivered" in "".join(ElementTree.fromstring(plot.svg).itertext())
     assert "runs recovered" in result.html()
     assert 'name="answered"' in result.junit()
@@ -312,7 +312,7 @@ def test_a_stuck_run_is_saved_and_replays(tmp_path):
     found = simulate(ONCE, seeds=24, save=file)
     assert found.status == "violation"
     assert "the network becomes stable" in found.text
-    assert "The network is stable after step 1." in found.html()
+    assert '[1,"the network is stable from here on"]' in found.html()
     assert simulate(ONCE, replay=file).violation == found.violation
     assert simulate(PING, replay=file).status == "no violation"
     data = json.loads(file.read_text())

@@ -29,6 +29,7 @@ from accordant.model.clocks import NANOSECONDS, REAL_TIME
 from accordant.model.layout import Flat, symbols_in
 from accordant.model.sorts import EnumSort, IntegerSort, ListSort, MapSort, OrderedSort, SetSort
 from accordant.model.system import (
+    Action,
     CallSite,
     Crashed,
     FieldParameters,
@@ -98,10 +99,12 @@ class Shown:
     records: Sequence[str]
 
 
-def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> list[Shown]:
+def shown_steps(
+    model: Model, trace: Trace, found: Reachable | None = None, fold: bool = True
+) -> list[Shown]:
     """Return the steps of a report on an execution, which may be that of a verdict.
 
-    Those of a lasso include messages that were sent before.
+    Those of a lasso include messages that were sent before. With `fold`, a call is one step.
     """
     painter = Painter(model, trace.states[0], trace.named, plain=True)
     endless = None if found is None else found.endless
@@ -124,7 +127,8 @@ def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> l
         crashes |= text.event is None and any(s.declared in mailboxes for s in step.action.changed)
         moments.append(calls.Moment(None if timed else node, text.event, quiet, crashes))
         before = after
-    entries = calls.folded(moments, () if endless is None else (endless.since, endless.again))
+    cuts = () if endless is None else (endless.since, endless.again)
+    entries = calls.folded(moments, cuts if fold else range(len(moments)))
     number, steps = calls.numbers(entries), []
     for entry in entries:
         parts = [single[index] for index in entry.steps]
@@ -441,10 +445,12 @@ def _unsent(model: Model, state: Structure, step: Step) -> Structure:
     return replace(state, relations={**state.relations, **others})
 
 
-def trace_data(model: Model, trace: Trace, found: Reachable | None = None) -> Data:
+def trace_data(
+    model: Model, trace: Trace, found: Reachable | None = None, fold: bool = True
+) -> Data:
     """Return an execution as JSON-ready data: elements, and steps with their changes."""
     painter = Painter(model, trace.states[0], trace.named, plain=True)
-    shown, steps = shown_steps(model, trace, found), list[Data]()
+    shown, steps = shown_steps(model, trace, found, fold), list[Data]()
     endless = None if found is None else found.endless
     stable = endless.again if endless is not None and endless.stable else None
     for one in shown:
@@ -457,7 +463,8 @@ def trace_data(model: Model, trace: Trace, found: Reachable | None = None) -> Da
             changed["implied"] = [*dict.fromkeys(implied)]
         changed["previous"] = {change.place: change.before for change in reversed(one.changes)}
         action = trace.steps[one.steps[-1]].action
-        at = common.place(action.span) if action.handler.startswith("on_") else None
+        written = action.handler.startswith("on_") or _is_periodic(model, action)
+        at = common.place(action.span) if written else None
         at = at if one.call is None else one.call.place
         steps.append(data | {"changed": changed, "place": to_builtins(at)})
     drawn = _diagram(model, trace, shown, endless=endless)
@@ -470,6 +477,12 @@ def trace_data(model: Model, trace: Trace, found: Reachable | None = None) -> Da
         "final": _state(painter, trace.states[-1]),
         "text": f"{_listing(model, trace, shown, stable)}\n\n{drawn}",
     }
+
+
+def _is_periodic(model: Model, action: Action) -> bool:
+    """Whether an action begins a round of an `every`."""
+    ignored = action.skips or action.handler.startswith("ignore_")
+    return isinstance(action.trigger, TimedOut) and not (ignored or model.resumes(action))
 
 
 def _instance(

@@ -122,6 +122,14 @@ class Property(Record, frozen=True):
     witness: Witness | None = None
 
 
+class Loss(Record, frozen=True):
+    """A `message` that is sent in a `step` and lost, although its `receiver` would act on it."""
+
+    step: int
+    message: str
+    receiver: str
+
+
 class Lasso(Record, frozen=True):
     """How an execution continues forever.
 
@@ -137,6 +145,7 @@ class Lasso(Record, frozen=True):
     text: str
     stable: bool
     reason: str | None
+    lost: list[Loss] = []
 
 
 class LossWarning(Record, frozen=True):
