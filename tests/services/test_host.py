@@ -20,6 +20,7 @@ from accordant_runtime import (
 from accordant_runtime.calls import needing_cluster
 from accordant_runtime.host.config import dump_config
 from accordant_runtime.load import load
+from accordant_runtime.node_command.main import main as node_main
 
 from tests.command.running import run
 from tests.compiling import ROOT, compile_text
@@ -109,6 +110,20 @@ def test_a_node_refuses_another_instance_of_its_service(tmp_path):
         with pytest.raises(ServiceError):
             asyncio.run(open_("w1", url))
     assert not (tmp_path / "typo.db").exists()
+
+
+def test_a_forgotten_adapter_is_not_replaced_by_sqlite(tmp_path):
+    async def open_(name, **services):
+        async with start(built(COUNTER), name, data=tmp_path / name, services=services):
+            pass
+
+    asyncio.run(open_("w1", Store=Store()))
+    with pytest.raises(ServiceError, match="has used an adapter"):
+        asyncio.run(open_("w1"))
+    assert not list(tmp_path.glob("*.db"))
+    asyncio.run(open_("w2"))
+    with pytest.raises(ServiceError, match="has used the state"):
+        asyncio.run(open_("w2", Store=Store()))
 
 
 def test_a_call_leaves_after_its_writes_are_durable(tmp_path):
@@ -280,11 +295,56 @@ def test_a_wrong_cluster_file_stops_the_start(tmp_path, more, message):
 def test_a_role_that_depends_on_other_nodes_needs_a_cluster(tmp_path, old, new, reason):
     text = (
         COUNTER
-        + "message Ping\nrole Other single:\n    on start: send Ping to self\n    on Ping from o: Other: pass\n"
+        + "message Ping\nrole Other single:\n    on start: send Ping to self\n"
+        + "    on Ping from o: Other: pass\n"
     )
     assert "Writer" not in needing_cluster(built(text))
     with pytest.raises(ConfigError, match=f"a Writer needs a cluster file: .*{reason}"):
         start(built(text.replace(old, new)), "w1", role="Writer", data=tmp_path)
+
+
+def test_so_does_a_role_whose_names_reach_such_a_node():
+    last = "    last: option Writer\n    operation get(): option Writer = last\nrole Writer:"
+    text = COUNTER.replace("role Writer:", last) + "role Other:\n    every 5: await Store.get()\n"
+    assert not needing_cluster(built(text))
+    reasons = needing_cluster(built(text.replace("role Other", "role Other single")))
+    assert "tells its name to the role Other" in reasons["Writer"]
+
+
+@pytest.mark.parametrize(
+    ("more", "reason"),
+    [
+        (
+            "role Other single:\n    async on request Try(key): await Store.add(key)",
+            "Other: a, and here b",
+        ),
+        (
+            "ordered Ballot owned by Other\nrole Other:\n    last: Ballot\n"
+            "    async on request Try(key):\n        if last.owner = self: await Store.add(key)",
+            "`zero` for Other: a",
+        ),
+    ],
+    ids=["single", "zero"],
+)
+def test_a_service_refuses_a_second_cluster(tmp_path, more, reason):
+    module = built(f"{COUNTER}{more}\n")
+
+    async def open_(name):
+        roles = {name: "Other", "w0": "Writer"}.items()
+        nodes = "".join(f'[nodes.{n}]\nrole = "{r}"\naddress = "127.0.0.1:0"\n' for n, r in roles)
+        (file := tmp_path / f"{name}.toml").write_text(f'protocol = "Tally"\n{nodes}')
+        async with start(module, name, file, tmp_path / name):
+            pass
+
+    async def main():
+        async with start(module, "w1", role="Writer", data=tmp_path / "w1") as alone:
+            await open_("a")
+            with pytest.raises(ServiceError, match=reason):
+                await open_("b")
+            await open_("a")
+            assert (await alone.call(module.Add("k"), module.Added)).total == 1
+
+    asyncio.run(main())
 
 
 def test_constants_without_a_cluster(tmp_path):
@@ -317,3 +377,21 @@ def test_a_trace_has_the_calls(tmp_path):
 
     asyncio.run(main())
     assert '"result":4' in trace.read_text()
+
+
+@pytest.mark.parametrize("url", ["postgresql://me:secret@/db", "postgresql:///db?password=secret"])
+def test_a_misplaced_url_is_shown_without_its_password(tmp_path, capsys, url):
+    node = str(COMMIT), "--id", "w1", "--data", str(tmp_path)
+    for arguments in (
+        ("node", *node, "--servce", f"Table={url}"),
+        ("node", *node, "--cluster", url),
+        ("torture", COMMIT, "--service", "Table", url),
+        ("check-adapter", url, COMMIT, "Table"),
+    ):
+        result = run(*arguments)
+        assert (result.code, "secret" in result.out + result.err) == (2, False)
+    with pytest.raises(SystemExit):
+        node_main([*node, url])
+    assert node_main([*node, "--cluster", url]) == 2
+    shown = capsys.readouterr().err
+    assert (shown.count("***"), "secret" in shown) == (2, False)
