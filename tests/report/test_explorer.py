@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import json
 import re
 import shutil
@@ -114,6 +115,18 @@ def test_paths_with_clocks_services_and_objects_are_saved(name, wanted):
     assert_accepted(file, "mine", "no violation")
 
 
+@pytest.mark.slow
+def test_a_history_that_is_not_linearizable_is_saved():
+    flawed = ROOT / "specs" / "flawed" / "linearizable_register_dirty_read.accord"
+    explorer = Explorer(Stepper(spec(flawed.read_text()), "", "atomic", Call()))
+    here = explorer.answer(Request("open"))
+    assert here.execution.ending.startswith("atomic is violated")
+    saved = explorer.answer(Request("scenario", 0, here.at, name="mine")).message
+    assert saved.endswith("expect violation of atomic\nspec.accord: written")
+    explorer.answer(Request("schedule", 0, here.at, name="mine"))
+    assert_accepted("spec.accord", "mine", "violation: property `atomic`")
+
+
 def test_a_path_has_its_starts_and_liveness_claims_wait_for_their_goal():
     explorer = Explorer(Stepper(spec(LOST), "", None, Call()))
     here = explorer.answer(Request("open"))
@@ -132,6 +145,13 @@ def test_a_lasso_keeps_its_loop_until_it_is_changed():
     assert explorer.answer(Request("open")).execution.loop is not None
     assert explorer.answer(Request("take", 0, 1, 0)).execution.loop is None
     assert explorer.answer(Request("reset")).execution.loop is not None
+
+
+def test_the_terminal_saves_a_schedule_and_reopens_a_scenario(monkeypatch):
+    monkeypatch.setattr("sys.stdin", io.StringIO("hello\nsave mine\nschedule mine\n"))
+    assert run("step", str(spec(LOST))).code == 0
+    assert_accepted("spec.accord", "mine", "no violation")
+    assert "Server.greeted = true" in run("step", "spec.accord", "--counterexample", "mine").out
 
 
 def test_bad_options_are_usage_errors():

@@ -16,6 +16,7 @@ from accordant.frontend import Compiled, compile_file, compile_source, demanding
 from accordant.model.claims import names_of
 from accordant.model.system import Ticked
 from accordant.modelcheck.interactive import NoInstance, Offer, Path, small_scope
+from accordant.modelcheck.linearizability.check import decide_scenario
 from accordant.modelcheck.scenarios.search import decide
 from accordant.options.kinds import sizes_of
 from accordant.options.settings import VerifySettings
@@ -72,7 +73,11 @@ class Stepper:
                 if error.diagnostics[0].code is Code.SHADOWED_NAME:
                     continue
                 break
-            result = decide(model, next(s for s in model.scenarios if s.name == name), _CHECKING)
+            scenario = next(s for s in model.scenarios if s.name == name)
+            if claim := next((c for c in model.linearizabilities if c.name == violated), None):
+                result = decide_scenario(model, claim, scenario, _CHECKING)
+            else:
+                result = decide(model, scenario, _CHECKING)
             if not isinstance(result.verdict, Reachable):
                 text = f"the scenario could not be reproduced: {result.verdict.reason}\n{text}"
             return text, whole
