@@ -57,7 +57,10 @@ class Pool:
     with values that have all been dealt with.
 
     `landmarks` are integers that matter in this run besides the spec's literals: its parameters.
+    Each opaque value ends in `suffix`.
     """
+
+    suffix = ""
 
     def __init__(self, size: int = 3, drift: float = 0.0, landmarks: Iterable[int] = ()) -> None:
         if size < 1:
@@ -76,7 +79,7 @@ class Pool:
 
     def opaque(self, random: Random, initial: str) -> object:
         """Return a value of an opaque type, whose name has this initial."""
-        return f"{initial}{self.draw(random)}"
+        return f"{initial}{self.draw(random)}{self.suffix}"
 
     def integer(self, random: Random, near: Sequence[int], small: bool = False) -> int:
         """Return an integer: mostly a small one, else one of `near`, or a large one.

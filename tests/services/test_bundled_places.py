@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import accordant
 import pytest
 
 from generated import bucket_log, job_queue, table_commit
@@ -17,10 +18,11 @@ MODULES = {"Table": table_commit, "Database": job_queue, "Payments": job_queue, 
 @pytest.mark.parametrize("database", ["sqlite", "postgresql"])
 def test_a_database(database, service, accordant_adapter, tmp_path) -> None:
     url = f"sqlite:///{tmp_path}/s.db" if database == "sqlite" else postgresql.shared().database()
-    for seed in range(2):  # the second run begins with the data of the first
-        result = accordant_adapter(MODULES[service], service, url, rounds=4, seed=seed)
-        assert result.outputs_compared
-        assert result.data["start_read"]
+    result = accordant_adapter(MODULES[service], service, url, rounds=4)
+    assert result.outputs_compared
+    assert result.data["start_read"]
+    with pytest.raises(accordant.UsageError, match="has been used before"):
+        accordant_adapter(MODULES[service], service, url)
 
 
 @pytest.mark.ci

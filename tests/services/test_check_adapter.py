@@ -200,6 +200,50 @@ def test_data_of_an_earlier_run_is_no_violation() -> None:
     assert reason(table_commit, "Table", table) == "start"
 
 
+NOTES = """protocol Notes
+opaque Key
+request Go(key: Key)
+
+service Board:
+    keys: set Key
+    marks: set Key
+    operation put(key: Key): keys += key
+    operation mark(key: Key): marks += key
+    operation has(key: Key): bool = key in keys
+
+role Client:
+    async on request Go(key) by key:
+        await Board.put(key)
+        await Board.mark(key)
+"""
+
+
+class Idle:
+    """An adapter that does nothing."""
+
+    def __init__(self, node):
+        pass
+
+    async def put(self, key):
+        await asyncio.sleep(0)
+
+    mark = put
+
+    def recorded_outputs(self):
+        return []
+
+
+def test_an_effect_that_nothing_shows_is_not_passed_silently() -> None:
+    silent, reading = (
+        module_of(compile_source(Source("notes.accord", text)).protocol)
+        for text in (NOTES, f"{NOTES}        await Board.has(key)\n")
+    )
+    assert reason(silent, "Board", Idle) == "silent"
+    result = accordant.check_adapter(reading, "Board", faithful(reading, "Board", 0), rounds=6)
+    assert (result.ok, result.data["unseen"]) == (True, ["mark"])
+    assert "the effect of mark" in result.text
+
+
 def test_the_user_can_make_the_opaque_values(accordant_adapter) -> None:
     ledger, numbers = {}, count()
     bank, values = partial(Bank, ledger, "{job[id]}", 0), {"Job": lambda: {"id": next(numbers)}}

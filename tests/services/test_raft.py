@@ -444,7 +444,10 @@ def test_an_upgrade_waits_for_all_servers(tmp_path, monkeypatch, proved):
         with pytest.raises(ServiceError, match="it was upgraded"):
             await answered(before, "time" if proved == "rolling" else "add")
         for id in servers.members:
-            await compacted(servers, id)
+            log = servers.layout.node(id) / "log"
+            while "old module no longer needed" not in log.read_text():
+                await asyncio.sleep(0.02)
+            assert "service upgraded" in log.read_text()
             await restart(servers, id, new)
         assert await answered(after, "both") == 8
 

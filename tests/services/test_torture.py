@@ -12,15 +12,17 @@ import sqlite3
 from contextlib import AsyncExitStack, closing
 from dataclasses import replace
 from functools import cache
+from random import Random
 
 import pytest
+from accordant.command.cluster import _asked
 from accordant.conformance.recorded import read_recording, trace_files
 from accordant.conformance.trace import Conforms, Deviates, TraceOptions, check_trace
 from accordant.emit import Previous, emit
 from accordant.upgrade import migrations
 from accordant_runtime import Cluster, ClusterFailure, RequestError, start
 from accordant_runtime.calls import Calls, services
-from accordant_runtime.cluster.plan import write_config
+from accordant_runtime.cluster.plan import Layout, write_config
 from accordant_runtime.cluster.random_load import RandomLoad
 from accordant_runtime.host.options import Options
 from accordant_runtime.load import load
@@ -30,6 +32,7 @@ from tests.compiling import ROOT, compile_text
 from tests.servers import postgresql
 from tests.servers.minio import s3  # noqa: F401
 from tests.servers.proxy import Proxy, Rule
+from tests.services.test_check_adapter import NOTES, Idle
 from tests.services.test_databases import COUNTER, having
 from tests.upgrade.versions import versions
 
@@ -576,6 +579,19 @@ def test_an_adapter_is_judged_by_its_answers(built, tmp_path):
     assert verdict.name == "charged_once"
 
 
+@pytest.mark.ci
+def test_an_adapter_without_results_does_not_pass(built, tmp_path):
+    async def body(cluster):
+        loads = [RandomLoad(cluster, 0, 1, 1, answers=False) for _ in range(2)]
+        first, second = (load._workload.next(Random(0)).request for load in loads)
+        assert first != second
+        assert not (await cluster.outcome("c1", first)).running
+
+    urls = {"Board": f"python:{Idle.__module__}:Idle"}
+    drive(built(NOTES)[0], tmp_path, body, services=urls, environment={"PYTHONPATH": str(ROOT)})
+    assert "an adapter that does nothing" in judge(built(NOTES), tmp_path).detail
+
+
 # --- the commands and the fixtures -----------------------------------------------------------
 
 
@@ -600,9 +616,11 @@ def test_a_service_is_no_node(tmp_path):
             await cluster.set_clock("w1", 60)
         with pytest.raises(ClusterFailure, match="upgraded while it is down"):
             await cluster.upgrade(TABLE)
-        await publish(cluster)
+        outcome = await cluster.outcome("w1", module.Publish())
+        assert (outcome.told[0].startswith("Committed"), outcome.running) == (True, False)
 
     drive(TABLE, tmp_path, body, tls=True)
+    assert _asked(load(TABLE), None, Layout(tmp_path)) == {"Writer": 1}
     assert not list(tmp_path.glob("certs/Table*"))
     assert check(tmp_path)[0] == 0
     result = run("cluster", "backup", "--data", tmp_path, tmp_path / "backup")
@@ -630,7 +648,7 @@ def test_a_stopped_cluster_is_upgraded_with_its_services(tmp_path):
     assert (variables["total"], "more" in variables) == (2, True)
     result = run("cluster", "rollback", paths[0], "--from", paths[1], "--data", data)
     assert result.code == 2
-    assert "a rollback would not cover the services" in result.err
+    assert "--rollback` for each node" in result.err
 
 
 @pytest.mark.ci

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import asyncio
 import json
+import os
 import re
 import signal
 import sys
@@ -13,7 +14,7 @@ from contextlib import asynccontextmanager, nullcontext, suppress
 from pathlib import Path
 from typing import Any
 
-from accordant_runtime.calls import application_questions
+from accordant_runtime.calls import application_questions, node_roles
 from accordant_runtime.cluster.backup import back_up_remotely, back_up_what_is_down, restore
 from accordant_runtime.cluster.cluster import Cluster, ClusterEvent
 from accordant_runtime.cluster.control import Command, ControlServer, order
@@ -23,7 +24,7 @@ from accordant_runtime.cluster.replacement import replace
 from accordant_runtime.cluster.view import from_json, line, print_event, table, watch
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.contract import Module
-from accordant_runtime.host.config import ConfigError
+from accordant_runtime.host.config import ConfigError, read_config
 from accordant_runtime.host.process import application_factory
 from accordant_runtime.load import LoadError, load
 from accordant_runtime.membership import ClusterError
@@ -193,6 +194,7 @@ def _outcome(request: str, value: Mapping[str, Any]) -> str:
         return f"{node} ignored {request} in {where}"
     now = f", and is in the state {state}" if state else ""
     told = [f"{node} output {output}" for output in value["told"]]
+    told += [f"its task is still running on {node}"] * value.get("running", False)
     return "\n".join([f"{node} handled {request}{now}", *told])
 
 
@@ -252,6 +254,15 @@ def _check_answered(module: Module, answers: Mapping[str, object]) -> None:
         )
 
 
+def _asked(module: Module, given: str | None, layout: Layout) -> int | Mapping[str, int]:
+    """Return what `--nodes` says, or else what it said when the cluster was made."""
+    old = read_config(layout.config) if given is None and os.path.exists(layout.config) else None
+    if old is None or old.protocol != module.PROTOCOL:
+        return 3 if given is None else number_or_sizes(given)
+    roles = [node.role for node in old.founders.values()]
+    return {**{role: roles.count(role) for role in node_roles(module)}, **old.parameters}
+
+
 async def _up(options: argparse.Namespace) -> int:
     live = sys.stdout.isatty()
 
@@ -262,7 +273,8 @@ async def _up(options: argparse.Namespace) -> int:
     try:
         if options.app is not None:
             application_factory(options.app)  # a mistake is told here, once, and not by each node
-        module, asked = load(options.module), number_or_sizes(options.nodes)
+        module = load(options.module)
+        asked = _asked(module, options.nodes, Layout(options.data))
         constants = constants_of(module, sizes(module, asked), options.constants)
         shared = constants.pop(SHARED, {})
         answers = _answers(module, options.answer or ())

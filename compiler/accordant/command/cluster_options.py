@@ -60,7 +60,7 @@ def add_cluster(
     )
     up.add_argument("module", type=library.module, metavar="MODULE")
     _data(up)
-    _nodes(up)
+    _nodes(up, None)
     constants_option(up, "the values from the previous `up`")
     _services(up, "as in the previous `up`, or on SQLite in the cluster's directory")
     up.add_argument(
@@ -224,12 +224,13 @@ def _services(parser: Parser, default: str) -> None:
     parser.add_argument("--service", action="append", metavar="NAME=URL", help=text)
 
 
-def _nodes(parser: Parser) -> None:
+def _nodes(parser: Parser, default: str | None) -> None:
+    told = f"default {default}" if default else "default: as in the previous `up`, or 3"
     parser.add_argument(
         "--nodes",
-        default="3",
+        default=default,
         metavar="N",
-        help="nodes per role: N, or ROLE=N,… together with parameter values (default 3)",
+        help=f"nodes per role: N, or ROLE=N,… together with parameter values ({told})",
     )
 
 
@@ -265,7 +266,7 @@ def add_torture(
         help="duration of the load (default 60); Ctrl-C ends it early",
     )
     parser.integer("--seed", "the random seed of the faults (default 0)", 0)
-    _nodes(parser)
+    _nodes(parser, "3")
     parser.add_argument(
         "--workload",
         choices=("kv", "random"),

@@ -330,7 +330,8 @@ def _search(
 
 class Services:
     """Completes a recording. `waits` has what the next event of a node needs, by how many steps the
-    node has taken: that other nodes have taken so many. `unread` are the services without a state.
+    node has taken: that other nodes have taken so many. `unread` are the services without a state,
+    and `silent` those of them whose calls have no results either.
     """
 
     def __init__(self, module: Module, recording: Recording) -> None:
@@ -346,6 +347,7 @@ class Services:
         self.unread = [
             n for n, one in self._kept.items() if one.final and one.final.variables is None
         ]
+        self.silent = [n for n in self.unread if Declaration(module, n, self._cluster).is_silent]
 
     def steps(self, name: str, goes_on: Callable[[], bool]) -> list[RecordedStep]:
         """Return a service's steps, without their effects. Raises `Unexplained`."""
@@ -364,7 +366,10 @@ class Services:
             return self._steps(name, _order(service, calls, goes_on))
         except Unexplained as error:
             if error.certain and not self._kept[name].empty:
-                text = f"{error}; but it may have had other callers, before or during this run"
+                text = (
+                    f"{error}; but it may have had other callers, before or during this run. If "
+                    "not, it has lost a write or is wrong; if so, empty the service and run again"
+                )
                 raise Unexplained(text, certain=False) from None
             self.counts[name] = self.counts[name]._replace(lost=error.lost * error.certain)
             raise

@@ -198,6 +198,12 @@ def check_trace(
     if isinstance(verdict, Conforms) and not any(one.acknowledged for one in found.counts.values()):
         detail = "no call to a service was answered, so nothing could have been lost"
         verdict = Unfinished(verdict.steps, verdict.steps, "service", detail=detail)
+    if isinstance(verdict, Conforms) and found.silent:
+        detail = (
+            f"{found.silent[0]}: no operation that the spec calls has a result, so even an adapter "
+            "that does nothing would pass; call an operation that reads the state in some role"
+        )
+        verdict = Unfinished(verdict.steps, verdict.steps, "service", detail=detail)
     if isinstance(verdict, Conforms):
         verdict = replace(verdict, unread=tuple(found.unread))
     return replace(verdict, calls=found.counts)

@@ -65,6 +65,7 @@ class AdapterCheck(Document, frozen=True, kw_only=True, tag="check-adapter"):
     Of the `calls`, some were `overlapping` the previous one; `unknown` counts unknown outcomes by
     cause. Unless `start_read`, the service was assumed to begin in its initial state. `clock` is
     whether it reads `now`. An unknown result has a `reason`. `history` has calls without an order.
+    The calls would also have an order if one of the operations `unseen` had no effect.
     """
 
     service: str
@@ -78,3 +79,4 @@ class AdapterCheck(Document, frozen=True, kw_only=True, tag="check-adapter"):
     seconds: float
     reason: str | None
     history: list[ShownCall]
+    unseen: list[str]

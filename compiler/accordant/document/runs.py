@@ -396,7 +396,8 @@ class Torture(Document, frozen=True, kw_only=True, tag="torture"):
 
     `lost` has what was found in place of acknowledged writes, and `stuck` why the cluster did not
     recover. `history` and `trace` are verdicts in words, and `picture` is a file. `timed_out` is
-    whether the time limit shortened the load.
+    whether the time limit shortened the load. `acknowledged` counts the key-value store's writes,
+    so it is 0 for the workload `random`; `trace_check` counts the calls to services.
     """
 
     outcome: str

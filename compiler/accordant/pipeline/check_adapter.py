@@ -55,6 +55,7 @@ def check_adapter(
     else:
         module = load(source, prefer_imported=True)
     call.begin(module.PROTOCOL)
+    unseen: list[str] = []
     try:
         declaration = _declaration(module, service, values, settings)
         run = Workload(declaration, settings.seed, settings.call_timeout, values)
@@ -64,6 +65,10 @@ def check_adapter(
         call.advance(0, None, f"ordering {len(run.calls):,} calls")
         search = partial(check_calls, declaration, run.calls, run.start, settings.search)
         found = limited(max(deadline.remaining, 0), search)
+        changing = [name for name, one in declaration.operations.items() if one.changes]
+        for name in changing if found is None else ():
+            if limited(max(deadline.remaining, 0), partial(search, name)) is None:
+                unseen.append(name)
     except (ClusterError, ConfigError, ServiceError) as error:
         raise UsageError(str(error)) from None
     except Unknown as error:
@@ -78,11 +83,12 @@ def check_adapter(
         reason = found.reason or ("start" if is_early else None)
     elif 2 * len(answered) < len(calls) or {*declaration.operations} - {c.name for c in answered}:
         reason = "unanswered"
+    elif declaration.is_silent and not any(c.result for c in run.calls if c.name == OUTPUTS):
+        reason = "silent"
     else:
         # Time counts events, so a call that lasts one tick has run without interruption.
         raced = {one.name for one in answered if one.responded != one.invoked + 1}
-        changing = {name for name, one in declaration.operations.items() if one.changes}
-        reason = None if overlapping and changing <= raced else "sequential"
+        reason = None if overlapping and raced.issuperset(changing) else "sequential"
     document = AdapterCheck(
         file=str(source.__file__ if isinstance(source, ModuleType) else source),
         protocol=module.PROTOCOL,
@@ -99,6 +105,7 @@ def check_adapter(
         and any(o.clock for o in declaration.operations.values()),
         seconds=time.monotonic() - began,
         reason=reason,
+        unseen=unseen,
         history=[] if found is None else _shown(declaration, found),
     )
     call.report(document, Extras())

@@ -12,8 +12,11 @@ from accordant.report.ci.outcome import Outcome, Result
 from accordant.report.text.plurals import plural
 
 _REASONS: Final = {
-    "start": "a single caller already got a result that the declaration does not allow; either the "
-    "adapter is wrong, or the service was not in its initial state: empty it, and run this again",
+    "start": "a single caller already got a result that the declaration does not allow. If the "
+    "service was empty, the adapter is wrong: it may have lost a write. Otherwise empty the "
+    "service, and run this again",
+    "silent": "no operation that the spec calls has a result, and no output was compared, so even "
+    "an adapter that does nothing would pass; call an operation that reads the state in some role",
     "unanswered": "most calls had an unknown outcome, or all calls of one operation",
     "sequential": "no calls overlapped, or none with those of one operation; a method that blocks "
     "must be `def`, not `async def`, and each operation with an effect needs one of the --rounds",
@@ -37,6 +40,8 @@ def adapter_lines(run: AdapterCheck) -> Iterator[str]:
     outputs = "compared" if run.outputs_compared else "not compared: there is no record of them"
     yield f"  outputs      {outputs}"
     yield f"  start        {'read' if run.start_read else 'assumed to be the initial state'}"
+    if run.unseen:
+        yield f"  not checked  the effect of {', '.join(run.unseen)}: no result or output showed it"
     if run.clock:
         yield "  clock        any that never goes back, so durations are not checked"
     yield _verdict(run)

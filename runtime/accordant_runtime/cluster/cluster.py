@@ -58,6 +58,7 @@ from accordant_runtime.storage.directory import DirectoryLock, unusable
 CONNECT_SECONDS: Final = 30.0
 _STATUS_SECONDS: Final = 1.0
 _LOST_SECONDS: Final = 5.0
+_TASK_SECONDS: Final = 5.0
 _REMEMBERED: Final = 1000
 """How much of what has happened is kept."""
 
@@ -664,10 +665,12 @@ class Cluster(Membership):
         """Give a node a request; see `Driver`."""
         process = self.process(node)
         await self.versions.requests_allowed.wait()
-        request = self._requests.check(process.id, self.role(node), self.versions.current(request))
-        data = self.versions.encode_request(process.id, request)
-        taken: bool = await process.order("request", data)
+        taken: bool = await process.order("request", self._encoded(process.id, request))
         return taken
+
+    def _encoded(self, node: NodeId, request: Message) -> Any:
+        request = self._requests.check(node, self.role(node), self.versions.current(request))
+        return self.versions.encode_request(node, request)
 
     async def outcome(self, node: NodeId, request: Message) -> Outcome:
         """Give a node a request, and return what came of it; raises what `request` does."""
@@ -679,11 +682,14 @@ class Cluster(Membership):
 
         self._listeners.append(listen)
         try:
-            taken = await self.request(own, request)
+            running = taken = await self.request(own, request)
+            if taken:
+                data = self._encoded(own, request)
+                running = await self.process(own).order("await task", [data, _TASK_SECONDS])
         finally:
             self._listeners.remove(listen)
         state = (await self.node_status(own)).protocol_state
-        return Outcome(own, taken, tuple(told), state)
+        return Outcome(own, taken, tuple(told), state, running)
 
     async def answer(self, node: NodeId, name: str, answer: object) -> None:
         """Have a node's application answer so from now on; see `Driver`."""

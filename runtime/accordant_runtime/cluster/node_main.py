@@ -32,7 +32,7 @@ from accordant_runtime.cluster.launch import (
 from accordant_runtime.cluster.message_faults import CallFaults, MessageFaultHost
 from accordant_runtime.cluster.variables import brief, variables
 from accordant_runtime.codec import Codec, CodecError
-from accordant_runtime.contract import Message, Module, NodeId
+from accordant_runtime.contract import Message, Module, NodeId, optional_table
 from accordant_runtime.host.admission import Preparing
 from accordant_runtime.host.application import (
     Application,
@@ -60,6 +60,7 @@ from accordant_runtime.payloads import unpack
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.store import SqliteStore
 from accordant_runtime.versions import upgrade_from
+from accordant_runtime.wire.calls import TaskEnded
 
 REFUSED: Final = 2
 
@@ -261,6 +262,9 @@ class Child:
                 return self.host.request(
                     codec.decode_message(module.REQUESTS, argument), packed=True
                 )
+            case "await task":
+                request = codec.decode_message(module.REQUESTS, argument[0])
+                return asyncio.ensure_future(self._outlasts(request, argument[1]))
             case "answer":
                 self._application.answers |= codec.decode_answers(argument)
             case "clock":
@@ -284,6 +288,16 @@ class Child:
             case _:
                 raise CodecError(f"unknown command `{order.do}`")
         return None
+
+    async def _outlasts(self, request: Message, seconds: float) -> bool:
+        """Wait for the task that a request has started, if any; return whether it still runs."""
+        host, tasks = self.host, (optional_table(self._module, "TASKS") or {}).values()
+        if not any((one["role"], one["request"]) == (host.role, type(request)) for one in tasks):
+            return False
+        ended: asyncio.Future[Message] = asyncio.get_running_loop().create_future()
+        with host.task_ends.watch(request, (), ended), suppress(TaskEnded, TimeoutError):
+            await asyncio.wait_for(ended, seconds)
+        return ended.cancelled()
 
     def _status(self) -> dict[str, Any]:
         host = self.host

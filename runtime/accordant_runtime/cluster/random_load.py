@@ -6,6 +6,7 @@ import asyncio
 from contextlib import suppress
 from random import Random
 from typing import Final
+from uuid import uuid4
 
 from accordant_runtime.calls import application_questions
 from accordant_runtime.cluster.cluster import Cluster
@@ -42,7 +43,10 @@ class RandomLoad:
         """Draw for the cluster's present module, which an upgrade replaces."""
         self._module = module = self._cluster.module
         members = self._cluster.config.cluster(module)
-        self._workload = RandomWorkload(module, members, interval=1)
+        # An adapter's service may have the data of earlier runs, and nobody can tell.
+        is_unread = any(url.startswith("python:") for url in self._cluster.config.services.values())
+        suffix = f"-{uuid4().hex[:8]}" if is_unread else ""
+        self._workload = RandomWorkload(module, members, interval=1, suffix=suffix)
         self._application = RandomApplication(module, members)
 
     async def run(self) -> None:

@@ -36,6 +36,12 @@ def absolute(urls: Mapping[str, str], directory: Path) -> dict[str, str]:
 
 def refuse(config: ClusterConfig, what: str) -> None:
     """Raise `ClusterFailure` for a cluster with services, since `what` would lack their state."""
+    if config.services and what == "a rollback":
+        raise ClusterFailure(
+            "a local cluster with services cannot be rolled back as a whole. Stop it, run "
+            "`accordant node NEW --id ID --cluster DIR/cluster.toml --data DIR/nodes/ID/data "
+            "--rollback` for each node, and then `accordant cluster up OLD`"
+        )
     if config.services:
         raise ClusterFailure(
             f"{what} would not cover the services ({', '.join(config.services)}). Stop the "

@@ -45,10 +45,12 @@ class NodeStatus:
 @dataclass(frozen=True, slots=True)
 class Outcome:
     """What came of a request: whether a handler took it, and what the node told its application
-    meanwhile. `state` is that of the node's role after it, empty if that has none.
+    meanwhile. `state` is that of the node's role after it, empty if that has none. `running` is
+    whether the task that it has started had not ended in time.
     """
 
     node: NodeId
     taken: bool
     told: tuple[str, ...]
     state: str
+    running: bool = False

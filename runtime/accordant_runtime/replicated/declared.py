@@ -82,6 +82,7 @@ class Server(Service[Machine]):
         self._last = 0, unslewed_ns()  # the service's time, and when it was applied here
         self._term: object = None
         self._offset = 0
+        self._running = self._alone = ""  # the versions that were logged last
 
     async def start(self, node: Node) -> None:
         """Begin; `ConfigError` unless the protocol is Raft."""
@@ -140,8 +141,17 @@ class Server(Service[Machine]):
         self._ticking = self.loop.call_later(_TICK, self._tick)
         for peer in self.node.peers:
             self.send(peer, _VERSIONS + json.dumps(self._versions[""]).encode())
+        about = self.machine.about
+        *earlier, version = about.identity.versions if about else ("",)
+        if version != self._running:
+            self._running = version
+            event = "service upgraded" if earlier else "service running"
+            self.node.logger.info(event, service=self._name, version=version[:12])
         if self.machine.adopted > cast(Any, self.node.code).base:
             self.replica.relieve()  # after this snapshot, the earlier module is not needed
+        elif earlier and version != self._alone:
+            self._alone = version
+            self.node.logger.info("old module no longer needed", version=earlier[-1][:12])
 
     def received(self, peer: str, body: bytes) -> None:
         """Take bytes of another node; raises `ValueError`."""

@@ -93,6 +93,11 @@ class Declaration:
         )
 
     @property
+    def is_silent(self) -> bool:
+        """Whether no operation that is called has a result."""
+        return all(one.result is None for one in self.operations.values())
+
+    @property
     def settings(self) -> str:
         """The parameters and shared constants as text, on which all callers must agree."""
         module, cluster = self.module, self.cluster

@@ -49,7 +49,7 @@ class RandomWorkload:
 
     `interval` is the mean time between requests in milliseconds, `limit` the number of
     requests (None: no end), `pool` the number of values of each opaque type in use at a time;
-    with the probability `drift` a request brings a new one into use.
+    with the probability `drift` a request brings a new one into use. All end in `suffix`.
     """
 
     def __init__(
@@ -61,11 +61,13 @@ class RandomWorkload:
         pool: int = 3,
         drift: float = 0.1,
         limit: int | None = None,
+        suffix: str = "",
     ) -> None:
         types = Types(module)
         members = nodes(module, cluster)
         ids = by_role(module, cluster)
         values = Pool(pool, drift, parameters(module, cluster).values())
+        values.suffix = suffix
         targets: list[tuple[Draw, Draw]] = []
         mixture = mixture_of(module)
         for request in client_requests(module).values() if members else ():

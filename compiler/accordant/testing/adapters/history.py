@@ -60,13 +60,16 @@ def check_calls(
     calls: Sequence[Operation],
     start: Role | None = None,
     steps: int = 300_000,
+    inert: str | None = None,
 ) -> Unexplained | None:
     """Return None if the calls, whose values are packed, are linearizable.
 
     A call without a response may take effect at any later time, or never. `start` is the service's
-    code before the calls, if not in its initial state. `steps` limits the search.
+    code before the calls, if not in its initial state. `steps` limits the search. The operation
+    `inert` is taken to return its result, and to have no effect.
     """
     model = _Model(declaration, calls, start or declaration.code(), steps)
+    model.inert = inert
     unchanging = {name for name, one in declaration.operations.items() if not one.changes}
     ordered = sorted(calls, key=lambda call: call.invoked)
     ordered = [call for call in ordered if not (call.pending and call.name in unchanging)]
@@ -165,6 +168,7 @@ class _Model:
             for time, is_given, value in sorted(mentions, key=lambda one: one[:2], reverse=True)
         }
         self.has_failed = False
+        self.inert: str | None = None
         self._novel: list[object] = []
         self._known: dict[Hashable, frozenset[_World]] = {}
 
@@ -239,6 +243,8 @@ class _Model:
             return None
         if not is_pending and ran.result != result:
             return None
+        if name == self.inert:
+            return world
         outputs = sorted((*world.outputs, *ran.outputs), key=repr) if self._has_outputs else ()
         stores_now = self._declaration.operations[name].clock and bool(ran.writes or ran.outputs)
         reading = world.reading + (self._has_clock and stores_now)

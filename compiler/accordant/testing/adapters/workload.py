@@ -23,8 +23,9 @@ from accordant_runtime.payloads import pack
 from accordant_runtime.random_values import Pool, boundaries, drawer
 from accordant_runtime.roster import by_role
 from accordant_runtime.services.adapter import Adapter
-from accordant_runtime.services.connection import Caller, Connection, Unknown
+from accordant_runtime.services.connection import Caller, Connection, ServiceError, Unknown
 from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.final_state import entries_of
 from accordant_runtime.services.places import connect
 from accordant_runtime.types import (
     ClassShape,
@@ -82,7 +83,13 @@ class Workload:
                 stack.push_async_callback(open_[name].close)
             first, connection = next(iter(open_.items()))
             if state := await connection.state():
-                self.start, self._guess = state.code, state.code
+                now, new = (entries_of(self._declaration, one) for one in (state.code, self._guess))
+                if now != new or state.outputs or state.records:
+                    raise ServiceError(
+                        f"{self._declaration.name} has been used before, and the check would write "
+                        "to it; give it an empty database, directory or prefix"
+                    )
+                self.start = state.code
             self._outputs = await self._recorded(connection)
             for name in [*operations] * _PROBES:
                 await self._call(first, connection, name, self._arguments(name))
