@@ -47,9 +47,9 @@ PROTOCOL: Final = "JobQueue"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/job_queue.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
-SPEC_SHA256: Final = "2da3595c634b00320d039648c7219e30cf805bbf6bef3ab503fe9c40e3a18b57"
+SPEC_SHA256: Final = "71b04cba54d9d50174493534ecb509c23b8fdc3cbf880a35d3f876ddf9073895"
 # Identifies the same spec in the data, traces and handshakes of older modules.
-LEGACY_SHA256: Final = "ee860df38f76a301859cc9f5fb71d237104aad58d73388d00b02e40c0db0057c"
+LEGACY_SHA256: Final = "f5f973baadafb8ae9c4e7a14d907082f2ced6ccfe16b04d682197b71e781ffd5"
 PROVED: Final = True
 
 NodeId: TypeAlias = str
@@ -205,12 +205,12 @@ Attempt: TypeAlias = int
 ATTEMPT_ZERO: Final[Attempt] = 0
 
 
-# job_queue.accord:20  enum Outcome: Paid, Declined
+# job_queue.accord:20  enum Outcome: Paid, Refused
 class Outcome(enum.Enum):
     """The values of Outcome."""
 
     PAID = "Paid"
-    DECLINED = "Declined"
+    REFUSED = "Refused"
 
 
 # job_queue.accord:59  async on request Enqueue(job) by job:

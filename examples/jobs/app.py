@@ -63,7 +63,7 @@ async def enqueue(request: Request, job: str) -> dict[str, str]:
 
 @app.get("/jobs/{job}")
 async def status(request: Request, job: str) -> dict[str, str | None]:
-    """Show a job's outcome: Paid, Declined, or null if it has none yet."""
+    """Show a job's outcome: Paid, Refused, or null if it has none yet."""
     found = await request.state.front.call(
         job_queue.Query(job), job_queue.Status, wait_if_ignored=True
     )

@@ -21,7 +21,7 @@ class HttpPayments:
         """Charge a job. The key must be the same for every worker and every attempt."""
         key = {"Idempotency-Key": quote(str(job))}
         status, _ = await asyncio.to_thread(self._send, "POST", json.dumps({"order": job}), key)
-        return {200: Outcome.PAID, 402: Outcome.DECLINED}[status]
+        return {200: Outcome.PAID, 402: Outcome.REFUSED}[status]
 
     async def recorded_outputs(self) -> list[Charged]:
         """Return the charges that were really made, for `check-adapter`."""

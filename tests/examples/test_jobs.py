@@ -60,7 +60,7 @@ def test_each_job_is_charged_once_while_a_process_is_killed(database, tmp_path: 
             response = connection.getresponse()
             return response.status, json.load(response)
 
-    expected = {f"order-{number}": "Paid" for number in range(15)} | {"bad-card": "Declined"}
+    expected = {f"order-{number}": "Paid" for number in range(15)} | {"bad-card": "Refused"}
     processes = {node: start(node) for node in web}
     try:
         for node in web:

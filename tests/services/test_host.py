@@ -126,6 +126,20 @@ def test_a_forgotten_adapter_is_not_replaced_by_sqlite(tmp_path):
         asyncio.run(open_("w2", Store=Store()))
 
 
+def test_mistakes_in_the_services_of_start(tmp_path):
+    async def open_(**settings):
+        async with start(COMMIT, "w1", data=tmp_path / "w1", **settings):
+            pass
+
+    with pytest.raises(ConfigError, match="give each by its name"):
+        asyncio.run(open_(services="sqlite:///table.db"))
+    with pytest.raises(ConfigError, match="not None"):
+        asyncio.run(open_(services={"Table": None}))
+    asyncio.run(open_(services={"Table": f"sqlite:///{tmp_path / 'table.db'}"}))
+    with pytest.raises(ServiceError, match="no URL is given for Table"):
+        asyncio.run(open_())
+
+
 def test_a_call_leaves_after_its_writes_are_durable(tmp_path):
     module, seen = built(COUNTER), []
 

@@ -46,8 +46,7 @@ def built(tmp_path_factory):
     @cache
     def build(spec):
         text = spec if "\n" in spec else (ROOT / f"specs/{spec}.accord").read_text()
-        # A place takes a pick's first candidate. With this name, that is to pay.
-        compiled = compile_text(text.replace("Declined", "Refused"))
+        compiled = compile_text(text)
         path = tmp_path_factory.mktemp("built") / "module.py"
         path.write_text(emit(compiled.protocol, spec_path="none.accord", proved=False))
         return path, compiled.model
@@ -567,7 +566,7 @@ class Pays:
 def test_an_adapter_is_judged_by_its_answers(built, tmp_path):
     """Its answer is the second candidate of the pick."""
     twin = (ROOT / "specs/flawed/job_queue_key_per_attempt.accord").read_text()
-    one = built(twin.replace("Declined", "Denied"))
+    one = built(twin.replace("Refused", "Denied"))
     urls = {"Payments": f"python:{__name__}:Pays"}
     environment = {"PYTHONPATH": str(ROOT), "MODULE": str(one[0])}
     drive(one[0], tmp_path, outlast_a_lease, services=urls, environment=environment)

@@ -173,6 +173,6 @@ def check_adapter(options: Namespace) -> int:
     if without_passwords(str(options.file)) != str(options.file):  # a report would quote it
         raise UsageError("the arguments are SPEC SERVICE URL, in this order")
     with output(options, "check-adapter") as shown:
-        given = options.file, options.service, options.place, {}
+        given = options.file, options.service, options.place, dict[str, Callable[[], object]]()
         run(check_adapter, given, settings_of(settings.AdapterSettings, options), shown)
     return shown.exit_code

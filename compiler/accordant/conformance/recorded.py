@@ -195,8 +195,8 @@ def read_recording(
         try:
             kept[name] = read_kept(path)
             if (url := (urls or {}).get(name)) is not None:
-                known = Kept(kept[name].format, False, kept[name].instance)  # nodes may be running
-                kept[name] = asyncio.run(read_final(Declaration(module, name, cluster), url, known))
+                used = Kept(kept[name].format, False, kept[name].instance)  # nodes may be running
+                kept[name] = asyncio.run(read_final(Declaration(module, name, cluster), url, used))
         except ServiceError as error:
             raise TraceError(str(error)) from None
     unseen = {f"any {role}" for role in module.ROLES}  # as a node without a cluster file lists them

@@ -177,7 +177,7 @@ class _Service:
         for at in [("objects", *part)] if part else sorted({*ours, *real}, key=repr):
             if ours.get(at, _NEVER) != real.get(at, _NEVER):
                 found, due = (f"{show(s[at]):.100}" if at in s else "unset" for s in (real, ours))
-                name = at[0] + "".join(f"[{show(key):.100}]" for key in at[1:])
+                name = str(at[0]) + "".join(f"[{show(key):.100}]" for key in at[1:])
                 return f"{name} is {found} in the final state, but its calls have left it {due}"
         return None
 
@@ -373,7 +373,7 @@ class Services:
         unknown = [(time, made) for time, made, _ in placed if not made.answered]
         late = {made: f"call#{n}" for n, (time, made) in enumerate(unknown) if time >= made.end[1]}
         self.counts[name] = self.counts[name]._replace(applied=len(unknown), late=len(late))
-        events = [(made.start[1], made, None) for made in late if made.call.site.lands is not None]
+        events: list[_Placed] = [(m.start[1], m, None) for m in late if m.call.site.lands]
         events += [one for one in placed if one[1] not in late or one[1].call.site.lands]
         events.sort(key=lambda one: one[0])
         steps, nows = list[RecordedStep](), _readings(events)

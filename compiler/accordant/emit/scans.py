@@ -50,7 +50,7 @@ def _scanned(
             case checked.Assign(value=checked.Concat(left=left)) if (
                 _is_buffer(names, left) and _variable(left) == node.variable
             ):
-                inner = [*parts(node.value)][1:]
+                inner = [*parts(node.value)[1:]]
             case checked.Assign(operator="set") if isinstance(node.value.type, _COLLECTIONS):
                 yield node.variable, bool(node.keys), node.span
             case checked.Member(set=set_) | checked.Changed(operator="difference", value=set_):

@@ -422,9 +422,9 @@ class Translator:
             sets = [self._domain(variable, (case, *plain), scope, open_[:-1]) for case in cases]
             if None not in sets:
                 return tla.infix("\\cup", *dict.fromkeys(filter(None, sets))) if sets else tla.EMPTY
-        for part in parts:  # where two sides differ, one of them holds
-            if type(part) is t.Not and type(same := part.operand) is t.Iff:
-                rest = (other for other in parts if other != part)
+        for one in parts:  # where two sides differ, one of them holds
+            if type(one) is t.Not and type(same := one.operand) is t.Iff:
+                rest = (other for other in parts if other != one)
                 either = self._normalizer.formula(t.disjunction((same.left, same.right)))
                 return self._domain(variable, (either, *rest), scope, open_[:-1])
         return None

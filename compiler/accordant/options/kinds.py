@@ -84,7 +84,9 @@ def service_urls(given: Mapping[str, str] | Iterable[str]) -> dict[str, str]:
     pairs = [text.partition("=") for text in ([given] if isinstance(given, str) else given)]
     if not all(name.isidentifier() and url for name, _, url in pairs):
         raise UsageError("--service needs NAME=URL, such as Table=sqlite:///table.db")
-    return {name: url for name, _, url in pairs}
+    if len(urls := {name: url for name, _, url in pairs}) < len(pairs):
+        raise UsageError("--service names one service twice")
+    return urls
 
 
 def sizes_of(option: str, value: Mapping[str, int] | str | None) -> dict[str, int]:

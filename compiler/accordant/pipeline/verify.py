@@ -139,7 +139,7 @@ class _Stream:
         if self.ended:
             return
         model, document, decided = self._one.model, self._empty, dict[object, Result]()
-        others = {one.name for one in (*model.actions, *model.linearizabilities)}
+        others = {a.name for a in model.actions} | {one.name for one in model.linearizabilities}
         own = [name for name in names_of(model) if name not in others]
         for one in (*self._reached, *self._known):  # the former have inferred claims and marks too
             open_ = isinstance(one, PropertyResult) and one.status == "unknown"

@@ -61,6 +61,8 @@ def start(
     if cluster is not None and (role is not None or constants is not None):
         raise ConfigError("the cluster file has the role and the constants; leave them out here")
     if services is not None:
+        if not isinstance(services, Mapping):
+            raise ConfigError('services: give each by its name, as in {"Table": "sqlite:///t.db"}')
         options = replace(options, services={**options.services, **services})
     if keep is not None and (not isinstance(keep, int) or keep < 0):
         raise ConfigError(f"keep: {keep!r} is neither None nor a whole number, 0 or more")

@@ -43,6 +43,6 @@ def ignored(node: str, request: Message) -> RequestIgnored:
     """Return the error for a request that no handler took."""
     return RequestIgnored(
         f"{node} ignored {type(request).__name__}: no handler's condition holds in its current "
-        "state. If it repeats an earlier request whose answer is still to come, pass "
-        "`wait_if_ignored=True`"
+        "state, or its task still runs. If it repeats an earlier request whose answer is still "
+        "to come, pass `wait_if_ignored=True`"
     )

@@ -25,7 +25,7 @@ from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.identity import founding
 from accordant_runtime.host.tls import is_loopback
 from accordant_runtime.services import places
-from accordant_runtime.services.connection import Caller, Connection, Unknown
+from accordant_runtime.services.connection import Caller, Connection, ServiceError, Unknown
 from accordant_runtime.services.declaration import Declaration
 
 INSTANCE: Final = "service "
@@ -46,6 +46,8 @@ def locate(
     if unknown := sorted({*given, *config.services} - services(module).keys()):
         known = ", ".join(services(module)) or "none"
         raise ConfigError(f"no service is called `{unknown[0]}`; there are: {known}")
+    if given.get(name, name) is None:
+        raise ConfigError(f"{name} needs a URL or an adapter, not None")
     if name in given:
         return given[name], Path.cwd()
     directory = data.absolute().parent if config.path is None else config.path.parent
@@ -90,10 +92,20 @@ class ServiceCalls:
             declaration = Declaration(
                 host.module, name, host.cluster, founding(host.module, config, zero)
             )
-            self._connections[name] = connection = await places.connect(declaration, place, own)
-            if connection.instance not in (None, own.instance):
-                found[INSTANCE + name] = str(connection.instance)
-            host.logger.info("service opened", service=name, instance=connection.instance)
+            named = name in host.options.services or name in config.services
+            file = "" if named else str(directory / str(place).removeprefix("sqlite:///"))
+            try:
+                self._connections[name] = opened = await places.connect(declaration, place, own)
+            except ServiceError as error:
+                unnamed = "" if named else f"no URL is given for {name}, so it is {file}. "
+                raise ServiceError(f"{unnamed}{error}") from None
+            if opened.instance not in (None, own.instance):
+                found[INSTANCE + name] = str(opened.instance)
+            host.logger.info("service opened", service=name, instance=opened.instance)
+            if not named:
+                host.logger.warning(
+                    "service has no URL, so it is on SQLite", service=name, file=file
+                )
         return found
 
     def make(self, number: int, call: Call) -> None:

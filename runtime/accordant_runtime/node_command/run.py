@@ -63,6 +63,8 @@ def run(options: argparse.Namespace, check: StateCheck | None = None) -> int:
     settings = Options(insecure_listen=options.insecure_listen, trace=options.trace)
     settings = replace(settings, serve_clients=options.serve_clients, join=options.join)
     settings = replace(settings, services=dict(options.service or ()))
+    if len(settings.services) < len(options.service or ()):
+        raise ConfigError("--service names one service twice")
     if options.call_timeout is not None:
         settings = replace(settings, call_timeout=options.call_timeout)
     if options.outbox_limit is not None:

@@ -109,7 +109,7 @@ class Server(Service[Machine]):
         if command[1] == ADOPT:
             self._check_version(*msgspec.json.decode(data, type=tuple[About | None, About]))
         done = self.loop.create_future()
-        turn = Call(command, writes, lambda reply: done.done() or done.set_result(reply))
+        turn = Call(command, writes, lambda reply: None if done.done() else done.set_result(reply))
         turn.deadline = self.loop.time() + self.options.patience
         self._take([(turn, turn)])
         reply = await done

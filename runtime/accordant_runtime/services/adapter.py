@@ -47,6 +47,9 @@ async def connect(declaration: Declaration, place: Any, caller: Caller) -> Adapt
             made = await _made(declaration.name, place, caller.node, stack)
         except ServiceError:
             raise
+        except ModuleNotFoundError as error:
+            where = "it must be in the current directory or on PYTHONPATH"
+            raise ServiceError(f"{declaration.name}: no module `{error.name}`; {where}") from None
         except Exception as error:
             failure = _described(error, place)
         else:
@@ -114,7 +117,8 @@ class Adapter:
             if result is None:
                 return None
         kind = type(result).__name__
-        raise self._unknown(operation, f"returned a `{kind}`, which is not of the declared type")
+        wrong = "which is not of the declared type" if declared.result else "and should return None"
+        raise self._unknown(operation, f"returned a `{kind}`, {wrong}")
 
     async def outputs(self) -> list[Message] | None:
         """Return the real system's record of outputs; None if the adapter offers none."""
@@ -136,7 +140,8 @@ class Adapter:
         try:
             await self.resources.aclose()
         except Exception as error:
-            self._unknown("close", f"raised {_described(error, self._adapter)}")
+            failure = self._unknown("close", f"raised {_described(error, self._adapter)}")
+            self._logger.warning("adapter failed", reason=str(failure))
 
     async def _run(self, name: str, method: Any, *arguments: object) -> Any:
         try:
@@ -178,9 +183,7 @@ class Adapter:
         return _checker(shape, names).normalize(value, DEFAULT_MESSAGE_LIMIT // 4)[0]
 
     def _unknown(self, method: str, what: str) -> Unknown:
-        reason = f"the adapter of {self._declaration.name}.{method} {what}"
-        self._logger.warning("adapter failed", reason=reason)
-        return Unknown(reason)
+        return Unknown(f"the adapter of {self._declaration.name}.{method} {what}")
 
 
 def _accepts(function: Any, count: int) -> bool:

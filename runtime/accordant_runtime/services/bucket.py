@@ -118,7 +118,7 @@ class Bucket:
         while True:
             self._confirmed, stored = time.monotonic(), persistently(store.read, IDENTITY)
             identity, is_new = admit(declaration, stored, self.instance)
-            old = json.loads(stored) if stored else {"layout": LAYOUT, "operations": []}
+            old: Any = json.loads(stored) if stored else {"layout": LAYOUT, "operations": []}
             if old.get("layout") != LAYOUT:
                 raise ServiceError(f"{store.where} has another layout; install a newer Accordant")
             # Calls of earlier versions can still land.

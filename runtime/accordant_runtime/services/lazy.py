@@ -10,9 +10,9 @@ compiler/accordant/emit/scans.py predicts which operations call `scan`; change b
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, MutableMapping, MutableSet, Set
+from collections.abc import Hashable, Iterable, Iterator, Mapping, MutableMapping, MutableSet, Set
 from functools import cache
-from typing import Any, Final, Protocol
+from typing import Any, Final, Protocol, cast
 
 from accordant_runtime.contract import Role
 from accordant_runtime.services.declaration import Declaration
@@ -50,7 +50,7 @@ class _Variables:
 
 
 @cache
-def _lazy(role: type) -> type:
+def _lazy(role: Any) -> type:
     return type(role.__name__, (_Variables, role), {})
 
 
@@ -60,7 +60,8 @@ class Loader:
     def __init__(self, declaration: Declaration, tables: Mapping[str, Table], rows: Rows) -> None:
         code: Any = declaration.code()
         self.rows, self._write, self._first = rows, declaration.module.Write, dict[str, Any]()
-        self._sets, self._lists = getattr(code, "_sets", None), getattr(code, "_lists", None)
+        self._sets: Any = getattr(code, "_sets", None)
+        self._lists: Any = getattr(code, "_lists", None)
         for name, table in tables.items():
             attribute = code.VARIABLES[name]
             if isinstance(getattr(type(code), attribute), property):  # a list that is appended to
@@ -68,7 +69,7 @@ class Loader:
                 attribute = f"_{attribute}_items"
             self._first[attribute] = name, table, getattr(code, attribute)
             delattr(code, attribute)
-        code.__class__, code._loader = _lazy(type(code)), self
+        code.__class__, code._loader = _lazy(cast(Hashable, type(code))), self
         self.code: Role = code
 
     def variable(self, attribute: str) -> Any:
@@ -215,7 +216,7 @@ class _List:
 
     def __iter__(self) -> Iterator[Any]:
         self._rows.scan(self._table, ())
-        return iter(self[:])
+        return iter(list(self[:]))
 
     def __iadd__(self, more: Iterable[Any]) -> _List:
         self._added += more
