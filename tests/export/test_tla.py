@@ -136,3 +136,7 @@ def test_invalid_options(arguments: list[str], message: str) -> None:
     result = run("export", "once.accord", "--tla", *arguments)
     assert result.code == 2
     assert message in result.err
+
+
+def test_an_answer_with_an_integer_inside_has_a_finite_set() -> None:
+    assert run("export", "bank_transfer", "--tla").code == 0

@@ -158,7 +158,7 @@ def test_a_failure_is_unknown_and_shows_no_password(charge, reason) -> None:
     log = io.StringIO()
     with pytest.raises(Unknown) as raised:
         called(SimpleNamespace(charge=charge), log=log)
-    assert reason in log.getvalue()
+    assert reason in str(raised.value)
     assert raised.value.__context__ is None
     assert SECRET not in log.getvalue() + "".join(traceback.format_exception(raised.value))
 
@@ -184,7 +184,7 @@ def test_a_call_that_hangs_can_be_cancelled() -> None:
         (SimpleNamespace(charge=lambda job, key: None), "needs a method"),
         (lambda: Paying(), "must take one argument"),
         (f"python://me:{SECRET}@host", "python:package.module:factory"),
-        ("python:no_such_module:make", "ModuleNotFoundError for `no_such_module`"),
+        ("python:no_such_module:make", "no module `no_such_module`"),
         (f"python:{__name__}:nothing", "has no callable `nothing`"),
         (f"python:{__name__}:leaking", "raised ConnectionError at"),
     ],

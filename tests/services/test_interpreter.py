@@ -92,7 +92,7 @@ def test_right_specs_are_not_violated(name):
 
 @pytest.mark.parametrize("name", ["commit_cleans_up", "commit_retries"])
 def test_flawed_specs_are_violated(name):
-    assert "unknown Table.swap" in search(machine_of(name)).violation.execution
+    assert "unknown Table.swap" in search(machine_of(name), work=300_000).violation.execution
 
 
 @pytest.mark.parametrize("name", FAILS)
