@@ -44,7 +44,7 @@ MISTAKES = [
     (":= none", ":= null", "Replace `null` with `none`"),
     ("on timeout dim", "on dim", "Replace `dim` with `timeout dim`"),
     ("on timeout dim", "on timer dim", "Replace `timer dim` with `timeout dim`"),
-    ("on Set(", "on message Set(", "Replace `message Set(new, lit)` with `Set(new, lit)`"),
+    ("on Set(", "on message Set(", "Replace `message Set` with `Set`"),
     ("safety", "saftey", "Replace `saftey` with `safety`"),
     ("has := true", "has = true", "Replace `=` with `:=`"),
     ("bool = false", "bool := false", "Replace `:=` with `=`"),
@@ -104,6 +104,25 @@ def test_only_the_fixes_that_are_asked_for_are_offered() -> None:
 
 def test_a_guess_is_no_fix() -> None:
     assert actions(SPEC.replace("// 2", "** 2"), request("file:///lamp.accord")) == []
+    assert actions(SPEC.replace("<= 3", "=> 3"), request("file:///lamp.accord")) == []
+
+
+def test_a_fix_keeps_the_lines_and_comments_of_an_event() -> None:
+    right = SPEC.replace("on Set(new, lit)", "on Set(new,  # the level\n           lit)")
+    text = right.replace("on Set(", "on message Set(")
+    (action,) = actions(text, request("file:///lamp.accord"))
+    assert applied(text, action) == right
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16", "utf-32"])
+def test_columns_count_the_spaces_that_the_editor_has(encoding: str) -> None:
+    before = "        if lit\N{NO-BREAK SPACE}and\N{EM SPACE}"
+    raw = SPEC.replace("        if lit and new", f"{before}nwe").replace("\n", "\r\n")
+    text = Text("/lamp.accord", raw, encoding)
+    (span,) = (one.edit.span for one in analyse(text).diagnostics if one.edit)
+    start = text.span(span).start
+    assert start.character == len(before.encode() if encoding == "utf-8" else before)
+    assert text.place(start) == (span.line, span.column)
 
 
 def test_an_error_in_an_imported_file_does_not_edit_this_one(tmp_path: Path) -> None:

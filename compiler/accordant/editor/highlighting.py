@@ -65,8 +65,8 @@ def highlighted(analysis: Analysis) -> list[int]:
     before_line, before = 1, 0
     text = analysis.text
     for line, column, length, kind, modifiers in _tokens(analysis):
-        start = text.length(text.lines[line - 1][: column - 1])
-        units = text.length(text.lines[line - 1][column - 1 : column - 1 + length])
+        start = text.position((line, column)).character
+        units = text.position((line, column + length)).character - start
         if line != before_line:
             before = 0
         numbers += (line - before_line, start - before, units, _NUMBERS[kind], modifiers)

@@ -33,13 +33,19 @@ class Text:
 
     def __init__(self, path: str, raw: str, encoding: str = UTF_16) -> None:
         self.raw = raw
-        self.source: Source = source_of(path, raw.replace("\r\n", "\n").replace("\r", "\n"))
+        self._typed = raw.replace("\r\n", "\n").replace("\r", "\n")
+        self.source: Source = source_of(path, self._typed)
         self._units = _UNITS[encoding]
 
     @cached_property
     def lines(self) -> list[str]:
         """The lines, without their ends."""
         return self.source.text.split("\n")
+
+    @cached_property
+    def _typed_lines(self) -> list[str]:
+        """The lines with their own kinds of space, which are longer than a plain one in UTF-8."""
+        return self._typed.split("\n")
 
     @cached_property
     def _starts(self) -> list[int]:
@@ -55,7 +61,7 @@ class Text:
         number = position.line
         if number >= len(self.lines):
             return len(self.lines), len(self.lines[-1]) + 1
-        line, wanted = self.lines[number], position.character
+        line, wanted = self._typed_lines[number], position.character
         if line.isascii():
             return number + 1, min(wanted, len(line)) + 1
         column = 0
@@ -69,7 +75,7 @@ class Text:
     def position(self, place: Place) -> types.Position:
         """Return the editor's place."""
         number, column = place
-        line = self.lines[number - 1] if number <= len(self.lines) else ""
+        line = self._typed_lines[number - 1] if number <= len(self.lines) else ""
         before = line[: column - 1]
         return types.Position(number - 1, len(before) if before.isascii() else self._units(before))
 
@@ -80,10 +86,6 @@ class Text:
     def span(self, span: Span) -> types.Range:
         """Return the editor's range for a span of this very text."""
         return self.range((span.line, span.column), (span.end_line, span.end_column))
-
-    def length(self, text: str) -> int:
-        """Return how long a part of a line is for the editor."""
-        return len(text) if text.isascii() else self._units(text)
 
     # --- places as offsets ---
 

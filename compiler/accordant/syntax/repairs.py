@@ -298,15 +298,16 @@ def _event(place: Place) -> Iterator[Repair]:
         return
     length = next(i for i, t in enumerate(place.tokens[place.index :]) if t.type in ends)
     last = place.tokens[place.index + length - 1]
-    end = span_of(last, place.source)
-    timer = line[1] == "timer"
-    event = "timeout " * timer + span_of(place.token, place.source).to(end).text
+    word, name = span_of(line[1], place.source), span_of(place.token, place.source)
+    timeout = "timeout " * (timer := line[1] == "timer")
+    event = timeout + name.to(span_of(last, place.source)).text
     yield Repair(
         Diagnostic(
             Code.SYNTAX,
             f"no event begins with `{line[1]}`",
-            span_of(line[1], place.source),
-            Fix.of(f"write `on {event}`", event, span_of(line[1], place.source).to(end)),
+            word,
+            # The patterns are not rewritten: they may span lines with comments.
+            Fix.of(f"write `on {event}`", timeout + name.text, word.to(name)),
         ),
         (_retyped(line[1], "TIMEOUT"),) if timer else (),
         take_back=1,

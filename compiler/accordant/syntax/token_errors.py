@@ -45,7 +45,7 @@ _FOREIGN: dict[str, tuple[str | None, str]] = {
     "/=": ("UNEQUAL", "inequality is `!=`"),
 }
 
-_AMBIGUOUS = frozenset(["&", "|", "**", "^", "*=", "/="])
+_AMBIGUOUS = frozenset(["=>", "&", "|", "**", "^", "*=", "/="])
 """Foreign operators whose replacement is only a guess, so that no edit is offered."""
 
 _DECIMAL = re.compile(r"[0-9]{1,9}\.[0-9]{1,9}")
