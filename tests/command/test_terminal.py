@@ -10,7 +10,9 @@ import time
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+import accordant
 import pytest
+from accordant.api.results import part_of
 from accordant.command.console import Bar, with_colours
 from accordant.document.proofs import Explored, Finding, Skipped
 from accordant.document.schema import decode
@@ -79,6 +81,16 @@ def test_a_counterexample_has_source_lines_changes_and_the_values_of_the_claim()
     details = run("verify", "spec.accord", "--jobs", "1", "--details").out
     assert "X crash" in details
     assert "does not preserve one_leader" in details
+
+
+def test_values_that_the_asserting_step_changes_are_not_given_as_final():
+    text = (
+        "protocol Count\nrequest Bump\nrole Counter single never crashes:\n"
+        "    n: int\n    limit: int = 2\n"
+        "    on request Bump:\n        n := n + 1\n        assert n < limit\n"
+    )
+    out = run("verify", spec(text), "--jobs", "1").out
+    assert "  at the end  c1.n = 1 (before the last step); c1.limit = 2\n" in out
 
 
 @pytest.mark.parametrize("options", [[], ["--details"]])
@@ -157,6 +169,11 @@ def test_simulate_takes_a_spec_and_its_violation_replays():
     assert "\nviolation: " in replay.out
     assert not [*Path().rglob("*.py")]
     assert run("simulate", "forgetful.accord", "--spec", "once.accord").code == 2
+
+
+def test_the_page_of_a_simulated_spec_has_a_run_after_its_module_is_removed():
+    result = accordant.simulate("once.accord", seeds=2, jobs=1)
+    assert [one.title for one in part_of(result).executions] == ["Seed 0"]
 
 
 def test_without_a_command_all_are_listed_in_groups():

@@ -96,7 +96,11 @@ def witness(model: Model, found: Reachable) -> Witness | None:
         cells = slice_of(formula, state, None, given, None)
         shown = (v for v in cells.instance if v.sort != model.positions)
         instance |= {v.name: naming(v.sort, cells.instance[v]) for v in shown}
-        values += _state(Painter(model, state, trace.named, cells.before), state, cells.before)
+        painter = Painter(model, state, trace.named, cells.before)
+        values += _state(painter, state, cells.before)
+        if state is not trace.states[-1]:  # an assertion is a formula over the state before
+            still = {*_state(painter, trace.states[-1], cells.before)}
+            values = [one if one in still else f"{one} (before the last step)" for one in values]
     words = {*re.findall(r"\w+", " ".join((*instance.values(), *values)))}
     nodes = (naming(r.sort, n) for r in model.roles if r.sort for n in state.carriers[r.sort])
     text = claim_text({}, found.name, span)

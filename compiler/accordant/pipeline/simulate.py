@@ -207,7 +207,7 @@ def _steps(module: Module, plan: Plan, broken: Failure | None) -> Execution | No
     if broken is not None and (found := broken.reproduced) is not None:
         schedule = found.shrunk.schedule
         return run_again(plan.model, module, schedule, "", found.violation, found.stable)
-    if broken is None and (first := recorded(plan, plan.first_seed)) is not None:
+    if broken is None and (first := recorded(plan, module, plan.first_seed)) is not None:
         return run_again(plan.model, module, first, f"Seed {plan.first_seed}", None)
     return None
 

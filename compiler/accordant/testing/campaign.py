@@ -519,11 +519,11 @@ def attempt_for(
     return attempt
 
 
-def recorded(plan: Plan, seed: int) -> Schedule | None:
+def recorded(plan: Plan, module: Module, seed: int) -> Schedule | None:
     """Run a seed of a plan again and return what happened; None if the module raises an error."""
     monitor = None if plan.model is None else Monitor(plan.model, check="end")
     try:
-        return simulate_seed(plan, load(plan.module), seed, monitor, record=True).schedule
+        return simulate_seed(plan, module, seed, monitor, record=True).schedule
     except CheckingError:
         raise
     except Exception:  # the module's own
