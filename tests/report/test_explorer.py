@@ -154,6 +154,31 @@ def test_the_terminal_saves_a_schedule_and_reopens_a_scenario(monkeypatch):
     assert "Server.greeted = true" in run("step", "spec.accord", "--counterexample", "mine").out
 
 
+def test_a_lasso_is_never_presented_as_a_pass(monkeypatch):
+    monkeypatch.setattr("sys.stdin", io.StringIO("schedule mine\nsave mine\n"))
+    out = run("step", str(spec(LASSO)), "--counterexample").out
+    assert re.search(r"\n   violated: finishes \(the premise holds .* repeat forever\)\n", out)
+    assert "holds:" not in out
+    assert out.count("cannot show that finishes is violated") == 2
+    *_, note, last = run("simulate", "spec.accord", "--replay", "mine.json").out.splitlines()
+    assert re.fullmatch(r"  note +not checked, .*: finishes", note)
+    assert last == "no violation"
+
+
+def test_a_goal_that_has_to_stay_true_remains_due():
+    text = LOST.replace("leads to", "leads to always")
+    explorer = Explorer(Stepper(spec(text), "", None, Call()))
+    (claim,) = explorer.answer(Request("take", 0, 1, 0)).claims
+    assert (claim.tone, claim.verdict) == ("open", "the goal holds here, and has to stay true")
+
+
+def test_a_saved_schedule_is_not_replaced_by_another():
+    explorer = Explorer(Stepper(spec(LOST), "", None, Call()))
+    explorer.answer(Request("take", 0, 1, 0))
+    saved = [explorer.answer(Request("schedule", 1, at, name="mine")).message for at in (2, 1, 2)]
+    assert [one.partition(":")[0] for one in saved] == ["mine.json", "mine.2.json", "mine.json"]
+
+
 def test_bad_options_are_usage_errors():
     file = str(spec(LOST.partition("eventually")[0] + "safety trivial: true\n"))
     with socket.create_server(("127.0.0.1", 0)) as taken:

@@ -10,6 +10,7 @@ from contextlib import suppress
 from accordant.command.console import Silent, color, progress
 from accordant.describe.executions import shown_steps, trace_diagram, trace_text
 from accordant.describe.states import Painter, added, changes
+from accordant.describe.verify import lasso_of
 from accordant.errors import UsageError
 from accordant.modelcheck.interactive import Offer
 from accordant.pipeline.calls import Call
@@ -105,6 +106,7 @@ class _Session:
             print(f"  {place} = {value}")
         if self.path.trace.steps:
             self._path()
+        if self.path.trace.steps or self.stepper.refutation:
             self._verdict()
         print("choose a step by its number or by words from it; `help` lists the commands")
         self._list(self.path.offers)
@@ -186,12 +188,15 @@ class _Session:
 
     def _verdict(self) -> None:
         """Say in a line which properties hold."""
-        broken = self.path.broken()
+        broken, found = self.path.broken(), self.stepper.refutation
+        if found is not None and found.name not in broken:  # no single state violates it
+            how = "" if found.endless is None else lasso_of(self.model, found, found.endless).text
+            broken |= {f"{found.name} ({how})" if how else found.name}
         if not broken:
             names = [p.name for p in self.model.properties if p.kind == "safety"]
             others = len(self.model.properties) - len(names)
             more = [plural(others, "invariant")] if others else []
-            print(f"   holds: {', '.join([*names, *more]) or 'nothing is claimed'}")
+            print(f"   holds: {', '.join([*names, *more]) or 'nothing is claimed of a state'}")
             return
         red, plain = ("\x1b[1;31m", "\x1b[0m") if color(sys.stdout) else ("", "")
         print(f"   {red}violated: {', '.join(sorted(broken))}{plain}")

@@ -60,6 +60,8 @@ def claims_at(path: Path) -> Iterator[page.Claim]:
         due = next(_due(model, claim, trace), None)
         text = "nothing is due" if due is None else f"waiting for the goal{due and f' ({due})'}"
         tone = "plain" if due is None else "open"
+        if due is None and claim.always and _has_begun(claim, trace):
+            text, tone = "the goal holds here, and has to stay true", "open"
         yield page.Claim("eventually", claim.name, tone, text)
     for goal in model.possibilities:
         text = (
@@ -69,6 +71,15 @@ def claims_at(path: Path) -> Iterator[page.Claim]:
     for one in model.linearizabilities:
         yield page.Claim("linearizable", one.name, "open", "not checked")
     yield from unchecked_claims("on demand", common.on_demand(model))
+
+
+def _has_begun(claim: Eventuality, trace: Trace) -> bool:
+    """Whether the premise has held for some values."""
+    return any(
+        evaluate(claim.before, state, dict(zip(claim.variables, row, strict=True)))
+        for row in product(*(carrier(trace.states[-1], v.sort) for v in claim.variables))
+        for state in trace.states
+    )
 
 
 def _due(model: Model, claim: Eventuality, trace: Trace) -> Iterator[str]:

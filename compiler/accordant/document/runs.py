@@ -194,11 +194,15 @@ class Output(Record, frozen=True):
 
 
 class Replay(Run, frozen=True, kw_only=True, tag="replay"):
-    """The result of `simulate --replay`. The code `ignored` the steps with these indices."""
+    """The result of `simulate --replay`. The code `ignored` the steps with these indices.
+
+    The schedule has no stable phase for the claims in `unchecked_liveness`, so it cannot fail them.
+    """
 
     ignored: list[int]
     outputs: list[Output]
     violations: list[Violation]
+    unchecked_liveness: list[str] = []
 
 
 class Directed(Record, frozen=True):

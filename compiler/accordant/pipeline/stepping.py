@@ -7,6 +7,7 @@ import re
 
 from accordant import library
 from accordant.describe.clocks import readings
+from accordant.describe.common import command
 from accordant.describe.executions import describe_step
 from accordant.describe.scenario import scenario_text
 from accordant.describe.states import Painter
@@ -47,6 +48,13 @@ class Stepper:
             raise UsageError(f"--size: {error}") from None
         self.painter = Painter(model, self.path.trace.states[0], self.path.trace.named)
 
+    @property
+    def refutation(self) -> Reachable | None:
+        """The counterexample that was opened, if the path is just that."""
+        if self.found is None or any(one.name == self.found.name for one in self.model.scenarios):
+            return None
+        return self.found if self.path.trace.steps == self.found.trace.steps else None
+
     def text(self, offer: Offer) -> str:
         """Return an enabled step in words."""
         text = str(describe_step(self.painter, offer.step, self.path.trace.states[-1]))
@@ -60,9 +68,9 @@ class Stepper:
         self._check("scenario", name)
         broken, problem = self.path.broken(), ""
         violated = next((p.name for p in self.model.properties if p.name in broken), None)
-        if self.found and self.path.trace.steps == self.found.trace.steps:
+        if found := self.refutation:
             checked = (one.name for one in self.model.linearizabilities)
-            violated = violated or next((n for n in checked if n == self.found.name), None)
+            violated = violated or next((n for n in checked if n == found.name), None)
         for mark in ("", "_"):
             text = scenario_text(self.model, self.path.trace, name, violated, mark)
             whole = f"{self.source.text.rstrip()}\n\n{text}"
@@ -92,10 +100,13 @@ class Stepper:
         text, whole = self.scenario(name)
         replace_text(self.source, whole)
         self.source = Source(self.source.path, whole)
-        return f"{text}{self.source.path}: written"
+        return f"{text}{self.source.path}: written{self._caveat('scenario')}"
 
     def save_schedule(self, name: str) -> str:
-        """Write the path to `NAME.json`, as a schedule for generated code. Return a message."""
+        """Write the path to `NAME.json`, as a schedule for generated code. Return a message.
+
+        A file of that name is kept, even a schedule: no seed gives its steps back.
+        """
         from accordant_runtime.schedule import dumps
 
         from accordant.pipeline.modules import module_of
@@ -108,9 +119,19 @@ class Stepper:
                 "this path cannot be written as a schedule, since generated code picks different "
                 "values; save it as a scenario"
             )
-        file = schedule_path(pathlib.Path(f"{name}.json"))
-        write_file(file, dumps(module, schedule))
-        return f"{file}: written; run it with accordant simulate {self.source.path} --replay {file}"
+        text = dumps(module, schedule)
+        same = re.compile(rb"\A%b\Z" % re.escape(text.encode()))
+        file = schedule_path(pathlib.Path(f"{name}.json"), same)
+        write_file(file, text)
+        replay = command("simulate", self.source.path, "--replay", str(file))
+        return f"{file}: written; run it with {replay}{self._caveat('schedule')}"
+
+    def _caveat(self, kind: str) -> str:
+        """Return a line for a counterexample to liveness, of which only the steps are saved."""
+        live = (one.name for one in (*self.model.possibilities, *self.model.eventualities))
+        if (found := self.refutation) is None or found.name not in live:
+            return ""
+        return f"\nnote: a {kind} is finite, so it cannot show that {found.name} is violated"
 
     def _check(self, kind: str, name: str) -> None:
         if not re.fullmatch(r"[a-z]\w{0,99}", name):

@@ -142,6 +142,8 @@ def replay_lines(run: Replay) -> Iterator[str]:
     elif run.status == "unknown":
         yield _UNDECIDED
     elif not run.violations:
+        if names := ", ".join(run.unchecked_liveness):
+            yield f"  note      not checked, since a finite schedule cannot violate them: {names}"
         yield "no violation"
 
 
