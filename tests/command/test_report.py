@@ -241,3 +241,28 @@ def test_torture_shows_its_verdicts(tmp_path: Path) -> None:
     ]
     assert page.logs == {"Checks": "12:00:00 s1 is killed\n"}
     assert page.pictures[0].svg == "<svg/>"
+
+
+STUCK = """protocol Stuck
+request Go
+role Node single:
+    durable asked: bool
+    durable done: bool
+    timer finish
+    on request Go when not asked:
+        asked := true
+        arm finish
+    on timeout finish: done := true
+"""
+"""A crash disarms the timer for ever."""
+
+
+def test_a_scenario_that_does_not_happen_is_explained_at_the_top() -> None:
+    scenario = (
+        "scenario twice:\n    Node: request Go\n    Node: request Go\n    expect Node.asked\n"
+    )
+    Path("stuck.accord").write_text(STUCK + scenario, "utf-8")
+    assert run("verify", "stuck.accord", "--jobs", "1", "--report", "report.html").code == 1
+    blocked = "It fails at line 13, `Node: request Go`"
+    assert part()["summary"].startswith(f"Scenario twice does not happen. {blocked}; `not asked`")
+    assert part()["claims"][-1]["remarks"][0] == blocked

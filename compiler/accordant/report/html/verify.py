@@ -101,6 +101,10 @@ def _summary(data: Verification, text: str, executions: Sequence[Execution]) -> 
         if data.status == "not inductive":
             return f"{first.title}. No execution that reaches this state was found."
         return f"{first.title}, after {plural(len(first.steps), 'step')}."
+    failed = next((one for one in data.scenarios if one.status == "does not happen"), None)
+    if failed is not None and data.status == "refuted":
+        why = "; ".join(_given(_blocked(failed), failed.reason))
+        return f"Scenario {failed.name} does not happen. {sentence(why)}."
     words = text.rstrip().rpartition("\n")[2].partition(": ")[2]
     if data.status in ("vacuous", "unreachable handler"):
         return sentence(words)
@@ -173,10 +177,16 @@ def _claims(data: Verification, executions: _Executions) -> Iterator[Claim]:
             name=scenario.name,
             tone=tone_of(scenario.status),
             verdict=scenario.status,
-            remarks=_given(scenario.reason, scenario.searched),
+            remarks=_given(_blocked(scenario), scenario.reason, scenario.searched),
             lines=lines_of(scenario.place),
             execution=executions.index(scenario.name),
         )
+
+
+def _blocked(scenario: Scenario) -> str | None:
+    """Return the first line of a scenario that cannot follow the earlier ones, if there is one."""
+    place = scenario.impossible
+    return None if place is None else f"It fails at line {place.line}, `{scenario.impossible_text}`"
 
 
 def _in_instances(data: Verification) -> Iterator[tuple[str, ModelChecked]]:
