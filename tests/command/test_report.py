@@ -266,3 +266,16 @@ def test_a_scenario_that_does_not_happen_is_explained_at_the_top() -> None:
     blocked = "It fails at line 13, `Node: request Go`"
     assert part()["summary"].startswith(f"Scenario twice does not happen. {blocked}; `not asked`")
     assert part()["claims"][-1]["remarks"][0] == blocked
+
+
+def test_the_page_has_the_warnings_and_says_why_a_claim_is_left_open() -> None:
+    claims = (
+        "safety in_order: old(Node.done) implies Node.asked\n"
+        "eventually ends: Node.asked leads to Node.done\n"
+    )
+    spec = STUCK.replace("finish: done", "finish when asked: done") + claims
+    Path("stuck.accord").write_text(spec, "utf-8")
+    assert run("verify", "stuck.accord", "--jobs", "1", "--report", "report.html").code == 1
+    warning, note = part()["remarks"]
+    assert warning.startswith("Warning W104 in line 6: a crash disarms timer `finish`")
+    assert note.startswith("Inference stops when a claim is refuted, so in_order may still be")

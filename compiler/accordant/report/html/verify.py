@@ -65,6 +65,7 @@ def verify_part(data: Verification, text: str, spec: Spec | None) -> Part:
         figures={name: f"{count:,}" for name, count in figures.items()},
         remarks=(
             *(f"{f.name} is refuted: {f.explanation}" for f in data.facts if f.status == "refuted"),
+            *_advice(data),
             *(f"Assumed, and provided by the runtime: {d.text}" for d in data.environment),
             *(f"Assumed, not proved: {one.meaning}" for one in data.assumptions if one.meaning),
             *(
@@ -92,6 +93,16 @@ def verify_part(data: Verification, text: str, spec: Spec | None) -> Part:
     if is_refuted(data):
         return replace(part, tone="bad", verdict="refuted")
     return replace(part, verdict="not finished")
+
+
+def _advice(data: Verification) -> Iterator[str]:
+    """Yield the compiler's warnings, and why a refuted spec leaves other claims open."""
+    for one in data.diagnostics:
+        if one.severity == "warning":
+            line = "" if one.place is None else f" in line {one.place.line}"
+            yield f"Warning {one.code}{line}: {one.message}."
+    if data.status == "refuted" and data.inference_notes:
+        yield " ".join(data.inference_notes)
 
 
 def _summary(data: Verification, text: str, executions: Sequence[Execution]) -> str:
