@@ -279,3 +279,13 @@ def test_the_page_has_the_warnings_and_says_why_a_claim_is_left_open() -> None:
     warning, note = part()["remarks"]
     assert warning.startswith("Warning W104 in line 6: a crash disarms timer `finish`")
     assert note.startswith("Inference stops when a claim is refuted, so in_order may still be")
+
+
+def test_a_simulation_names_faults_and_counts_steps_as_the_terminal_does() -> None:
+    claim = "eventually ends: Node.asked leads to Node.done\n"
+    Path("stuck.accord").write_text(STUCK + claim, "utf-8")
+    told = run("simulate", "stuck.accord", "--jobs", "1", "--report", "report.html")
+    shrunk = re.search(r"shrunk to \d+ steps", told.out)
+    assert shrunk is not None
+    assert part()["summary"].endswith(f"{shrunk[0]} before the network becomes stable.")
+    assert "crashes within a step" in part()["remarks"][1]

@@ -116,7 +116,7 @@ def part(document: Document, tone: Tone, spec: Spec | None, steps: Execution | N
         case runs.Exploration():
             return replace(of_runs.explore_part(document, text(document)), spec=spec)
         case runs.Simulation():
-            found = of_runs.simulation_part(document, steps)
+            found = of_runs.simulation_part(document)
         case runs.Replay():
             found = of_runs.replay_part(document)
         case runs.ModelBasedTest():

@@ -7,12 +7,12 @@ from typing import Final
 
 from accordant.document import common
 from accordant.document.runs import Exploration, Instance, Replay, Run, Simulation, TraceCheck
-from accordant.report.html.document import Claim, Execution, Lines, Part, Tone, tone_of
+from accordant.report.html.document import Claim, Lines, Part, Tone, tone_of
 from accordant.report.html.executions import execution, handlers_of, lines_of, sentence
 from accordant.report.html.recovery import recovery_plots
 from accordant.report.text.explore import complete, conclusion
 from accordant.report.text.plurals import plural
-from accordant.report.text.simulate import outcomes, recovery, tally
+from accordant.report.text.simulate import FAULTS, outcomes, recovery, tally
 from accordant.report.text.trace import call_lines
 
 _KINDS: Final = {"safety": "Safety", "invariant": "Invariants"}
@@ -105,13 +105,17 @@ def _instance(one: Instance) -> Claim:
     )
 
 
-def simulation_part(run: Simulation, shown: Execution | None) -> Part:
-    """Return the part on the seeds of a campaign, of which one execution may be `shown`."""
+def simulation_part(run: Simulation) -> Part:
+    """Return the part on the seeds of a campaign."""
     summary, violated = f"{plural(run.seeds, 'seed')}, {plural(run.steps, 'step')}", {}
     if (violation := run.violation) is not None:
         violated = {violation.name: violation.detail}
         place = "found by model checking" if violation.seed is None else f"in seed {violation.seed}"
-        shrunk = "" if shown is None else f", shrunk to {plural(len(shown.steps), 'step')}"
+        shrunk = ""
+        if run.listing is not None:
+            how = "reached in" if violation.seed is None else "shrunk to"
+            shrunk = f", {how} {plural(len(run.listing.steps), 'step')}"
+            shrunk += " before the network becomes stable" * (run.listing.stable is not None)
         summary = f"{titled(violation.kind, violation.name)} {place}{shrunk}."
     return Part(
         title=run.protocol,
@@ -125,7 +129,7 @@ def simulation_part(run: Simulation, shown: Execution | None) -> Part:
         },
         remarks=(
             f"Outputs: {tally(run.outputs)}.",
-            f"Faults: {tally(run.faults)}.",
+            f"Faults: {tally({FAULTS.get(name, name): n for name, n in run.faults.items()})}.",
             *(f"Not checked: {name}: {why}." for name, why in run.unchecked.items()),
         ),
         claims=(

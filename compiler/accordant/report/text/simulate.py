@@ -26,7 +26,7 @@ _CHECKED: Final = {
     "end": "every step checked against the model, properties evaluated at the end",
     "off": "nothing (--check off)",
 }
-_FAULTS: Final = {
+FAULTS: Final = {
     **{kind: f"messages {kind}" for kind in ("delayed", "duplicated", "forged", "lost")},
     "cut": "messages lost in partitions",
     "down": "messages to crashed nodes",
@@ -56,7 +56,7 @@ def simulation_lines(run: Simulation) -> Iterator[str]:
         yield f"  versions  {run.versions}"
     yield f"  repeated  {plural(run.repeated, 'seed')} run twice and compared"
     yield f"  outputs   {tally(run.outputs)} (in {plural(run.seeds_with_output, 'seed')})"
-    faults = sorted(f"{_FAULTS.get(name, name)} {count:,}" for name, count in run.faults.items())
+    faults = sorted(f"{FAULTS.get(name, name)} {count:,}" for name, count in run.faults.items())
     for number, line in enumerate(packed(faults or ["none"], WIDTH - 12, ",")):
         yield f"  {'' if number else 'faults':<10}{line}"
     yield from _liveness(run)
