@@ -110,3 +110,12 @@ def test_a_long_execution_and_a_spec_of_a_megabyte_open(tmp_path: Path) -> None:
     """
     told = see(page, LOOK + script, tmp_path, width=390)
     assert told == [601, 25_006, "599 of 600", False]
+
+
+def test_backticks_in_a_sentence_become_code(tmp_path: Path) -> None:
+    execution = replace(ping(), remarks=("`network fifo` or `<b>` but not ` alone",))
+    script = 'return [texts(".execution > .hint"), texts(".hint code")];'
+    assert see(html(document(execution)), LOOK + script, tmp_path) == [
+        ["network fifo or <b> but not ` alone"],
+        ["network fifo", "<b>"],
+    ]

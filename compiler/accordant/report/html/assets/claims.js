@@ -62,7 +62,7 @@ class ClaimsView {
     return make(
       "div",
       { class: "reasons" },
-      ...claim.remarks.map((remark) => make("p", {}, remark)),
+      ...claim.remarks.map((remark) => make("p", {}, ...prose(remark))),
       play !== null && make("p", {}, make("button", { class: "link", onclick: () => this.play(play) }, "Show the execution")),
       naming("Its proof uses", claim.leans_on, (name) => this.open(name)),
       naming("Used by the proof of", leaning.map((other) => other.name), (name) => this.open(name)),

@@ -70,6 +70,15 @@ function fill(element, children) {
 }
 
 /**
+ * Return a sentence in which what stands between backticks is set as code.
+ * @param {string} text
+ * @returns {Child[]}
+ */
+function prose(text) {
+  return text.split(/`([^`]+)`/).map((piece, index) => (index % 2 ? make("code", {}, piece) : piece));
+}
+
+/**
  * Return a name that may go on in the next line behind each `_`.
  * @param {string} name
  */

@@ -57,7 +57,7 @@ class ExecutionView {
     this.element = make(
       "section",
       { class: `execution ${execution.tone}` },
-      ...execution.remarks.map((remark) => make("p", { class: "hint" }, remark)),
+      ...execution.remarks.map((remark) => make("p", { class: "hint" }, ...prose(remark))),
       this.tools(),
       make("div", { class: "stage" }, this.chart, this.moment),
       this.spoken,
@@ -173,7 +173,7 @@ class ExecutionView {
     const left = steps.length - this.steps.length;
     fill(this.chart, [
       left > 0 && make("p", { class: "hint" }, `${plural(left, "step")} hidden by the filter`),
-      ending && make("div", { class: "ending" }, make("p", {}, ending), this.because()),
+      ending && make("div", { class: "ending" }, make("p", {}, ...prose(ending)), this.because()),
       body.querySelector(".undelivered") && make("p", { class: "hint" }, "A dotted line with a ring is a message that is not delivered in these steps."),
     ]);
     this.show();
@@ -297,7 +297,7 @@ class ExecutionView {
    */
   ending(text, place) {
     const code = place && this.source ? this.source.excerpt(place) : null;
-    return make("div", { class: "verdict" }, make("p", {}, text), code, this.because());
+    return make("div", { class: "verdict" }, make("p", {}, ...prose(text)), code, this.because());
   }
 
   /** The values that make the claim false. */

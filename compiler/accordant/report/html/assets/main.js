@@ -56,11 +56,11 @@ function partView(part, index) {
       { class: part.tone },
       make("p", { class: `badge ${part.tone}` }, sign(part.tone), part.verdict),
       make("h1", {}, part.title),
-      make("p", { class: "summary" }, part.summary),
+      make("p", { class: "summary" }, ...prose(part.summary)),
       part.figures && figures(part.figures),
     ),
   );
-  const remarks = part.remarks.map((remark) => make("p", { class: "remark" }, remark));
+  const remarks = part.remarks.map((remark) => make("p", { class: "remark" }, ...prose(remark)));
   if (!part.next) section.append(...remarks);
   const above = make("div", { class: "column" });
   if (part.claims_first) section.append(above);
