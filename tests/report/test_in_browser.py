@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
+from accordant.report.html.document import Send
 from accordant.report.html.write import html
 
 from tests.report.browser import dump, needs_browser, see
@@ -119,3 +120,16 @@ def test_backticks_in_a_sentence_become_code(tmp_path: Path) -> None:
         ["network fifo or <b> but not ` alone"],
         ["network fifo", "<b>"],
     ]
+
+
+def test_an_undelivered_message_to_the_sender_is_clear_of_its_other_arrows(tmp_path: Path) -> None:
+    first, second = ping(2).steps
+    steps = (replace(first, sends=(Send("Ask(1)", "a1"), Send("Ask(1)", "b1"))), second)
+    script = """
+      const ring = document.querySelector(".undelivered circle");
+      const [x, y] = [ring.cx.baseVal.value, ring.cy.baseVal.value];
+      return all("svg .message path:not(.head)").every((path) =>
+        Array.from({ length: path.getTotalLength() }, (_, at) => path.getPointAtLength(at))
+          .every((point) => Math.hypot(point.x - x, point.y - y) > 5));
+    """
+    assert see(html(document(replace(ping(), steps=steps))), LOOK + script, tmp_path) is True

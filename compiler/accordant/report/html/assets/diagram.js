@@ -92,7 +92,9 @@ function diagram(execution, sight, roles, lane) {
  * @param {boolean} lost
  */
 function undelivered([x1, y1], to, lane, index, lost) {
-  const [x, y] = [to - (Math.sign(to - x1) || -1) * Math.min(16, lane * 0.4), y1 + ROW * 0.4];
+  const aside = Math.min(16, lane * 0.4);
+  // One to the sender itself ends level with its step, between the arrows that arrive and leave.
+  const [x, y] = to === x1 ? [to - aside, y1] : [to - Math.sign(to - x1) * aside, y1 + ROW * 0.4];
   return draw(
     "g",
     { class: lost ? "lost" : "undelivered", "data-step": index },
