@@ -46,6 +46,7 @@ def test_it_lists_exactly_the_topics_and_they_cover_the_reference() -> None:
         ("clocks", ["language.md#clocks"]),
         ("Stable networks", ["model-checking.md#the-stable-network"]),
         ("parameters", ["language.md#parameters-and-thresholds"]),
+        ("timer", ["language.md#timers"]),
         ("quorum", ["language.md#quorums"]),
         ("liveness", ["language.md#liveness-and-fairness-eventually", "liveness.md"]),
     ],

@@ -37,8 +37,9 @@ def section(topic: str) -> str:
     Raises `LookupError`, whose message lists the topics.
     """
     known, words = topics(), _words(topic)
-    if (name := "-".join(words)) in known:
-        return known[name][1]
+    for name in ("-".join(words), "-".join(words) + "s"):
+        if name in known:
+            return known[name][1]
     texts = [
         text
         for heading, text in known.values()
