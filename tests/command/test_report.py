@@ -241,3 +241,51 @@ def test_torture_shows_its_verdicts(tmp_path: Path) -> None:
     ]
     assert page.logs == {"Checks": "12:00:00 s1 is killed\n"}
     assert page.pictures[0].svg == "<svg/>"
+
+
+STUCK = """protocol Stuck
+request Go
+role Node single:
+    durable asked: bool
+    durable done: bool
+    timer finish
+    on request Go when not asked:
+        asked := true
+        arm finish
+    on timeout finish: done := true
+"""
+"""A crash disarms the timer for ever."""
+
+
+def test_a_scenario_that_does_not_happen_is_explained_at_the_top() -> None:
+    scenario = (
+        "scenario twice:\n    Node: request Go\n    Node: request Go\n    expect Node.asked\n"
+    )
+    Path("stuck.accord").write_text(STUCK + scenario, "utf-8")
+    assert run("verify", "stuck.accord", "--jobs", "1", "--report", "report.html").code == 1
+    blocked = "It fails at line 13, `Node: request Go`"
+    assert part()["summary"].startswith(f"Scenario twice does not happen. {blocked}; `not asked`")
+    assert part()["claims"][-1]["remarks"][0] == blocked
+
+
+def test_the_page_has_the_warnings_and_says_why_a_claim_is_left_open() -> None:
+    claims = (
+        "safety in_order: old(Node.done) implies Node.asked\n"
+        "eventually ends: Node.asked leads to Node.done\n"
+    )
+    spec = STUCK.replace("finish: done", "finish when asked: done") + claims
+    Path("stuck.accord").write_text(spec, "utf-8")
+    assert run("verify", "stuck.accord", "--jobs", "1", "--report", "report.html").code == 1
+    warning, note = part()["remarks"]
+    assert warning.startswith("Warning W104 in line 6: a crash disarms timer `finish`")
+    assert note.startswith("Inference stops when a claim is refuted, so in_order may still be")
+
+
+def test_a_simulation_names_faults_and_counts_steps_as_the_terminal_does() -> None:
+    claim = "eventually ends: Node.asked leads to Node.done\n"
+    Path("stuck.accord").write_text(STUCK + claim, "utf-8")
+    told = run("simulate", "stuck.accord", "--jobs", "1", "--report", "report.html")
+    shrunk = re.search(r"shrunk to \d+ steps", told.out)
+    assert shrunk is not None
+    assert part()["summary"].endswith(f"{shrunk[0]} before the network becomes stable.")
+    assert "crashes within a step" in part()["remarks"][1]

@@ -65,6 +65,7 @@ def verify_part(data: Verification, text: str, spec: Spec | None) -> Part:
         figures={name: f"{count:,}" for name, count in figures.items()},
         remarks=(
             *(f"{f.name} is refuted: {f.explanation}" for f in data.facts if f.status == "refuted"),
+            *_advice(data),
             *(f"Assumed, and provided by the runtime: {d.text}" for d in data.environment),
             *(f"Assumed, not proved: {one.meaning}" for one in data.assumptions if one.meaning),
             *(
@@ -94,6 +95,16 @@ def verify_part(data: Verification, text: str, spec: Spec | None) -> Part:
     return replace(part, verdict="not finished")
 
 
+def _advice(data: Verification) -> Iterator[str]:
+    """Yield the compiler's warnings, and why a refuted spec leaves other claims open."""
+    for one in data.diagnostics:
+        if one.severity == "warning":
+            line = "" if one.place is None else f" in line {one.place.line}"
+            yield f"Warning {one.code}{line}: {one.message}."
+    if data.status == "refuted" and data.inference_notes:
+        yield " ".join(data.inference_notes)
+
+
 def _summary(data: Verification, text: str, executions: Sequence[Execution]) -> str:
     """Return the verdict in a sentence: what is broken, or what the report's last line adds."""
     if executions and executions[0].tone == "bad":
@@ -101,6 +112,10 @@ def _summary(data: Verification, text: str, executions: Sequence[Execution]) -> 
         if data.status == "not inductive":
             return f"{first.title}. No execution that reaches this state was found."
         return f"{first.title}, after {plural(len(first.steps), 'step')}."
+    failed = next((one for one in data.scenarios if one.status == "does not happen"), None)
+    if failed is not None and data.status == "refuted":
+        why = "; ".join(_given(_blocked(failed), failed.reason))
+        return f"Scenario {failed.name} does not happen. {sentence(why)}."
     words = text.rstrip().rpartition("\n")[2].partition(": ")[2]
     if data.status in ("vacuous", "unreachable handler"):
         return sentence(words)
@@ -173,10 +188,16 @@ def _claims(data: Verification, executions: _Executions) -> Iterator[Claim]:
             name=scenario.name,
             tone=tone_of(scenario.status),
             verdict=scenario.status,
-            remarks=_given(scenario.reason, scenario.searched),
+            remarks=_given(_blocked(scenario), scenario.reason, scenario.searched),
             lines=lines_of(scenario.place),
             execution=executions.index(scenario.name),
         )
+
+
+def _blocked(scenario: Scenario) -> str | None:
+    """Return the first line of a scenario that cannot follow the earlier ones, if there is one."""
+    place = scenario.impossible
+    return None if place is None else f"It fails at line {place.line}, `{scenario.impossible_text}`"
 
 
 def _in_instances(data: Verification) -> Iterator[tuple[str, ModelChecked]]:
