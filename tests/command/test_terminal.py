@@ -271,3 +271,15 @@ def test_the_verdicts_are_printed_even_if_a_solver_does_not_stop(proofs):
         out = process.communicate(timeout=60)[0].decode()
     assert process.returncode == 130
     assert re.search(r"whole +proved\n  not decided dark\n\nunknown: .*\n\Z", out)
+
+
+def test_a_crash_in_a_lasso_shows_the_timer_that_it_disarms():
+    text = (
+        "protocol Alarm\nrequest Set\nrole Clock:\n"
+        "    durable wanted: bool\n    durable rang: bool\n    timer bell\n    timer unused\n"
+        "    on request Set when not wanted:\n        wanted := true\n        arm bell\n"
+        "    on timeout bell: rang := true\n    on timeout unused: rang := false\n"
+        "eventually rings:\n    forall c: Clock: c.wanted leads to c.rang\n"
+    )
+    out = run("verify", spec(text), "--jobs", "1").out
+    assert "c1: crash\n       c1.bell = disarmed (was armed)\n" in out

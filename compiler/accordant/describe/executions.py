@@ -43,6 +43,7 @@ from accordant.model.system import (
     TimedOut,
 )
 from accordant.model.term import Var, symbols_of
+from accordant.modelcheck.armed import disarmed_by_crashes
 from accordant.report.text.calls import call_arrow, call_node, call_text
 from accordant.report.text.sequence_diagram import Event, diagram, lasso_marks
 from accordant.verdict import Counterexample, Endless, Reachable, Step, Trace
@@ -112,11 +113,15 @@ def shown_steps(
     texts, single, moments = describe_steps(model, trace, again), list[Shown](), []
     before = painter.picture(trace.states[0])
     mailboxes = {name for task in model.tasks for name in task.mailbox}
+    disarmed = disarmed_by_crashes(model, trace) if again else {}  # only liveness depends on it
     for index, (step, text) in enumerate(zip(trace.steps, texts, strict=True)):
         if again or _counts_events(model):
             before = painter.picture(_unsent(model, trace.states[index], step))
         after = painter.picture(trace.states[index + 1])
         changed, records = changes(before, after), added(before, after)
+        changed += (
+            Change(f"{text.node}.{t}", "armed", "disarmed") for t in disarmed.get(index, ())
+        )
         told = [change for change in changed if painter.of_task(change.place) in read]
         single.append(Shown((index,), text, None, changed, told, records))
         quiet = text.event is not None and all(painter.of_task(one.place) for one in changed)

@@ -24,7 +24,7 @@ _Link: TypeAlias = tuple[_Node, _Node]
 _Message: TypeAlias = tuple[str, Row]
 
 _ONLY_IF = "Declare it only if the real system guarantees it"
-_OUTSIDE = "The runtime does between generated nodes, but calls to an outside service do not"
+_OUTSIDE = "Links between generated nodes do, but calls to an outside service do not"
 _CAVEATS = {
     "at most once": f"{_OUTSIDE} if a client library or a proxy retries them",
     "fifo": f"{_OUTSIDE}, since a retry uses a new connection",

@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from accordant.model.system import Model, TimedOut, Update
+from accordant.model.system import Crashed, Model, TimedOut, Update
 from accordant.model.term import FALSE
 from accordant.modelcheck.replay import ReplayError
 from accordant.modelcheck.untimed import Retiming, formals, with_arming
@@ -35,6 +35,27 @@ def unarmed_step(model: Model, trace: Trace) -> int | None:
         return None
     run = Retiming(with_armed_timers(model), trace.states[0])
     return next((n for n, step in enumerate(trace.steps, 1) if not run.take(run.own(step))), None)
+
+
+def disarmed_by_crashes(model: Model, trace: Trace) -> dict[int, list[str]]:
+    """Return the timers that each crash disarms, by its index. Clocks show them as deadlines."""
+    found = dict[int, list[str]]()
+    crashes = any(isinstance(step.action.trigger, Crashed) for step in trace.steps)
+    if (
+        not crashes
+        or model.clocks is not None
+        or any(t.armed in model.symbols for t in model.timers)
+    ):
+        return found
+    run = Retiming(with_armed_timers(model), trace.states[0])
+    for index, step in enumerate(trace.steps):
+        before = run.states[-1].relations
+        if not run.take(run.own(step)):
+            break
+        if isinstance(step.action.trigger, Crashed):
+            after = run.states[-1].relations
+            found[index] = [t.name for t in model.timers if before[t.armed] != after[t.armed]]
+    return found
 
 
 def preferring_armed(model: Model, found: Reachable, search: Callable[[], object]) -> Reachable:

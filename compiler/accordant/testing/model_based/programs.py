@@ -21,6 +21,7 @@ from itertools import count
 from typing import IO, Final, cast
 
 from accordant_common.processes import interrupts_later
+from accordant_common.text_files import printable
 from accordant_runtime.codec import Json
 
 from accordant.testing.model_based.connection import HARNESS, Misbehaved, Receive
@@ -118,7 +119,8 @@ class Process:
                     self._keep(os.read(self._pipes[2].fileno(), 1 << 20))
                 for pipe in self._pipes:
                     pipe.close()
-        return self._stderr[-_STDERR_BYTES:].decode(errors="replace").strip()
+        lines = self._stderr[-_STDERR_BYTES:].decode(errors="replace").strip().splitlines()
+        return "\n".join(printable(line.expandtabs()) for line in lines)
 
     @property
     def stderr(self) -> str:
