@@ -14,7 +14,7 @@ from accordant.model.system import Crashed, Model, TimedOut, Update
 from accordant.model.term import FALSE
 from accordant.modelcheck.replay import ReplayError
 from accordant.modelcheck.untimed import Retiming, formals, with_arming
-from accordant.verdict import Reachable, Trace
+from accordant.verdict import Reachable, Step, Trace
 
 
 def with_armed_timers(model: Model) -> Model:
@@ -50,7 +50,8 @@ def disarmed_by_crashes(model: Model, trace: Trace) -> dict[int, list[str]]:
     run = Retiming(with_armed_timers(model), trace.states[0])
     for index, step in enumerate(trace.steps):
         before = run.states[-1].relations
-        if not run.take(run.own(step)):
+        # The model has no action for a crash that loses only timers.
+        if not run.take(Step(with_arming(model, step.action), step.arguments)):
             break
         if isinstance(step.action.trigger, Crashed):
             after = run.states[-1].relations
