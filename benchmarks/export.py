@@ -21,6 +21,7 @@ from accordant.pipeline.export import to_tla, write
 from benchmarks.rivals.tools import run_tlc
 
 INSTANCES = {
+    "bank_transfer": "Teller=1,Account=1,Id=1,Call=1,int=0",
     "bucket_log": "Writer=1,Collector=1,Value=1,Session=1,Call=1,Seq=1",
     "causal_broadcast": "Node=2,Value=1,Number=2",
     "chain_replication": "Replica=2,Value=1,Question=1,Index=2,View=2",

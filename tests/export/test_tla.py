@@ -42,7 +42,7 @@ def test_the_whole_text_of_a_spec() -> None:
 
 
 @pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("money_transfer")
+@pytest.mark.default_cases("money_transfer", "bank_transfer")
 @pytest.mark.parametrize("name", sorted(benchmark.INSTANCES.keys() - {"timed_lease"}))
 def test_the_digest_of_each_bundled_spec(name: str) -> None:
     path = EXPECTED / "digests.json"
@@ -136,7 +136,3 @@ def test_invalid_options(arguments: list[str], message: str) -> None:
     result = run("export", "once.accord", "--tla", *arguments)
     assert result.code == 2
     assert message in result.err
-
-
-def test_an_answer_with_an_integer_inside_has_a_finite_set() -> None:
-    assert run("export", "bank_transfer", "--tla").code == 0
