@@ -89,6 +89,7 @@ def run_the_job_queue(shell: Shell) -> None:
     """Enqueue a job as the tutorial on services does, and see a worker finish it."""
     page = "docs/services.md"
     enqueue, work = blocks(page, "sh")
+    assert "invariant" in shell.run("accordant infer jobs.accord")
     Path("run.py").write_text(block(page, "python", "jobs.Enqueue"))
     assert "Queued(job='order 17')" in shell.run(enqueue)
     worker = shell.start(work, '"started"')

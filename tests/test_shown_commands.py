@@ -76,6 +76,7 @@ ARGUMENTS = {
 VALUES = {
     "FILE…": "tests/inference/protocols/election.accord",
     "fuzz.run 2000 20000": "fuzz.run 2000 2",
+    "fuzz.services 1000 5000": "fuzz.services 1000 2",
     "PATH_OF_ACCORDANT": ".",
     "accordant certs renew": (
         "accordant certs init certs && accordant certs node certs a1 a2 && "
@@ -87,6 +88,7 @@ VALUES = {
 
 ELSEWHERE = {
     "accordant cluster replace raft s3 --data repair": "tests/cluster/test_documentation.py",
+    "accordant infer jobs.accord": "tests/test_readme.py",
     "accordant infer lock.accord": "tests/test_readme.py",
     "python -m benchmarks.export tla2tools.jar": "tests/export/test_tla.py",
 }
