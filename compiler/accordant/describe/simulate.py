@@ -103,7 +103,8 @@ def replayed(
 ) -> doc.Replay:
     """Return the result of one schedule, and of the `stable` steps that follow it."""
     encode = Codec(module).encode_message
-    live = () if model is None else (*model.possibilities, *model.eventualities)
+    live = [] if model is None else [claim.name for claim in model.possibilities]
+    live += [] if model is None else [claim.name for claim in model.eventualities]
     return doc.Replay(
         **common.header(path, module.PROTOCOL, status),
         verdict=status,
@@ -119,7 +120,7 @@ def replayed(
             if o.index < len(schedule.steps) + STABLE_SHOWN
         ],
         violations=[doc.Violation(v.kind, v.name, v.step, v.detail) for v in violations],
-        unchecked_liveness=[claim.name for claim in live if claim.name not in tallies],
+        unchecked_liveness=[name for name in live if name not in tallies],
     )
 
 

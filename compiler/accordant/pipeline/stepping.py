@@ -128,7 +128,8 @@ class Stepper:
 
     def _caveat(self, kind: str) -> str:
         """Return a line for a counterexample to liveness, of which only the steps are saved."""
-        live = (one.name for one in (*self.model.possibilities, *self.model.eventualities))
+        live = [one.name for one in self.model.possibilities]
+        live += (one.name for one in self.model.eventualities)
         if (found := self.refutation) is None or found.name not in live:
             return ""
         return f"\nnote: a {kind} is finite, so it cannot show that {found.name} is violated"
