@@ -11,7 +11,7 @@ Assumptions: neither bank forgets an identifier.
 Proved for any number of tellers, accounts and transfers: the balances and the money in flight
 add up to the deposits, all money in flight is pending, and no account is overdrawn. An
 acknowledged transfer was debited and credited alike, and a declined one never is. On a stable
-network every pending transfer is settled; that is simulated, and not proved.
+network every pending transfer is settled.
 
 A driver must provide:
 - The calls in the table `CALLS`. For the output `call` it requests `runs` of the service, at most

@@ -72,7 +72,10 @@ def demanding(one: Compiled, names: Collection[str]) -> Compiled:
     The words are blanked in its text, so that all places stay, and so that the claims are still
     there when the text is compiled again with inferred invariants.
     """
-    words = [word for p in one.protocol.properties if p.name in names for word in p.on_demand]
+    wanted = {*names}
+    for claim in reversed(one.protocol.properties):  # with those that their proofs use
+        wanted |= {step.name for step in claim.proof if step.kind == "by" and claim.name in wanted}
+    words = [word for p in one.protocol.properties if p.name in wanted for word in p.on_demand]
     if not words:
         return one
     lines = [*one.source.lines]

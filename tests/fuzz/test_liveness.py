@@ -6,7 +6,9 @@ from collections import Counter
 
 import pytest
 from accordant.model.fairness import Fairness, Step
+from accordant.model.term import TRUE
 
+from tests.fuzz import liveness_edits
 from tests.fuzz.liveness import examine, main
 
 pytestmark = pytest.mark.ci
@@ -24,7 +26,7 @@ def test_no_refuted_claim_is_proved():
 WRONG_RULES = {
     "a restart postpones nothing": (7, Step, "takes_or_postpones", Step.takes),
     "no event is ignored": (4, Fairness, "_events", lambda _: ()),
-    "every event must happen": (20, Fairness, "why_unfair", lambda *_: ""),
+    "an assume holds nothing up": (20, Fairness, "_enabled", lambda *_: TRUE),
 }
 
 
@@ -33,6 +35,23 @@ def test_a_wrong_rule_is_noticed(monkeypatch, rule):
     seed, *change = WRONG_RULES[rule]
     monkeypatch.setattr(*change)
     assert examine(seed, all_forms=False).findings == ["false proof"]
+
+
+@pytest.mark.slow
+def test_no_edit_with_links_clocks_or_calls_is_proved_and_refuted():
+    outcomes = [liveness_edits.examine(seed) for seed in range(24)]
+    for outcome in outcomes:
+        assert not outcome.findings, "\n".join([outcome.text, *outcome.findings])
+    assert sum(outcome.kind == "proved, holds" for outcome in outcomes) >= 4
+
+
+@pytest.mark.parametrize(
+    ("seed", "test"), [(206, "_is_reliable"), (575, "_is_faster"), (340, "_is_answering")]
+)
+def test_an_edit_shows_that_a_condition_is_needed(monkeypatch, seed, test):
+    assert not liveness_edits.examine(seed).findings
+    monkeypatch.setattr(Fairness, test, lambda *_: True)
+    assert liveness_edits.examine(seed).findings == ["false proof"]
 
 
 def test_a_run_prints_its_totals(capsys):

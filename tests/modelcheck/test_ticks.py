@@ -222,7 +222,7 @@ def test_a_lease_expires_because_time_passes() -> None:
     claim = "eventually expires: Server.holder is some leads to Server.now >= Server.free\n"
     once = LEASE.replace(" or holder = some client", " and holder is none")
     assert isinstance(leads_to(once + claim)[1], Possible)
-    assert isinstance(leads_to(LEASE + claim)[1], Unknown)  # it can be renewed for ever
+    assert isinstance(leads_to(LEASE + claim)[1], Reachable)  # it can be renewed for ever
 
 
 def test_a_goal_that_time_can_undo_is_unknown() -> None:
@@ -232,10 +232,10 @@ def test_a_goal_that_time_can_undo_is_unknown() -> None:
     )
 
 
-def test_a_reading_in_a_message_that_decides_something_is_unknown() -> None:
+def test_a_reading_in_a_message_is_guessed() -> None:
     text = LEASE.replace(" or holder = some client", " and holder is none and asked < 7")
     claim = "eventually expires: Server.holder is some leads to Server.now >= Server.free\n"
-    assert isinstance(leads_to(text + claim)[1], Unknown)
+    assert isinstance(leads_to(text + claim)[1], Possible)
 
 
 def test_a_poll_of_the_clock_must_be_repeated() -> None:

@@ -205,7 +205,11 @@ def test_liveness(
     model = parsed(tmp_path, QUEUE.format(guard, rest))
     if compiled:
         monkeypatch.setattr(labelled, "_FEW", 1)
-    assert type(eventually.decide(model, model.eventualities[0], 60).verdict) is verdict
+    found = eventually.decide(model, model.eventualities[0], 60).verdict
+    if verdict is Unknown:  # no length is enough, unless the requests are bounded
+        assert all(one.sizes.endswith("up to 3 requests") for one in found.instances)
+    else:
+        assert type(found) is verdict
     if not compiled:
         assert type(possible.decide(model, model.possibilities[0], 60).verdict) is verdict
 

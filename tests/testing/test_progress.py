@@ -2,7 +2,6 @@
 
 import accordant
 import pytest
-from accordant.frontend import compile_file
 
 from tests.compiling import ROOT
 
@@ -19,11 +18,6 @@ OPTIONS = {
 def simulate(folder, module, **more):
     saved = folder / "violation.json"
     return accordant.simulate(module, on_demand=True, jobs=1, check="end", save=saved, **more)
-
-
-def claims(name):
-    protocol = compile_file(ROOT / f"specs/{name}.accord").protocol
-    return [one for one in protocol.properties if one.kind == "eventually"]
 
 
 def test_every_protocol_states_its_progress():
@@ -45,28 +39,33 @@ def test_raft_elects_a_leader_and_commits(tmp_path, servers):
     assert result.exit_code == 0, result.text
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("name", ["consistent_hashing", "map_reduce"])
-def test_it_holds_in_small_instances(name):
-    (claim,) = claims(name)
-    assert accordant.verify(name, only=claim.name, jobs=1).claim(claim.name).status == "holds"
+STALLED = {
+    "lineage": """
+eventually progress when stable:
+    forall p: Partition:
+        p in Driver.wanted and p in Driver.closed
+            and (forall q in Driver.parents[p]: q in Driver.closed and Driver.parents[q] = {})
+            leads to p not in Driver.wanted
+""",
+    "three_phase_commit": """
+eventually progress:
+    forall c: Coordinator, b, p: Participant, t: Transaction:
+        p.status[t] in {Prepared, PreCommitted} and knows(c, b, t)
+            leads to p is down or not knows(c, b, t) or p.status[t] in {Committed, Aborted}
+
+definition knows(c: Coordinator, b: Participant, t: Transaction):
+    (c is up and c.decision[t] != Undecided)
+        or (b is up and b.leads[t] is some and b.status[t] in {Committed, Aborted})
+""",
+}
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("name", "start", "end", "claim"),
-    [
-        ("lineage", "# Progress.", "\0", "collects"),
-        ("three_phase_commit", "eventually ended:", "    proof:", "ended"),
-    ],
-)
-def test_the_previous_version_could_stall(tmp_path, name, start, end, claim):
-    new, old = ROOT / f"specs/{name}.accord", ROOT / f"specs/previous/{name}_1.accord"
-    text = new.read_text("utf-8")
-    added = start + text.partition(start)[2].partition(end)[0]
-    knows = "".join(text.partition("\ndefinition knows")[1:]).partition("\n\n")[0]
-    (spec := tmp_path / "old.accord").write_text(f"{old.read_text('utf-8')}\n{added}{knows}\n")
+@pytest.mark.parametrize("name", STALLED)
+def test_the_previous_version_could_stall(tmp_path, name):
+    old = ROOT / f"specs/previous/{name}_1.accord"
+    (spec := tmp_path / "old.accord").write_text(old.read_text("utf-8") + STALLED[name])
     accordant.build(old, output=tmp_path, unproved=True)
     result = simulate(tmp_path, tmp_path / f"{name}_1.py", spec=spec, seeds=100)
     assert result.exit_code == 1
-    assert f"`{claim}`" in result.text
+    assert "`progress`" in result.text

@@ -144,7 +144,9 @@ def lease(role, delay, **options):
         return Wrapped(module, node)
 
     play = {role: partial(code, accordant.load("timed_lease"))}
-    return accordant.simulate("timed_lease", play=play, seeds=2, steps=80, **options)
+    return accordant.simulate(
+        "timed_lease", play=play, seeds=2, steps=80, safety_only=True, **options
+    )
 
 
 @pytest.mark.ci

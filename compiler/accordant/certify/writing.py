@@ -13,7 +13,15 @@ from accordant.certify import drafts
 from accordant.certify.evidence import Finder
 from accordant.frontend import Compiled
 from accordant.proofcheck import subjects
-from accordant.proofcheck.certificate import FORMAT, VERSION, Certificate, Proof, Upgrade, Version
+from accordant.proofcheck.certificate import (
+    FORMAT,
+    VERSION,
+    Certificate,
+    Evidence,
+    Proof,
+    Upgrade,
+    Version,
+)
 from accordant.proofcheck.check import Options, Task, Verdict, check
 from accordant.proofcheck.obligations import Subject
 from accordant.proofcheck.whole import SPEC, Checked, Progress, label
@@ -57,11 +65,11 @@ def certify(
         subject, _ = subjects.of_upgrade(old, new, upgrade)
         draft = drafts.of_induction(found, subject.model)
         proved.append(replace(upgrade, proof=proof(label(upgrade), subject, draft)))
-    live = {}
+    live: dict[str, dict[str, Evidence]] = {}
     for result in report.eventualities:
         if result.proof is not None and result.status == "proved":
             name = result.eventuality.name
-            subject, omitted = subjects.of_liveness(model, name, own.omitted)
+            subject, omitted = subjects.of_liveness(model, name, own.omitted, live)
             draft = drafts.Draft(drafts.cores_of(result.proof.obligations), omitted)
             live[name] = proof(f"eventually {name}", subject, draft).obligations
     certificate = Certificate(FORMAT, VERSION, version, own, versions, tuple(proved), live)

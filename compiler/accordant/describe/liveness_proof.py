@@ -18,6 +18,8 @@ _CLAIMS = {
     "always": ("does not follow from the steps before it", "is broken by {}"),
     "shrinks": ("", "gains an element in {}"),
     "never": ("", "can become false in {}; if that happens finitely often, add a `shrinks`"),
+    "every": ("", "gains an element in {}"),
+    "by": ("needs the premise of that claim, which does not follow from the steps before it", ""),
 }
 """For each kind of step: what a failure in one state means, and what one in an action does."""
 
@@ -27,7 +29,7 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
     if proof.failed is None:
         return doc.LivenessProof(len(proof.obligations), proof.reason or None, None, None)
     from accordant.model.fairness import pending_symbol
-    from accordant.model.liveness_rule import EVENT, step_name
+    from accordant.model.liveness_rule import EVENT, HELD_UP, step_name
 
     obligation, verdict = proof.failed.obligation, proof.failed.verdict
     steps = {step_name(claim, number): one for number, one in enumerate(claim.proof, 1)}
@@ -37,15 +39,18 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
     if step is not None:
         subject = f"`{step.kind}` in line {step.span.line}"
         words = _CLAIMS[step.kind][bool(handler)].format(handler)
-        if action and action.name.endswith(f"{EVENT})"):
+        if action and action.name.endswith(f"{HELD_UP})"):
+            words = "needs time to pass, but an `assume` can hold up a message"
+        elif action and action.name.endswith(f"{EVENT})") and step.kind == "every":
+            words = f"need not lose an element when {handler} causes another event"
+        elif action and action.name.endswith(f"{EVENT})"):
             words = f"has an event that {handler} restarts, or takes without a contradiction"
             with_fields = (
                 pending_symbol(h) for m in model.messages if m.fields for h in m.histories
             )
             if not (claim.stable or symbols_of(step.formula).isdisjoint(with_fields)):
-                words += (
-                    "; a lossy message is pending only with the values of the claim's variables"
-                )
+                words += "; a lossy message is pending only with the values of the claim's "
+                words += "variables, or of an earlier `shrinks`"
     elif handler:
         subject, words = "the premise", f"is broken by {handler}; say what lasts, with `meanwhile`"
     else:
@@ -53,7 +58,6 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
         words = "does not follow: " + (
             "the goal may still be false" if claim.always else "the steps allow an endless wait"
         )
-    words += "; a proof cannot use `with fair`" * bool(claim.fair)
     where = place(step.span if step else claim.span)
     if isinstance(verdict, Refuted):
         state = "\n".join(_lines(model, claim, verdict.counterexample))
@@ -78,7 +82,7 @@ def _lines(model: Model, claim: Eventuality, found: Counterexample) -> Iterator[
     yield "where"
     yield from (f"  {line}" for line in painter.elements(state))
     for symbol in problem.symbols[len(model.symbols) :]:
-        if not symbol.mutable and (symbol in used or symbol.name in claimed):
+        if not (symbol.mutable or symbol.arguments) and (symbol in used or symbol.name in claimed):
             value = evaluate(Apply(symbol, ()), state, {})
             yield f"  {symbol.name.removeprefix('the ')} = {name(symbol.result, value)}"
     yield "state"
@@ -94,5 +98,9 @@ def _lines(model: Model, claim: Eventuality, found: Counterexample) -> Iterator[
                 yield f"  armed({texts[0]}.{event})"
             else:
                 yield f"  pending {event} from {texts[0]} to {texts[1]}"
+    shown = {*model.symbols, *(symbol for symbol, _, _ in kinds)}
+    for symbol in (one for one in problem.symbols if one.mutable and one not in shown):
+        for row in sorted(state.relations.get(symbol, ()), key=str):
+            yield f"  {symbol}: {', '.join(map(name, symbol.arguments, row))}"
     if found.step is not None and found.step.action.role:
         yield from ("step", f"  {describe_step(painter, found.step)}")

@@ -6,7 +6,8 @@ from collections.abc import Iterable, Iterator
 
 from accordant.describe.executions import describe_steps
 from accordant.describe.links import never_resent
-from accordant.model.system import Eventuality, Model, Received, TimedOut
+from accordant.finite.timed import timed_symbols
+from accordant.model.system import Eventuality, Model, Received, Ticked, TimedOut
 from accordant.verdict import Reachable
 
 
@@ -38,7 +39,11 @@ def assumed(model: Model, claim: Eventuality, *, proved: bool) -> Iterator[str]:
     yield "a stable network hides livelocks in which two timers always fire together"
     if proved:
         return
-    if any(a.delay[1] < b.delay[0] < b.delay[1] for a in model.timers for b in model.timers):
+    highs = [timer.delay[1] for timer in model.timers]
+    if any(symbol.kind == "variable" for symbol in timed_symbols(model)):
+        highs.append(0)  # a lease is a timer too
+        yield "once it is stable, clocks do not drift, so a lease lasts as long as it says"
+    if any(high < timer.delay[0] < timer.delay[1] for high in highs for timer in model.timers):
         yield "assumes that a slower timer with random delays does not win the same race for ever"
     fresh = (v.sort for action in model.actions for v in action.fresh)
     if raised := [sort.name for sort in fresh if sort != model.positions]:
@@ -65,6 +70,7 @@ def why_stalled(model: Model, found: Reachable) -> str:
             "rely on that only if the real system keeps such delays"
         )
     cycle = list(zip(steps, describe_steps(model, found.trace), strict=True))[endless.again :]
+    cycle = [one for one in cycle if not isinstance(one[0].action.trigger, Ticked)]
     triggers = [step.action.trigger for step, _ in cycle]
     messages = [f"`{one.message}`" for one in triggers if isinstance(one, Received)]
     if cycle and len(messages) == len(cycle):

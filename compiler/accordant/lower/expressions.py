@@ -20,7 +20,7 @@ from accordant.lower.data import Data, is_case, lower_data
 from accordant.lower.histories import Recorded as Recorded
 from accordant.lower.histories import recorded as recorded
 from accordant.lower.membership import without_sizes
-from accordant.lower.pending import lower_pending
+from accordant.lower.pending import lower_armed, lower_pending
 from accordant.lower.shapes import has_set_sort
 from accordant.lower.storage import Storage, faulty_symbol, parameter_symbol, relative_sort
 from accordant.lower.temporal_symbols import earlier, history_relation, recalled
@@ -36,7 +36,6 @@ from accordant.lower.values import (
     flatten,
 )
 from accordant.model import operations
-from accordant.model.clocks import armed_symbol
 from accordant.model.membership import has_base
 from accordant.model.sorts import MapSort, OrderedSort, QuorumSort, RoleSort
 from accordant.model.substitute import exists_conjunction
@@ -263,11 +262,8 @@ class Scope(Context):
                 return self._sent(expression)
             case checked.Pending() | checked.Ahead():
                 return lower_pending(self, expression, self.records)
-            case checked.Armed(node=node, timer=timer, arguments=arguments):
-                owner = self.term(node)
-                row = tuple(column for one in arguments for column in self.columns(one))
-                symbol = armed_symbol(owner.sort, timer.name, (column.sort for column in row))
-                return Apply(symbol, (owner, *row))
+            case checked.Armed():
+                return lower_armed(self, expression)
             case checked.Operation():
                 raise AssertionError("`with_marks` has replaced it")
             case checked.Recalled():

@@ -15,7 +15,8 @@ from accordant.lower.context import Context
 from accordant.lower.histories import Recorded, is_sent_set
 from accordant.lower.storage import Placeholder
 from accordant.lower.values import Columns, OptionValue, Scalar, SetValue, SymbolicValue, flatten
-from accordant.model.fairness import pending_symbol, recorded_row
+from accordant.model.clocks import armed_symbol
+from accordant.model.fairness import owed_symbol, pending_symbol, race_symbol, recorded_row
 from accordant.model.layout import FieldLayout, History, Leaf, SignatureLayout
 from accordant.model.pending import Pattern, Query
 from accordant.model.term import (
@@ -85,6 +86,18 @@ def _awaited(scope: Context, event: checked.Sent) -> Term:
         )
         found.append(exists(pattern.free, conjunction((*atoms, pattern.condition))))
     return disjunction(found)
+
+
+def lower_armed(scope: Context, node: checked.Armed) -> Apply:
+    """Return `armed`, `due_before` or `owed`, which only a liveness proof can mention."""
+    row = scope.term(node.node), *(c for one in node.arguments for c in scope.columns(one))
+    if not isinstance(node.event, checked.Timer):
+        return Apply(owed_symbol(node.event.name, row), row)
+    symbol = armed_symbol(row[0].sort, node.event.name, (column.sort for column in row[1:]))
+    if node.later is None:
+        return Apply(symbol, row)
+    later = lower_armed(scope, node.later)
+    return Apply(race_symbol(symbol, later.symbol), (*row, *later.arguments))
 
 
 def receiver_sort(history: History) -> Sort:

@@ -16,7 +16,7 @@ has crashed; its variables stay what they were, for formulas that speak of what 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
 from typing import assert_never
@@ -214,9 +214,11 @@ def _eventuality(storage: Storage, property_: checked.Property) -> system.Eventu
     """Lower `forall x: T: a leads to b`, which is checked as an `implies` under its quantifiers."""
     scope, body = Scope(storage, Names()), property_.body
     variables, names, valid = list[Var](), list[tuple[str, int]](), list[Term]()
+    bound = dict[int, Sequence[Var]]()
     while isinstance(body, checked.Quantified):
         for binding in body.bindings:
             columns, holds = scope.bind_quantified(binding)
+            bound[binding.number] = columns
             valid.append(holds)
             variables += columns
             names.append((binding.name, len(columns)))
@@ -233,15 +235,22 @@ def _eventuality(storage: Storage, property_: checked.Property) -> system.Eventu
         property_.stable,
         property_.always,
         property_.fair,
-        tuple(_proof_step(scope, step) for step in property_.proof),
+        tuple(_proof_step(scope, step, bound) for step in property_.proof),
     )
 
 
-def _proof_step(scope: Scope, step: checked.ProofStep) -> system.ProofStep:
-    bound = [scope.bind_quantified(binding) for binding in step.bindings]
-    variables = tuple(variable for columns, _ in bound for variable in columns)
-    formula = conjunction((*(holds for _, holds in bound), scope.formula(step.body)))
-    return system.ProofStep(step.kind, variables, formula, step.span)
+def _proof_step(
+    scope: Scope, step: checked.ProofStep, bound: dict[int, Sequence[Var]]
+) -> system.ProofStep:
+    """Lower a step. `bound` has the columns of each variable so far."""
+    valid = list[Term]()
+    for binding in step.bindings:
+        bound[binding.number], holds = scope.bind_quantified(binding)
+        valid.append(holds)
+    numbers = *step.arguments, *(binding.number for binding in step.bindings)
+    variables = tuple(column for number in numbers for column in bound[number])
+    formula = conjunction((*valid, scope.formula(step.body)))
+    return system.ProofStep(step.kind, variables, formula, step.span, step.name)
 
 
 # --- what properties speak of ----------------------------------------------------------------

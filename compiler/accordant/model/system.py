@@ -437,12 +437,15 @@ class ProofStep(Placed, frozen=True):
     """A step of a liveness proof; see `liveness_rule`.
 
     Its formula mentions its own `variables`, those of the claim, and those of earlier `choose`s.
+    `every` has the `name` of an event or task. `by` has that of an earlier claim with a proof, and
+    its `variables` are the arguments.
     """
 
-    kind: Literal["inductive", "meanwhile", "choose", "always", "shrinks", "never"]
+    kind: Literal["inductive", "meanwhile", "choose", "always", "shrinks", "never", "every", "by"]
     variables: tuple[Var, ...]
     formula: Term
     span: Span
+    name: str = ""
 
 
 class Eventuality(Placed, frozen=True):
@@ -470,6 +473,11 @@ class Eventuality(Placed, frozen=True):
     always: bool = False
     fair: tuple[str, ...] = ()
     proof: tuple[ProofStep, ...] = ()
+
+    @property
+    def uses(self) -> tuple[str, ...]:
+        """The earlier claims on which its proof depends."""
+        return tuple(dict.fromkeys(step.name for step in self.proof if step.kind == "by"))
 
     @property
     def provisos(self) -> str:

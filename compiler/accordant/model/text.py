@@ -148,7 +148,8 @@ def _eventually(eventuality: Eventuality) -> Iterator[str]:
     yield from _named("    to" + " always" * eventuality.always, eventuality.after, 4)
     for step in eventuality.proof:
         names = ", ".join(f"{v.name}: {v.sort}" for v in step.variables)
-        yield from _named(f"    {step.kind} {names}".rstrip(), step.formula, 4)
+        head = " ".join(filter(None, (step.kind, step.name, names)))
+        yield from _named(f"    {head}", step.formula, 4)
 
 
 def _possible(possibility: Possibility) -> str:

@@ -14,7 +14,14 @@ from dataclasses import dataclass
 from itertools import combinations, islice, product
 from typing import NamedTuple, assert_never
 
-from accordant.finite.integers import RADIUS, integer_range, intervals, needs_range, thresholds
+from accordant.finite.integers import (
+    RADIUS,
+    inputs,
+    integer_range,
+    intervals,
+    needs_range,
+    thresholds,
+)
 from accordant.finite.naming import element_names, prefixes
 from accordant.finite.quorums import evaluate_condition
 from accordant.finite.ranges import LENGTH, with_ranges
@@ -32,12 +39,16 @@ from accordant.model.sorts import (
     RoleSort,
     SetSort,
 )
-from accordant.model.system import FaultyLayout, Model, QuorumLayout, Ticked
+from accordant.model.system import FaultyLayout, Model, QuorumLayout, Requested, Ticked
 from accordant.model.term import BOOL, INT, Number, Sort, subterms
 from accordant.model.thresholds import quantities
 
 TICKS = "number of ticks"
 """The name in a scope of the most steps in which time passes in one execution."""
+
+CRASHES, REQUESTS, DUPLICATES = "number of crashes", "number of requests", "number of duplicates"
+BUDGETS = {CRASHES: "crash", REQUESTS: "request", DUPLICATES: "duplicate"}
+"""The names in a scope of the bounds of `liveness.budget`, each with the word for one."""
 
 _GREATEST = 16
 """The greatest value of a parameter that is tried where none up to the sizes is allowed."""
@@ -79,12 +90,17 @@ class Scope:
 
     def named_sizes(self, model: Model) -> dict[str, int]:
         """Return the sizes under the names that `--size` has for them."""
-        shown = {own: name for name, own in size_names(model).items()}
+        shown = {own: name for name, own in (size_names(model) | budget_names(model)).items()}
         return {shown.get(name, name): n for name, n in self.sizes}
 
     def integers(self, model: Model) -> tuple[int, ...]:
         """Return the range of the integers."""
         return integer_range(model, dict(self.parameters), dict(self.sizes).get(INT.name, RADIUS))
+
+    def offered(self, model: Model) -> tuple[int, ...]:
+        """Return the integers that the fields of requests take under a budget."""
+        radius = min(RADIUS, dict(self.sizes).get(INT.name, RADIUS))
+        return integer_range(model, dict(self.parameters), radius)
 
     def describe(self, model: Model) -> str:
         """Return the scope in words: `2 Acceptor, 1 Learner, 3 Ballot`."""
@@ -92,7 +108,7 @@ class Scope:
         ticks = (a.trigger for a in model.actions if isinstance(a.trigger, Ticked))
         fast = {nodes.sort.name for tick in ticks for _, nodes in tick.fast}
         late = [model.call_sort.name] if model.call_sort else []
-        special = {*size_names(model).values(), *lists, *fast, *late, *model.services}
+        special = {*size_names(model).values(), *lists, *fast, *late, *model.services, *BUDGETS}
         names = [f"{size} {name}" for name, size in self.sizes if name not in special]
         names += [
             f"up to {n} equal delayed call{'s' * (n != 1)}"
@@ -105,11 +121,26 @@ class Scope:
             lengths = {"lists": max(lengths.values())}
         names += [f"{name} up to length {size}" for name, size in lengths.items()]
         if INT.name in dict(self.sizes):
-            ranges = (f"{low}..{high}" for low, high in intervals(self.integers(model)))
-            names.append(f"integers {' and '.join(ranges)}")
+            names.append(f"integers {_ranges(self.integers(model))}")
+            requests = (a for a in model.actions if isinstance(a.trigger, Requested))
+            if REQUESTS in dict(self.sizes) and any(map(inputs, requests)):
+                names[-1] += f" ({_ranges(self.offered(model))} in requests)"
         names += [f"up to {n} tick{'s' * (n != 1)}" for name, n in self.sizes if name == TICKS]
         names += [f"{name} = {value}" for name, value in self.parameters]
+        limits = [
+            f"{n} {word if n == 1 else name.split()[-1]}"
+            for name, word in BUDGETS.items()
+            if (n := dict(self.sizes).get(name)) is not None
+        ]
+        if limits:
+            names.append(
+                f"up to {' and '.join(filter(None, (', '.join(limits[:-1]), limits[-1])))}"
+            )
         return ", ".join(names)
+
+
+def _ranges(values: Sequence[int]) -> str:
+    return " and ".join(f"{low}..{high}" for low, high in intervals(values))
 
 
 def drawn_sorts(model: Model) -> Counter[Sort]:
@@ -136,6 +167,11 @@ def size_names(model: Model) -> dict[str, str]:
     if has_ticks(model):
         names[_unused(model, "tick")] = TICKS
     return names
+
+
+def budget_names(model: Model) -> dict[str, str]:
+    """Return the same as `size_names` for the budgets, which only an `eventually` has."""
+    return {_unused(model, name.split()[-1]): name for name in BUDGETS}
 
 
 def _unused(model: Model, name: str) -> str:

@@ -19,7 +19,7 @@ from accordant.finite.successors import initial_structure, machine
 from accordant.finite.timed import has_ticks
 from accordant.model.clocks import Ticked
 from accordant.model.forms import transform
-from accordant.model.system import Action, Crashed, Model, TimedOut, TimerLayout, Update
+from accordant.model.system import Action, Crashed, Effect, Model, TimedOut, TimerLayout, Update
 from accordant.model.term import (
     BOOL,
     FALSE,
@@ -64,6 +64,31 @@ def lost_timers(timers: Sequence[TimerLayout], node: Var) -> Iterator[Update]:
         row = formals(timer.armed.arguments)
         others = negation(equal(row[0], node))
         yield Update(timer.armed, row, conjunction((Apply(timer.armed, row), others)))
+
+
+def rewritten(action: Action, change: Callable[[Term], Term]) -> Action:
+    """Return an action with a change to each of the terms that say what it needs and does."""
+
+    def updated(updates: Iterable[Update]) -> tuple[Update, ...]:
+        return tuple(replace(update, value=change(update.value)) for update in updates)
+
+    def caused(effects: Iterable[Effect]) -> tuple[Effect, ...]:
+        return tuple(replace(effect, condition=change(effect.condition)) for effect in effects)
+
+    return replace(
+        action,
+        effects=caused(action.effects),
+        questions=caused(action.questions),
+        guard=change(action.guard),
+        assumption=change(action.assumption),
+        sets=change(action.sets),
+        above=change(action.above),
+        conditions=tuple((change(term), span) for term, span in action.conditions),
+        contents=tuple(replace(c, formula=change(c.formula)) for c in action.contents),
+        updates=updated(action.updates),
+        arming=updated(action.arming),
+        restarts=updated(action.restarts),
+    )
 
 
 def claims(model: Model) -> Iterator[Term]:
@@ -173,17 +198,7 @@ class Retiming:
 
     def take(self, step: Step) -> bool:
         """Take a step, after the shortest tick that enables it; return whether that is possible."""
-        if not self.wait(lambda state: take(self._model, state, step) is None):
-            return False
-        taken = take(self._model, self.states[-1], step)
-        assert taken is not None
-        self._append(*taken)
-        self._places[-1] += 1
-        return True
-
-    def wait(self, waiting: Callable[[Structure], bool]) -> bool:
-        """Take the shortest tick, or none, that ends a condition; return whether one does."""
-        if waiting(state := self.states[-1]):
+        if (taken := take(self._model, state := self.states[-1], step)) is None:
             evaluator = machine(self._model)
             ticks = (
                 (Step(action, arguments), evaluator.apply(action, state, arguments))
@@ -191,9 +206,13 @@ class Retiming:
                 if isinstance(action.trigger, Ticked)
                 for arguments in evaluator.enabled(action, state, {})
             )
-            if (tick := next((one for one in ticks if not waiting(one[1])), None)) is None:
+            for tick in ticks:
+                if (taken := take(self._model, tick[1], step)) is not None:
+                    self._append(*tick)
+                    break
+            else:
                 return False
-            self._append(*tick)
+        self._append(*taken)
         self._places.append(len(self._steps))
         return True
 

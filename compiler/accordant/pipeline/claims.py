@@ -644,19 +644,25 @@ class _Verification:
         """
         from accordant.modelcheck.liveness.eventually import decide
 
+        wanted, proved = {*self.options.only}, set[str]()
+        for claim in reversed(self.model.eventualities):
+            wanted.update(claim.uses if claim.name in wanted else ())
         for eventuality in self.model.eventualities:
-            if self.options.only and eventuality.name not in self.options.only:
+            if wanted and eventuality.name not in wanted:
                 continue
             self.progress(0, 1, f"checking liveness of {eventuality.name}")
-            proof = self._liveness_proof(eventuality, safe) if eventuality.proof else None
+            usable = safe and proved.issuperset(eventuality.uses)
+            proof = self._liveness_proof(eventuality, usable) if eventuality.proof else None
             result = EventualityResult(eventuality, Possible(()), proof)
             if result.status != "proved" or self.options.sizes:
                 seconds = min(most, self.left)
-                checked = self._checked(partial(decide, self.model, eventuality), seconds)
+                check = partial(decide, self.model, eventuality, safe=safe)
+                checked = self._checked(check, seconds)
                 result = structs.replace(checked, proof=proof)
                 confirmed(self.model, result.verdict)
             if result.status == "proved" and isinstance(result.verdict, Reachable):
                 raise ReplayError(f"a fair execution violates {eventuality.name}, which is proved")
+            proved.update([eventuality.name] * (result.status == "proved"))
             self.on_verdict(result)
             yield result
 
@@ -669,7 +675,7 @@ class _Verification:
         match result.verdict:
             case Unknown(reason=reason, options=("--size", larger)):
                 with suppress(UsageError):  # they are beyond what the option allows
-                    sizes = instance_sizes(larger, self.model)
+                    sizes = instance_sizes(larger, self.model, liveness=True)
                     again = decide(min(_TRIAL_SECONDS, end.remaining), *limits, sizes).verdict
                     if not isinstance(again, Unknown) or MORE_TIME[0] in again.options:
                         return result

@@ -92,7 +92,7 @@ class _Attempt:
                 proof = InferredProof(claim.name, "proved", text, None)
                 if not (reason := self._objection(proof)):
                     return proof
-        reason += "; a proof cannot use `with fair`" * bool(claim.fair)
+        reason += "; inference does not use `with fair`" * bool(claim.fair)
         return InferredProof(claim.name, "unknown", "", reason)
 
     def _objection(self, proof: InferredProof) -> str:
@@ -112,7 +112,7 @@ class _Attempt:
 def _unsupported(model: Model, claim: Eventuality) -> str:
     """Return why no proof is looked for, if that is so."""
     if model.clocks is not None:
-        return "a spec with clocks cannot have a liveness proof"
+        return "proofs are not inferred for specs with clocks"
     if has_computed_values(model):
         return "proofs are not inferred for specs with integers, lists or map values"
     if any(columns != 1 for _, columns in claim.names):

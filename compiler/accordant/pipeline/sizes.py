@@ -12,6 +12,7 @@ from accordant.errors import UsageError
 from accordant.finite.integers import needs_range
 from accordant.model.system import Model
 from accordant.modelcheck.scope import (
+    budget_names,
     integer_name,
     is_single,
     length_names,
@@ -28,11 +29,12 @@ _LENGTH = 100
 """The greatest length that the lists of an instance may be given."""
 
 
-def known_names(model: Model) -> list[str]:
-    """Return the names that `--size` may have for a model."""
+def known_names(model: Model, liveness: bool = True) -> list[str]:
+    """Return the names that `--size` may have for a model, in a command that checks `liveness`."""
     named = size_names(model)
     sorts = [name for name in sized_sorts(model) if name not in named.values()]
     own = [name for name in named if name != integer_name(model) or needs_range(model)]
+    own += budget_names(model) if liveness and model.eventualities else ()
     return [*sorts, *(a.parameter for a in model.assumptions), *length_names(model), *own]
 
 
@@ -48,7 +50,7 @@ def checked_sizes(model: Model, settings: VerifySettings) -> tuple[tuple[str, in
         return ()
     from accordant.modelcheck.enumeration import small_instances
 
-    sizes = instance_sizes(dict(settings.size), model)
+    sizes = instance_sizes(dict(settings.size), model, liveness=True)
     with suppress(OutOfTime):
         if (
             limited(settings.timeout / 10, lambda: next(small_instances(model, sizes), None))
@@ -62,10 +64,12 @@ def checked_sizes(model: Model, settings: VerifySettings) -> tuple[tuple[str, in
     return tuple(sorted(sizes.items()))
 
 
-def instance_sizes(size: Mapping[str, int] | str | None, model: Model) -> dict[str, int]:
+def instance_sizes(
+    size: Mapping[str, int] | str | None, model: Model, liveness: bool = False
+) -> dict[str, int]:
     """Return the sizes of roles and types, and the values of parameters, checked for a model."""
     named = size_names(model)
-    known = known_names(model)
+    known, budgets = known_names(model, liveness), budget_names(model)
     integers = [integer_name(model)] if needs_range(model) else []
     lengths = length_names(model)
     limits = [name for name in named if name != integer_name(model)]  # of links and of ticks
@@ -87,9 +91,9 @@ def instance_sizes(size: Mapping[str, int] | str | None, model: Model) -> dict[s
             raise UsageError(f"--size: {name} is at most {_RADIUS}")
         if number < 1 and name in limits:
             raise UsageError(f"--size: {name} is at least 1")
-        if number > _LENGTH and name in (*lengths, *limits):
+        if number > _LENGTH and name in (*lengths, *limits, *budgets):
             raise UsageError(f"--size: {name} is at most {_LENGTH}")
     # The length of one sort of lists comes after that of all, and so replaces it.
     given = {one: sizes[name] for name in lengths if name in sizes for one in lengths[name]}
-    others = {named.get(n, n): sizes[n] for n in sizes if n not in lengths}
+    others = {(named | budgets).get(n, n): sizes[n] for n in sizes if n not in lengths}
     return others | given

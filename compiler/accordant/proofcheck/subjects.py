@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from msgspec.structs import replace
 
@@ -74,14 +74,19 @@ def _wrong(error: SpecError) -> Refused:
     return Refused(f"it does not compile with the spec: {error.diagnostics[0].message}")
 
 
-def of_liveness(model: Model, name: str, omitted: Sequence[str]) -> tuple[Subject, tuple[str, ...]]:
+def of_liveness(
+    model: Model, name: str, omitted: Sequence[str], covered: Collection[str]
+) -> tuple[Subject, tuple[str, ...]]:
     """Return the safety problem of a liveness proof, and what to omit of it. Raises `Refused`.
 
     It may use what the spec's own proof has not `omitted`, and can omit nothing of its own.
+    The claims that it uses must be `covered` too. They precede it, so no proof depends on itself.
     """
     claim = next((one for one in model.eventualities if one.name == name and one.proof), None)
     if claim is None:
         raise Refused(f"the spec has no `eventually {name}` with a proof")
+    for missing in (other for other in claim.uses if other not in covered):
+        raise Refused(f"the proof of `{name}` uses `{missing}`, which it does not cover")
     subject = Subject(reduced(model, claim), given=frozenset(p.name for p in model.properties))
     return subject, tuple(one for one in omitted if not one.startswith(f"{name}: "))
 

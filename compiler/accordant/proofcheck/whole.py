@@ -87,7 +87,7 @@ def check_certificate(
         work[label(upgrade)] = subject, replace(upgrade.proof, omitted=omitted), claims
     for name, evidence in certificate.eventualities.items():
         subject, omitted = subjects.of_liveness(
-            new.model.with_marks, name, certificate.proof.omitted
+            new.model.with_marks, name, certificate.proof.omitted, certificate.eventualities
         )
         work[f"eventually {name}"] = subject, Proof(evidence, omitted), set()
     parts = {}

@@ -472,7 +472,10 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
     def proof_step(self, meta: Meta, kind: Token, *parts: object) -> tree.ProofStep:
         binders = tuple(part for part in parts if isinstance(part, tree.Binder))
         body = cast("tree.Expression", parts[-1])
-        return tree.ProofStep(cast("tree.StepKind", str(kind)), binders, body, self._span(meta))
+        name = parts[0] if isinstance(parts[0], tree.Name) else None
+        return tree.ProofStep(
+            cast("tree.StepKind", str(kind)), binders, body, self._span(meta), name
+        )
 
     def proviso(self, meta: Meta, word: Token, *names: tree.Name) -> _Proviso:
         return _Proviso(str(word), names)

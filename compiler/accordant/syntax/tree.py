@@ -846,7 +846,9 @@ class ProcedureDeclaration(Struct, frozen=True):
     asynchronous: bool = False
 
 
-StepKind: TypeAlias = Literal["inductive", "meanwhile", "choose", "always", "shrinks", "never"]
+StepKind: TypeAlias = Literal[
+    "inductive", "meanwhile", "choose", "always", "shrinks", "never", "every", "by"
+]
 
 
 class ProofStep(Struct, frozen=True):
@@ -856,6 +858,7 @@ class ProofStep(Struct, frozen=True):
     binders: tuple[Binder, ...]
     body: Expression
     span: Span
+    name: Name | None = None  # after `every`
 
 
 class PropertyDeclaration(Struct, frozen=True):

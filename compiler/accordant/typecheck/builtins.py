@@ -74,7 +74,7 @@ def call(place: Context, node: _Call, hint: Type | None) -> _Result:
     """Return a call of a built-in function; None if there is none of that name."""
     builtin = BUILTINS.get(node.function.text)
     if builtin is None:
-        return clocks.armed(place, node) if place.proof and node.function.text == "armed" else None
+        return clocks.awaited(place, node) if place.proof else None
     found = None if builtin.rule is None else builtin.rule(place, node, hint)
     if found is None and not builtin.contextual:
         count = len(node.arguments)

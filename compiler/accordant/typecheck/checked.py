@@ -279,12 +279,17 @@ class Procedure(Placed, frozen=True):
 
 
 class ProofStep(Placed, frozen=True):
-    """A step of a liveness proof. Its body also sees the claim's and earlier chosen variables."""
+    """A step of a liveness proof. Its body also sees the claim's and earlier chosen variables.
+
+    `name` is what follows `every` or `by`. The latter has the numbers of its `arguments`' bindings.
+    """
 
     kind: StepKind
     bindings: tuple[Binding, ...]
     body: Expression
     span: Span
+    name: str = ""
+    arguments: tuple[int, ...] = ()
 
 
 class Property(Placed, frozen=True):
@@ -711,13 +716,18 @@ class Age(Placed, frozen=True):
 
 
 class Armed(Placed, frozen=True):
-    """`armed(n.timer(a))`; in liveness proofs only."""
+    """An event that is yet to happen; in liveness proofs only.
+
+    It is `armed(n.timer(a))`, or with a `later` timer `due_before(…)`. For a request or a question
+    it is `owed(…)`, and the answer is the last of the `arguments`.
+    """
 
     node: Expression
-    timer: Timer
+    event: Timer | Request | Question
     arguments: tuple[Expression, ...]
     span: Span
     type: BoolType = BOOL
+    later: Armed | None = None
 
 
 class Operation(Placed, frozen=True):

@@ -5,6 +5,8 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Final
 
+from msgspec.structs import replace
+
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
 from accordant.typecheck import checked, time_bounds
@@ -119,19 +121,45 @@ def deadline(place: Context, call: tree.CallExpression) -> checked.Expression:
     return _of_timer(place, call, checked.Deadline)
 
 
-def armed(place: Context, call: tree.CallExpression) -> checked.Expression:
-    """Return `armed(n.timer(…))`."""
-    return _of_timer(place, call, checked.Armed)
+def awaited(place: Context, call: tree.CallExpression) -> checked.Expression | None:
+    """Return `armed(n.timer(…))`, `due_before(…)` or `owed(…)`; None for another call."""
+    word, span = call.function.text, call.span
+    if word == "armed":
+        return _of_timer(place, call, checked.Armed)
+    if word == "due_before":
+        parts = call.arguments[:1], call.arguments[1:]
+        fast, slow = (_of_timer(place, replace(call, arguments=p), checked.Armed) for p in parts)
+        if isinstance(fast, checked.Armed) and isinstance(slow, checked.Armed):
+            return replace(fast, later=slow)
+        return failure(span)
+    if word != "owed":
+        return None
+    subject, name, arguments = _of_node(place, call.arguments[:1], span)
+    if subject is not None and broken(subject.type):
+        return failure(span)
+    if name is None or subject is None or not isinstance(subject.type, RoleType):
+        help_ = "write `owed(n.Request(x))`, or `owed(n.question(x), answer)`"
+        return place.error(
+            Code.BAD_PROOF, "`owed` takes a request or question of a node", span, help_
+        )
+    asked = name.text in place.symbols.questions
+    event = place.symbols.question(name) if asked else place.symbols.request(name)
+    if event is None:
+        return failure(span)
+    fields = tuple((f.name, f.type) for f in event.fields)
+    fields += (("answer", event.result),) if isinstance(event, checked.Question) else ()
+    values = place.arguments(name.text, fields, (*arguments, *call.arguments[1:]), span, event.span)
+    return checked.Armed(subject, event, values, span)
 
 
-def _of_timer(
-    place: Context, call: tree.CallExpression, kind: type[checked.Deadline | checked.Armed]
-) -> checked.Expression:
-    span, word = call.span, call.function.text
+def _of_node(
+    place: Context, parts: tuple[tree.Expression, ...], span: Span
+) -> tuple[checked.Expression | None, tree.Name | None, tuple[tree.Expression, ...]]:
+    """Return the node, name and arguments of `n.name(…)`, if that is the one of the `parts`."""
     written: tree.Expression | None = None
     name: tree.Name | None = None
     arguments: tuple[tree.Expression, ...] = ()
-    match call.arguments:
+    match parts:
         case (tree.FieldExpression() as field,):
             written, name = field.subject, field.field
         case (tree.CallExpression() as inner,):
@@ -141,11 +169,19 @@ def _of_timer(
         case _:
             pass
     node = None if place.role is None else checked.SelfNode(place.role, span)
-    subject = node if written is None else place.infer(written)
+    return node if written is None else place.infer(written), name, arguments
+
+
+def _of_timer(
+    place: Context, call: tree.CallExpression, kind: type[checked.Deadline | checked.Armed]
+) -> checked.Expression:
+    span, word = call.span, call.function.text
+    subject, name, arguments = _of_node(place, call.arguments, span)
     if subject is not None and broken(subject.type):
         return failure(span)
     if name is None or subject is None or not isinstance(subject.type, RoleType):
         help_ = f"write `{word}(n.retry)`, or `{word}(n.retry(x))` for a timer with fields"
+        help_ = "write `due_before(m.beat, n.retry)`" if word == "due_before" else help_
         code = Code.BAD_PROOF if kind is checked.Armed else Code.BAD_CLOCKS
         return place.error(code, f"`{word}` takes a timer of a node", span, help_)
     timer = place.symbols.timer(subject.type, name)

@@ -2,26 +2,32 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
+from accordant.diagnostics import Code
 from accordant.syntax import tree
 from accordant.typecheck import checked
 from accordant.typecheck.context import Context
+from accordant.typecheck.error_type import broken
 from accordant.typecheck.neighbours import check_formula_counting
 from accordant.typecheck.types import BOOL
 
 
 def steps(
-    place: Context, claim: checked.Expression, proof: tuple[tree.ProofStep, ...]
+    place: Context,
+    claim: checked.Expression,
+    proof: tuple[tree.ProofStep, ...],
+    earlier: Mapping[str, checked.Property],
 ) -> Iterator[checked.ProofStep]:
     """Yield the checked steps. They see the variables of the claim, and those chosen before."""
     place, scope = replace(place, proof=True), place.scope
-    while isinstance(claim, checked.Quantified):
-        for binding in claim.bindings:
-            scope.reopen(binding)
-        claim = claim.body
+    for binding in _variables(claim):
+        scope.reopen(binding)
     for step in proof:
+        if step.kind == "by":
+            yield from _by(place, step, earlier)
+            continue
         with scope.nested():
             bindings = tuple(
                 scope.bind(name, type_, place.diagnostics)
@@ -33,4 +39,42 @@ def steps(
         check_formula_counting(body, place.diagnostics)
         for binding in bindings if step.kind == "choose" else ():
             scope.reopen(binding)
-        yield checked.ProofStep(step.kind, bindings, body, step.span)
+        name = "" if step.name is None else step.name.text
+        yield checked.ProofStep(step.kind, bindings, body, step.span, name)
+
+
+def _variables(claim: checked.Expression) -> Iterator[checked.Binding]:
+    while isinstance(claim, checked.Quantified):
+        yield from claim.bindings
+        claim = claim.body
+
+
+def _by(
+    place: Context, step: tree.ProofStep, earlier: Mapping[str, checked.Property]
+) -> Iterator[checked.ProofStep]:
+    """Yield `by claim(x, …)`, unless it has an error."""
+    arguments: tuple[tree.Expression, ...] = ()
+    match step.body:
+        case tree.NameExpression(name=name) | tree.CallExpression(function=name, node=None):
+            used = earlier.get(name.text)
+            arguments = step.body.arguments if isinstance(step.body, tree.CallExpression) else ()
+        case _:
+            used = None
+    if used is None or not used.proof:
+        help_ = "write `by NAME`, or `by NAME(x, y)` with a value for each variable of that claim"
+        place.error(
+            Code.BAD_PROOF, "`by` takes an earlier `eventually` with a proof", step.span, help_
+        )
+        return
+    parameters = tuple((binding.name, binding.type) for binding in _variables(used.body))
+    numbers = []
+    values = place.arguments(used.name, parameters, arguments, step.span, used.span)
+    for value, (_, type_) in zip(values, parameters, strict=True):
+        if isinstance(value, checked.Local) and value.binding.type == type_:
+            numbers.append(value.binding.number)
+        elif not broken(value.type):
+            message = "an argument of `by` must be a variable of the claim, or a chosen one"
+            place.error(Code.BAD_PROOF, message, value.span, "name the value with `choose`")
+    yield checked.ProofStep(
+        "by", (), checked.BoolValue(True, step.span), step.span, used.name, tuple(numbers)
+    )

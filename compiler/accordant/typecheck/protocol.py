@@ -180,7 +180,7 @@ class _ProtocolCheck:
 
     def claim(self, declaration: tree.PropertyDeclaration) -> checked.Property:
         """Check a property that need not be one of the spec's."""
-        return self._property(declaration)
+        return self._property(declaration, {})
 
     def run(self, earlier: checked.Protocol | None = None) -> checked.Protocol:
         """Check everything; the result means something only if no error was recorded.
@@ -210,11 +210,11 @@ class _ProtocolCheck:
                 self._definition(declaration, declaration.name.span)
         rewrite = Rewrite(self.symbols, [self._role(role) for role in self.declarations.roles()])
         specifications = tuple(map(self._object, sequential))
-        properties = [
-            self._property(p)
-            for p in self.declarations.properties.values()
-            if p.kind != "linearizable"
-        ]
+        claims = dict[str, checked.Property]()
+        for name, claim in self.declarations.properties.items():
+            if claim.kind != "linearizable":
+                claims[name] = self._property(claim, claims)
+        properties = [*claims.values()]
         scenarios = [scenario(self.symbols, d) for d in self.declarations.scenarios.values()]
         defaults = self._defaults.finish()
         self._routines.finish()
@@ -480,7 +480,9 @@ class _ProtocolCheck:
         self._definitions[name] = found
         return found
 
-    def _property(self, declaration: tree.PropertyDeclaration) -> checked.Property:
+    def _property(
+        self, declaration: tree.PropertyDeclaration, earlier: dict[str, checked.Property]
+    ) -> checked.Property:
         proof: tuple[checked.ProofStep, ...] = ()
         if declaration.kind == "fact":
             body = fact(self.symbols, declaration.body)
@@ -493,7 +495,7 @@ class _ProtocolCheck:
             body = place.check(declaration.body, BOOL)
             check_formula_counting(body, self.diagnostics)
             check_speaks_of_correct_nodes(self.symbols, body)
-            proof = tuple(proofs.steps(place, body, declaration.proof))
+            proof = tuple(proofs.steps(place, body, declaration.proof, earlier))
         idle = tuple(self._idle(declaration))
         return checked.Property(
             cast("_PropertyKind", declaration.kind),

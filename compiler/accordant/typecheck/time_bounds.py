@@ -83,9 +83,6 @@ def check_bounds(protocol: checked.Protocol, diagnostics: Diagnostics) -> None:
 def _excluded(p: checked.Protocol, clocks: checked.Clocks) -> Iterator[tuple[str, Span, str]]:
     for byzantine in p.byzantine:
         yield "Byzantine nodes keep no bound on time", byzantine.span, "remove one of the two"
-    for claim in (one for one in p.properties if one.kind == "eventually"):
-        help_ = "state a time limit as a `safety` property, by comparing `now` with a stored time"
-        yield "liveness can't be checked under a bound on time", claim.span, help_
     messages = p.messages if clocks.within else ()
     restarting = {role.type for role in p.roles if not role.never_crashes and not role.stops}
     awaited = any(message.order == "fifo" and message.reliable for message in messages)

@@ -215,7 +215,7 @@ REFUSED = {
     "needs an event": edited(COUNT, "never armed(n.tick)", "never not armed(n.tick)"),
     "does without `tick`": edited(COUNT, "passes", "passes without tick"),
     "can wait for ever": edited(
-        COUNT, "        at := ", "        assume at = zero\n        at := "
+        COUNT, "role", "ask ready(): bool\nrole", "timeout tick:", "timeout tick when ask ready():"
     ),
     "may be lost": edited(RELAY, "network reliable\n", ""),
     "can lead to another": edited(
@@ -225,7 +225,6 @@ REFUSED = {
     "that the proof chooses": edited(
         COUNT, "        inductive", "        choose m: Node where true\n        inductive m = n or"
     ),
-    "with clocks": edited(COUNT, "counter", "clocks drift 1 percent\ncounter"),
     "can only count": COUNT + "        always size({u: Step where u > s}) = 0\n",
 }
 

@@ -23,26 +23,32 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from itertools import islice
+from itertools import islice, starmap
+
+from msgspec import structs
 
 from accordant.cache import Cache
 from accordant.deadline import Deadline
 from accordant.finite.links import compacted
 from accordant.finite.structure import Row
+from accordant.finite.timed import timed_symbols
+from accordant.model.substitute import bound_variables
 from accordant.model.system import Eventuality, Model
-from accordant.model.term import Sort
+from accordant.model.term import BOOL, TRUE, Sort, Term, conjunction, implication, symbols_of
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.initial_states import starts
 from accordant.modelcheck.liveness.bounds import is_cut_short
 from accordant.modelcheck.liveness.draws import with_draws
-from accordant.modelcheck.liveness.expiry import Expiries
+from accordant.modelcheck.liveness.expiry import Expiries, is_mail
 from accordant.modelcheck.liveness.fair_cycles import Step, fair_part, loop
 from accordant.modelcheck.liveness.fairness import FULL, REPEATED, labelled
-from accordant.modelcheck.liveness.instances import TIMED, Survey, with_sets, with_ticks
+from accordant.modelcheck.liveness.instances import TIMED, Survey, Verdict, with_sets, with_ticks
 from accordant.modelcheck.liveness.labelled import STAGE, Instance
 from accordant.modelcheck.liveness.lasso import refutation
 from accordant.modelcheck.liveness.livelock import find_livelock, raised_sorts, shiftable
 from accordant.modelcheck.liveness.stable.check import StableNetwork
+from accordant.modelcheck.liveness.stable.phases import Resolves
+from accordant.modelcheck.liveness.timing import TURNS, with_times
 from accordant.modelcheck.replay import ReplayError
 from accordant.modelcheck.scope import Scope, size_option
 from accordant.modelcheck.untimed import retimed, untimed
@@ -57,7 +63,8 @@ from accordant.verdict import (
 )
 
 _SPURIOUS = Unknown(
-    "it fails if comparisons with clocks may change in any order, but perhaps not with real clocks"
+    "it fails if the amounts of time are ignored, but no times were found for that execution; "
+    "if timing excludes it, state that as a `safety` property without clocks"
 )
 
 _LIVELOCKS = 4
@@ -74,26 +81,51 @@ def decide(
     cache: Cache | None = None,
     states: int = LIVENESS_STATES,
     sizes: Mapping[str, int] = {},
+    *,
+    safe: bool = False,
 ) -> EventualityResult:
     """Return the verdict on an `eventually`, within about `seconds` and `states` per instance.
 
-    Raises `ReplayError` if the evaluator does not agree with what was found.
+    `safe`: whether the model's properties are proved. Raises `ReplayError` if the evaluator does
+    not agree with what was found.
     """
-    plain, claim = untimed(model, (eventuality.before, eventuality.after), armed=False), eventuality
-    expiries = None
-    if plain is None and not (eventuality.stable or eventuality.always):
-        expiries = Expiries(model, eventuality)
-        plain, claim = expiries.model, expiries.claim
-    if plain is None:
-        return EventualityResult(eventuality, TIMED)
-    kind = StableNetwork if claim.stable else _LeadsTo
-    survey = kind(with_draws(compacted(plain)), claim, Deadline(seconds), states, sizes)
-    verdict = survey.cached(cache, claim)
-    if expiries is not None and isinstance(verdict, Reachable):
-        return EventualityResult(
-            eventuality, expiries.confirmed(retimed(plain, verdict)) or _SPURIOUS
-        )
-    return EventualityResult(eventuality, with_ticks(model, verdict))
+    deadline = Deadline(seconds)
+
+    def check(plain: Model, claim: Eventuality, resolves: Resolves, turns: int) -> Verdict:
+        given = (with_draws(compacted(plain)), claim, deadline, states, sizes)
+        survey = StableNetwork(*given, resolves) if claim.stable else _LeadsTo(*given)
+        survey.turns = turns
+        return survey.cached(cache, claim, [[*own.items()] for own in resolves.values()])
+
+    if (plain := untimed(model, (eventuality.before, eventuality.after), armed=False)) is not None:
+        return EventualityResult(eventuality, with_ticks(model, check(plain, eventuality, {}, 1)))
+    attempts = [(model, eventuality)]
+    if safe and (known := _untimed_invariant(model)) != TRUE:
+        # Real executions keep it, so the others may as well end there, with the goal.
+        actions = (structs.replace(a, guard=conjunction((a.guard, known))) for a in model.actions)
+        claim = structs.replace(eventuality, after=implication(known, eventuality.after))
+        attempts.append((structs.replace(model, actions=tuple(actions)), claim))
+    verdict: Verdict = TIMED
+    for expiries in starmap(Expiries, attempts):
+        if expiries.model is not None:
+            verdict = check(expiries.model, expiries.claim, expiries.resolves, TURNS)
+        if expiries.model is None or not isinstance(verdict, Reachable):
+            break
+        verdict = with_times(expiries, eventuality, retimed(expiries.model, verdict)) or _SPURIOUS
+        if verdict is not _SPURIOUS:
+            break
+    return EventualityResult(eventuality, verdict)
+
+
+def _untimed_invariant(model: Model) -> Term:
+    """Return the properties that any instance can evaluate without clocks and messages."""
+    timed, exact = timed_symbols(model), {BOOL, *model.enums, *(s for s, _ in model.role_sorts())}
+    return conjunction(
+        formula
+        for formula in (one.formula for one in model.properties)
+        if not any(symbol in timed or is_mail(symbol) for symbol in symbols_of(formula))
+        if all(variable.sort in exact for variable in bound_variables(formula))
+    )
 
 
 class _LeadsTo(Survey):
@@ -105,7 +137,7 @@ class _LeadsTo(Survey):
         states: int,
         sizes: Mapping[str, int],
     ) -> None:
-        super().__init__(model, labelled(model, claim), deadline, states, sizes)
+        super().__init__(model, labelled(model, claim), deadline, states, sizes, claim)
         self._claim = claim
         self._due, self._comes = set[Scope](), False
 
@@ -157,7 +189,7 @@ class _LeadsTo(Survey):
             initial = starts(self.model, known, dict(scope.parameters), deadline=self.deadline)
             for start in islice(initial, 2):
                 with suppress(TooLarge):
-                    instance = Instance(self.asked, start)
+                    instance = self.instance(scope, start)
                     next(instance.stages(min(self.states, STAGE), 10, self.deadline))
                     for row in instance.rows():
                         if instance.space.search(instance.row_number(row)).fair:
@@ -179,6 +211,7 @@ class _LeadsTo(Survey):
     def _with_more_values(self, scope: Scope) -> Reachable | Unknown | None:
         """Try to decide an open instance with more ordered values; None if it may pass."""
         lacks, sorts = " or ".join(self.explored[scope].lacks), raised_sorts(self.asked)
+        first = scope
         optional = self.deciding and self.nodes(scope) not in map(self.nodes, self.required)
         for further in _FURTHER:
             if (wider := self._widened(scope, sorts, further)) == scope:
@@ -201,11 +234,12 @@ class _LeadsTo(Survey):
             larger = (
                 larger if sort is None else larger.resized(sort.name, 2 * scope.size(sort.name))
             )
-        return Unknown(
+        unknown = Unknown(
             f"with {scope.describe(self.model)}, an execution needs another {lacks} before it "
             "reaches the goal, so it may be a livelock",
             size_option(self.model, larger, self.sizes),
         )
+        return self.unless_bounded(first, unknown)
 
     def _widened(self, scope: Scope, sorts: Iterable[Sort], further: int = 0) -> Scope:
         """Return the scope with `further` values for each owner; by default, enough for a shift."""
@@ -232,7 +266,7 @@ class _LeadsTo(Survey):
         if not _is_fair(instance, first, again):
             raise ReplayError(f"the loop that refutes {self._claim.name} is not fair")
         path, due = instance.stem(pending, first)
-        steps = [instance.step(edge) for edge in (*path, *again)]
+        steps = [instance.step(edge) for edge in (*path, *again * self.turns)]
         return refutation(
             self.model, self._claim, instance, scope, row, steps, Endless(due, len(path))
         )

@@ -86,6 +86,7 @@ from accordant.model.term import (
 )
 from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.liveness.answers import answered, with_refusals
+from accordant.modelcheck.liveness.budget import Budget
 from accordant.modelcheck.liveness.calls import OUTCOMES, CallStep, call_step
 from accordant.modelcheck.liveness.draws import holders, occurs, recyclable, recycled
 from accordant.modelcheck.liveness.links import (
@@ -201,10 +202,14 @@ class Taking:
         return Update(self.event.symbol(group), formals, value)
 
 
-def labelled(model: Model, eventuality: Eventuality) -> Labelled:
+def labelled(model: Model, eventuality: Eventuality, budget: Budget | None = None) -> Labelled:
     """Return the model whose steps say what fairness to them asks."""
+    if budget is not None:
+        model = budget.bounded(model)
     model = with_links(replace(model, actions=tuple(with_timers(model))), eventuality)
     model = with_refusals(model, eventuality.fair)
+    if budget is not None:  # after the refusals, or a spent budget would count as one
+        model = budget.with_few_duplicates(model)
     taken, enabled, given = (dict[str, tuple[Taking, ...]]() for _ in range(3))
     for action in model.actions:
         if (step := call_step(model, action)) is not None:

@@ -25,14 +25,17 @@ from accordant.finite.structure import Structure, Value
 from accordant.finite.unbounded import SETS
 from accordant.model.layout import leaves
 from accordant.model.sorts import ListSort, OpaqueSort, OrderedSort, RoleSort, SetSort
-from accordant.model.system import Model
+from accordant.model.system import Eventuality, Model
 from accordant.model.term import INT, Sort
 from accordant.modelcheck import MORE_TIME
 from accordant.modelcheck.enumeration import LIVENESS_CAPACITY, small_instances
 from accordant.modelcheck.initial_states import are_all, starts
-from accordant.modelcheck.liveness.fairness import Labelled
+from accordant.modelcheck.liveness.budget import Budget
+from accordant.modelcheck.liveness.fairness import Labelled, labelled
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.scope import (
+    BUDGETS,
+    REQUESTS,
     Scope,
     carriers,
     drawn_sorts,
@@ -63,6 +66,7 @@ _UNBOUNDED = "; no range is enough if a guard reads a value that grows without b
 _CUT_LISTS = f"{_CUT} or exceeds the length of lists"
 
 Verdict: TypeAlias = Possible | Reachable | Unknown
+_Found: TypeAlias = Explored | Skipped | Reachable | Unknown
 
 TIMED = Unknown("it depends on a clock in a way that liveness checking does not support")
 
@@ -78,7 +82,7 @@ class Survey:
 
     `states`: the limit per instance. `sizes`: those that are fixed, and values of parameters.
     `tested`: the instances in which the property could have failed. `open`: those whose bounds
-    leave it undecided. `check` adds to both.
+    leave it undecided. `check` adds to both. Only with a `claim` can an instance have a budget.
     """
 
     model: Model
@@ -86,6 +90,7 @@ class Survey:
     deadline: Deadline
     states: int
     sizes: Mapping[str, int]
+    claim: Eventuality | None = None
     explored: dict[Scope, Explored] = field(default_factory=dict)
     skipped: dict[Scope, Skipped] = field(default_factory=dict)
     required: set[Scope] = field(default_factory=set)
@@ -93,7 +98,10 @@ class Survey:
     open: set[Scope] = field(default_factory=set)
     _large: bool = False
     _joins: bool = True
+    _budgeted: bool = False  # whether an instance has needed a budget, and fitted with one
+    _within: dict[object, Labelled] = field(default_factory=dict)
     none = "no instance meets the assumptions"
+    turns = 1  # how often a counterexample takes its cycle
     factor = 6  # of the states of one stage to those of the last
 
     def check(
@@ -112,7 +120,14 @@ class Survey:
 
     def plan(self) -> Iterator[tuple[bool, Scope]]:
         """Yield the instances to check, and whether each is required."""
-        return small_instances(self.model, self.sizes)
+        given = tuple((name, self.sizes[name]) for name in BUDGETS if name in self.sizes)
+        for needed, scope in small_instances(self.model, self.sizes):
+            yield needed, Scope((*scope.sizes, *given * bool(self.claim)), scope.parameters)
+
+    def within(self, budget: Budget) -> Labelled:
+        """Return what takes the place of `asked` in an instance with a budget."""
+        assert self.claim is not None
+        return labelled(self.model, self.claim, budget)
 
     @property
     def deciding(self) -> list[Scope]:
@@ -137,6 +152,8 @@ class Survey:
             grows = isinstance(declaration, RoleSort | OpaqueSort | OrderedSort)
             if grows and sort not in fixed:
                 larger = larger.resized(sort.name, larger.size(sort.name) + 1)
+        for name, size in largest.sizes:
+            larger = larger.resized(name, size + 1) if name in BUDGETS else larger
         option = size_option(self.model, Scope(larger.sizes), self.sizes)
         return Unknown(reason, option * (larger != largest))
 
@@ -171,7 +188,10 @@ class Survey:
                 if not needed and any(_includes(scope, other) for other in self.skipped):
                     self.skipped[scope] = Skipped(sizes, "larger than another that was skipped")
                     continue
-                scope, found = self._with_retries(scope, needed, wider=cut is None)
+                planned, wider = scope, cut is None and not self._budgeted
+                scope, found = self._with_retries(scope, needed, wider)
+                if cut is None and self._needs_budget(scope, found, needed):
+                    scope, found = self._with_budget(planned, needed) or (scope, found)
                 match found:
                     case Skipped(reason=why) if needed and _is_cut(found):  # others may refute it
                         futile = _UNBOUNDED * (INT.name in self.sizes)
@@ -210,9 +230,7 @@ class Survey:
         more = {name: 2 * max(size, wider[name]) for name, size in scope.sizes if name in wider}
         return size_option(self.model, Scope(()), {**self.sizes, **more})
 
-    def _with_retries(
-        self, scope: Scope, needed: bool, wider: bool
-    ) -> tuple[Scope, Explored | Skipped | Reachable | Unknown]:
+    def _with_retries(self, scope: Scope, needed: bool, wider: bool) -> tuple[Scope, _Found]:
         """Check an instance, and a larger one in its place if its bounds are in the way."""
         model, found = self.model, self.scope(scope, needed)
 
@@ -236,10 +254,74 @@ class Survey:
             retry(_with_longer_links(model, scope))
         return scope, found
 
+    def _needs_budget(self, scope: Scope, found: _Found, needed: bool) -> bool:
+        """Whether an instance would leave the property unknown, or is like one that would have."""
+        if isinstance(found, Explored):
+            decided = self.nodes(scope) in map(self.nodes, self.deciding)
+            return _FULL in found.lacks and scope in self.open and not decided
+        too_large = isinstance(found, Skipped) and found.states > 0
+        return too_large if needed else _is_cut(found) and self._budgeted
+
+    def _with_budget(
+        self, planned: Scope, needed: bool, closed: bool = False
+    ) -> tuple[Scope, _Found] | None:
+        """Check an instance with the greatest budget with which it fits; None if there is none.
+
+        Unless it has to be `closed`, it may still be open for lack of ordered values.
+        """
+        budgets = Budget(self.claim, planned).choices(self.model) if self.claim else []
+        free = ({n: k for n, k in one.items() if n not in self.sizes} for one in budgets)
+        for sizes in dict.fromkeys(
+            tuple((dict(planned.sizes) | one).items()) for one in free if one
+        ):
+            scope, found = self._grown(Scope(sizes, planned.parameters), needed)
+            if isinstance(found, Explored):
+                if planned in self.tested and scope not in self.tested:
+                    return None  # the budget has excluded all that could fail
+                if scope not in self.open or not (closed or _FULL in found.lacks):
+                    self._budgeted = True
+                    return scope, found
+            if isinstance(found, Reachable | Unknown):
+                return scope, found
+            if isinstance(found, Skipped) and not needed and not _is_cut(found):
+                return planned, found
+        return None
+
+    def _grown(self, scope: Scope, needed: bool) -> tuple[Scope, _Found]:
+        """Check an instance with a budget, and with links and ranges that grow until it fits."""
+        model = self.model
+        ladders = {n: sizes for n, sizes in _ladders(model, scope).items() if n not in self.sizes}
+        for name, sizes in ladders.items():
+            scope = scope.resized(name, sizes[0])
+        while True:
+            found = self.explored.get(scope) or self.scope(scope, needed, until_cut=True)
+            full = isinstance(found, Explored) and _FULL in found.lacks and scope in self.open
+            tight = (n for n in ladders if (full if Sort(n) == model.positions else _is_cut(found)))
+            larger = (scope.resized(n, k) for n in tight for k in ladders[n] if k > scope.size(n))
+            if (following := next(larger, None)) is None:
+                return scope, found
+            scope = following
+
+    def unless_bounded(self, scope: Scope, unknown: Unknown) -> Reachable | Unknown | None:
+        """Return the verdict on an open instance; None if it passes with a budget."""
+        scope, found = self._with_budget(scope, needed=True, closed=True) or (scope, unknown)
+        if isinstance(found, Explored):
+            self.explored[scope] = found
+        return found if isinstance(found, Reachable | Unknown) else None
+
+    def instance(self, scope: Scope, start: Structure) -> Instance:
+        """Return the instance of an initial state, with its budget. Raises `TooLarge`."""
+        asked = self.asked
+        if self.claim is not None and (budget := Budget(self.claim, scope)).limits:
+            key = frozenset(budget.limits.items())
+            asked = self._within[key] = self._within.get(key) or self.within(budget)
+            start = budget.prepared(self.model, scope, start)
+        return Instance(asked, self.prepared(start), self._large)
+
     def scope(
-        self, scope: Scope, needed: bool, until_open: bool = False
-    ) -> Explored | Skipped | Reachable | Unknown:
-        """Check one instance. `until_open`: stop as soon as it cannot decide the property."""
+        self, scope: Scope, needed: bool, until_open: bool = False, until_cut: bool = False
+    ) -> _Found:
+        """Check one instance; perhaps only until it is left open, or a step leaves its ranges."""
         model, sizes = self.model, scope.describe(self.model)
         working_on(f"with {sizes}")
         known = with_sets(model, scope)
@@ -250,7 +332,7 @@ class Survey:
         count, lacks, left, cut = 0, set[str](), self.states, False
         for start in starts(model, known, dict(scope.parameters), deadline=self.deadline):
             try:
-                instance = Instance(self.asked, self.prepared(start), self._large)
+                instance = self.instance(scope, start)
             except TooLarge as error:
                 return Skipped(sizes, str(error))
             limit = self.states if needed else max(1, left)
@@ -263,6 +345,8 @@ class Survey:
                 lacks |= found
                 if until_open and scope in self.open:
                     return Skipped(sizes, "it is left open")
+                if until_cut and instance.cut_states():
+                    break
             self._large = instance.large
             count += len(instance.space.marks)
             cut = cut or bool(instance.cut_states())
@@ -278,8 +362,22 @@ class Survey:
         return Explored(sizes, count, tuple(sorted(lacks)))
 
 
-def _is_cut(found: Explored | Skipped | Reachable | Unknown) -> bool:
+def _is_cut(found: _Found) -> bool:
     return isinstance(found, Skipped) and found.reason in (_CUT, _CUT_LISTS)
+
+
+def _ladders(model: Model, scope: Scope) -> dict[str, list[int]]:
+    """Return the sizes to try in turn for lists, integers and links under a budget."""
+    own = dict(scope.sizes)
+    count = own.get(REQUESTS, 0)
+    found = {d.sort.name: {min(count, _LONGER), _LONGER} for d in model.sorts_of(ListSort)}
+    if INT.name in own:
+        most = max(map(abs, scope.offered(model))) if any(map(inputs, model.actions)) else 1
+        found[INT.name] = {min(count * most, _JOINED) or _WIDER, _WIDER, 4 * _WIDER}
+    if model.positions is not None:
+        least = max(2 * LIVENESS_CAPACITY, burst(model))
+        found[model.positions.name] = {least, least + 2, least + 4}
+    return {name: sorted({max(n, own[name]) for n in sizes}) for name, sizes in found.items()}
 
 
 def _with_distinct_constants(model: Model, scope: Scope) -> Scope:
@@ -321,7 +419,7 @@ def _includes(scope: Scope, other: Scope) -> bool:
     """Whether a scope is larger than another in some sort, and smaller in no sort or parameter."""
     own = dict((*scope.sizes, *scope.parameters))
     pairs = (*other.sizes, *other.parameters)
-    return scope.total > other.total and all(own[name] >= size for name, size in pairs)
+    return scope.total > other.total and all(own.get(name, size) >= size for name, size in pairs)
 
 
 def with_sets(model: Model, scope: Scope) -> dict[Sort, tuple[Value, ...]] | None:

@@ -258,11 +258,11 @@ def with_undelivered(model: Model, without: Collection[str]) -> Model:
         for action in ignored
         for history, row, _ in deliveries(model, action)
     }
-    actions = [_noting(model, action, relations) for action in (*model.actions, *ignored)]
+    actions = [noting(model, action, relations) for action in (*model.actions, *ignored)]
     return with_relations(model, relations.values(), actions)
 
 
-def _noting(model: Model, action: Action, relations: Mapping[Symbol, Symbol]) -> Action:
+def noting(model: Model, action: Action, relations: Mapping[Symbol, Symbol]) -> Action:
     """Return the action with updates of the undelivered sends; `relations` has them by history."""
     taken = deliveries(model, action) if isinstance(action.trigger, Received) else ()
     received = {history: (row, condition) for history, row, condition in taken}

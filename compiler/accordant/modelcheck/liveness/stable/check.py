@@ -19,10 +19,12 @@ from accordant.deadline import Deadline
 from accordant.finite.links import new_positions
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure
+from accordant.model.clocks import REAL_TIME
 from accordant.model.system import Eventuality, Model, TimedOut
 from accordant.model.term import TRUE, Sort
 from accordant.modelcheck.liveness.bounds import lacking_at_first
-from accordant.modelcheck.liveness.fairness import FULL, labelled
+from accordant.modelcheck.liveness.budget import Budget
+from accordant.modelcheck.liveness.fairness import FULL, Labelled, labelled
 from accordant.modelcheck.liveness.instances import Survey, Verdict
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.lasso import refutation
@@ -40,6 +42,7 @@ from accordant.modelcheck.liveness.stable.phases import (
     RISING,
     SUFFIX,
     Phases,
+    Resolves,
     early,
     echoing,
     rising,
@@ -82,15 +85,17 @@ class StableNetwork(Survey):
         deadline: Deadline,
         states: int,
         sizes: Mapping[str, int],
+        resolves: Resolves,
     ) -> None:
+        self._resolves = resolves
         plain = labelled(model, claim)
         self._claim, self._raised = claim, raised_sorts(plain)
         self._shifts = can_shift_all(plain)
         self._reaches = {sort: reach(model, claim, sort) for sort in shiftable(plain)}
         arguments = {sort for symbol in constants(model) for sort in symbol.arguments}
         self._arguments = arguments.intersection(self._raised)
-        self._phases = Phases(model, claim, self._raised)
-        super().__init__(model, self._phases.labelled(), deadline, states, sizes)
+        self._phases = Phases(model, claim, self._raised, Budget(claim, Scope(())), resolves)
+        super().__init__(model, self._phases.labelled(), deadline, states, sizes, claim)
         assuming = {
             (action.node.sort, action.trigger.timer)
             for action in model.actions
@@ -100,6 +105,7 @@ class StableNetwork(Survey):
             timer_event(model, claim, timer.role, timer.name): timer
             for timer in model.timers
             if timer.name not in claim.without and (timer.role, timer.name) not in assuming
+            if timer.role != REAL_TIME or timer.delay[0]
         }
         self._further = _FURTHER[0]
         self._due, self._stable, self._comes = set[Scope](), set[Scope](), False
@@ -108,6 +114,10 @@ class StableNetwork(Survey):
     def verdict(self) -> Verdict:
         """See `Survey`."""
         return _LOST if self._phases.hides_loss else super().verdict()
+
+    def within(self, budget: Budget) -> Labelled:
+        """See `Survey`."""
+        return Phases(self.model, self._claim, self._raised, budget, self._resolves).labelled()
 
     def plan(self) -> Iterator[tuple[bool, Scope]]:
         """Yield the instances of `Survey`, with the ordered values of each for every owner."""
@@ -140,7 +150,7 @@ class StableNetwork(Survey):
         return changed(start, relations={**start.relations, **own})
 
     def scope(
-        self, scope: Scope, needed: bool, until_open: bool = False
+        self, scope: Scope, needed: bool, until_open: bool = False, until_cut: bool = False
     ) -> Explored | Skipped | Reachable | Unknown:
         """Check an instance; again with more values if they run out."""
         roles = [role.name for role, _ in self.model.role_sorts()]
@@ -155,7 +165,7 @@ class StableNetwork(Survey):
         for self._further in _FURTHER:
             self.open.discard(scope)
             try:
-                found = super().scope(scope, needed)
+                found = super().scope(scope, needed, until_cut=until_cut)
             except TooLarge as error:
                 return Skipped(scope.describe(self.model), str(error), self.states)
             lacks = found.lacks if isinstance(found, Explored) and scope in self.open else ()
@@ -206,7 +216,7 @@ class StableNetwork(Survey):
             return {positions.name}
         return instance.lacking(missing) if missing else {sort.name for sort in self._reaches}
 
-    def conclude(self) -> Unknown | None:
+    def conclude(self) -> Reachable | Unknown | None:
         """See `Survey`."""
         if self._stable.isdisjoint(self.explored):
             return self.untested("the network never becomes stable: some node cannot come up")
@@ -221,16 +231,18 @@ class StableNetwork(Survey):
             )
         decided = {self.nodes(scope) for scope in self.deciding}
         required = {self.nodes(scope) for scope in self.required}
-        for scope, explored in self.explored.items():
+        for scope, explored in list(self.explored.items()):
             nodes = self.nodes(scope)
             if scope in self.open and nodes not in decided and (nodes in required or not decided):
-                if scope in self._down:
-                    return self._too_few(scope)
-                return Unknown(
+                livelock = Unknown(
                     f"with {explored.sizes}, a stable execution needs another "
                     f"{' or '.join(explored.lacks)} before it reaches the goal, "
                     "so it may be a livelock"
                 )
+                unknown = self._too_few(scope) if scope in self._down else livelock
+                if found := self.unless_bounded(scope, unknown):
+                    return found
+                decided.add(nodes)
         return None if self._comes else self.untested("no stable execution reaches the goal")
 
     def _too_few(self, scope: Scope) -> Unknown:
@@ -250,7 +262,7 @@ class StableNetwork(Survey):
         prefix = _shortened(instance, [*map(instance.step, instance.space.path_to(stall.entry))])
         values = {sort: list(range(instance.layout.size(sort))) for sort in self._reaches}
         evaluated = {move: instance.step(move.step) for move in (*stall.stem, *stall.cycle)}
-        moves = (*stall.stem, *list(stall.cycle) * _REPETITIONS)
+        moves = (*stall.stem, *list(stall.cycle) * max(_REPETITIONS, self.turns))
         start = instance.start
         for sort in values:
             more = sum(gap.period for move in moves for gap in move.narrowings if gap.sort == sort)
@@ -279,7 +291,7 @@ class StableNetwork(Survey):
         again = len(prefix) + len(stall.stem)
         shown = [
             Step(replace(step.action, name=step.action.name.removesuffix(SUFFIX)), step.arguments)
-            for step in steps[: again + len(stall.cycle)]
+            for step in steps[: again + len(stall.cycle) * self.turns]
         ]
         raised = dict.fromkeys(gap.sort.name for move in stall.cycle for gap in move.narrowings)
         endless = Endless(again, again, raised=tuple(raised), stable=True, faster=faster)
@@ -310,6 +322,8 @@ def _shortened(instance: Instance, steps: list[Step]) -> list[Step]:
 
 def _faster(search: Search, stall: Stall) -> Faster | None:
     """Return a timer with which there would be no stall, were it much faster than the others."""
+    if any(timer.role == REAL_TIME for timer in stall.timers):  # its rival may be an expiry
+        return None
     for timer in stall.timers:
         others = [other for other in stall.timers if other != timer]
         if not others:

@@ -14,14 +14,15 @@ nor lets them land, and only a call that is delayed already is unknown. A call t
 halted is not in flight: it is unknown after any time, like a fair request.
 
 The first phase uses only the `early` values of ordered types. Its histories merely enable
-deliveries, unless a formula reads them, and are cleared at its end. They are therefore monotone.
+deliveries, unless a formula reads them, and are cleared at its end. They are therefore monotone,
+and so is what is left of a `budget` of crashes and duplicates.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace as changed
-from itertools import combinations, combinations_with_replacement, pairwise
+from itertools import combinations, combinations_with_replacement, pairwise, starmap
 from typing import Final
 
 from msgspec.structs import replace
@@ -30,13 +31,14 @@ from accordant.finite.links import observed, unblocked
 from accordant.finite.normal import assume
 from accordant.finite.priority import event_inputs, same_event
 from accordant.finite.ranges import computed_sorts
-from accordant.model.forms import numbered, rename, transform
+from accordant.model.forms import instantiate, numbered, rename, transform
 from accordant.model.layout import History, SignatureLayout
 from accordant.model.pending import same_row
 from accordant.model.substitute import exists_conjunction
 from accordant.model.system import (
     Action,
     CallSite,
+    Content,
     Effect,
     Elements,
     Eventuality,
@@ -74,6 +76,7 @@ from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.dead_variables import without_dead_values
 from accordant.modelcheck.liveness import links
 from accordant.modelcheck.liveness.answers import refused_requests
+from accordant.modelcheck.liveness.budget import Budget
 from accordant.modelcheck.liveness.calls import CallStep, call_step, delays, is_late
 from accordant.modelcheck.liveness.fairness import (
     Event,
@@ -87,7 +90,8 @@ from accordant.modelcheck.liveness.fairness import (
     with_timers,
 )
 from accordant.modelcheck.liveness.picks import greater_pick
-from accordant.modelcheck.untimed import formals
+from accordant.modelcheck.scope import CRASHES
+from accordant.modelcheck.untimed import formals, rewritten
 
 SUFFIX: Final = " when stable"
 """Ends the names of the actions of the second phase."""
@@ -107,6 +111,9 @@ _STABLE, _ENTRY, _CROWDED = (
 )
 
 _Row = Sequence[Term]
+
+Resolves = Mapping[str, Mapping[Var, Term]]
+"""By action, the values that some of its choices have in the second phase; see `expiry`."""
 
 
 def early(sort: Sort) -> Symbol:
@@ -153,8 +160,18 @@ def echoing(model: Model) -> set[str]:
 class Phases:
     """Builds the model for one claim. `raised`: the ordered sorts whose values grow."""
 
-    def __init__(self, model: Model, claim: Eventuality, raised: Collection[Sort]) -> None:
+    def __init__(
+        self,
+        model: Model,
+        claim: Eventuality,
+        raised: Collection[Sort],
+        budget: Budget,
+        resolves: Resolves,
+    ) -> None:
+        self._resolves = resolves
         read = symbols_of(claim.before) | symbols_of(claim.after)
+        read |= {s for own in resolves.values() for term in own.values() for s in symbols_of(term)}
+        model, self._budget = budget.bounded(model), budget
         model = replace(model, actions=tuple(with_timers(model)))
         self._model = model = without_dead_values(model, read)
         self._claim, self._raised = claim, raised
@@ -199,11 +216,13 @@ class Phases:
     def labelled(self) -> Labelled:
         """Return the model with both phases."""
         model, claim = self._model, self._claim
-        first = links.with_undelivered(model, ())
+        limited = self._budget.with_few_duplicates(model)
+        first = links.with_undelivered(limited, ())
         later = replace(model, actions=tuple(self._later_actions()))
         needed = relevant(later, symbols_of(conjunction((claim.before, claim.after))))
         late = dict.fromkeys(symbol for _, symbol in self._delays.values())
-        cleared = [symbol for symbol in (*self._layouts, *late) if symbol not in needed]
+        spent = (*self._budget.left(CRASHES), *limited.symbols[len(model.symbols) :])
+        cleared = [symbol for symbol in (*self._layouts, *late, *spent) if symbol not in needed]
         later_actions = [
             replace(action, updates=tuple(u for u in action.updates if u.symbol not in cleared))
             for action in later.actions
@@ -381,7 +400,7 @@ class Phases:
         model, claim, quiet = self._model, self._claim, self._quiet()
         kinds = Received | TimedOut | Requested | Forged
         steps = (a for a in model.actions if isinstance(a.trigger, kinds) and not is_late(model, a))
-        own = list(map(self._receiving, steps))
+        own = list(map(self._receiving, map(self._resolved, steps)))
         for handlers in links.channels(replace(model, actions=tuple(own))).values():
             own.append(links.ignoring(model, handlers, self._flying))
         own += refused_requests(model, claim.fair)
@@ -410,6 +429,17 @@ class Phases:
                     Update(self._waiting, claim.variables, FALSE),
                 ),
             )
+
+    def _resolved(self, action: Action) -> Action:
+        """Return an action that computes what it would have to guess if messages took time."""
+        if not (values := self._resolves.get(action.name)):
+            return action
+        action = rewritten(action, lambda term: instantiate(term, values))
+        return replace(
+            action,
+            choices=tuple(c for c in action.choices if values.keys().isdisjoint(c.variables)),
+            contents=(*action.contents, *starmap(Content.defining, values.items())),
+        )
 
     def _flying(self, history: Symbol, row: _Row) -> Term:
         return Apply(self._flights[history][0], tuple(row))

@@ -21,7 +21,7 @@ from itertools import product
 from typing import Final, NamedTuple
 
 from accordant.deadline import Deadline
-from accordant.model.clocks import TimerLayout
+from accordant.model.clocks import REAL_TIME, TimerLayout
 from accordant.modelcheck.liveness.fair_cycles import Graph, Kind, Step, fair_part, fair_parts, loop
 from accordant.modelcheck.liveness.fairness import CHOICES, FULL, Event
 from accordant.modelcheck.liveness.labelled import Instance
@@ -272,8 +272,10 @@ class Search:
         return sorted((part.states for part in fair_parts(graph, self._quiet, graph.can)), key=min)
 
     def _delays(self, node: int, changed: Mapping[TimerLayout, Delay]) -> tuple[Delay, ...]:
+        """Return the delays in half milliseconds. An expiry precedes the timers of its reading."""
         timers = (self._timers[bit][2] for bit in self._armed(node))
-        return tuple(changed.get(timer, timer.delay) for timer in timers)
+        own = ((*changed.get(timer, timer.delay), timer.role == REAL_TIME) for timer in timers)
+        return tuple((2 * low - early, 2 * high - early) for low, high, early in own)
 
     def livelock(self, changed: Mapping[TimerLayout, Delay] = {}) -> Stall | None:
         """Return a stall in which time passes; some timers may have `changed` delays."""

@@ -1,0 +1,20 @@
+"""Checks one step of a liveness proof."""
+
+from __future__ import annotations
+
+import dataclasses
+
+from accordant.model.liveness_rule import reduced, step_name
+from accordant.model.system import Axiom
+from accordant.prove.assumed import work_of
+from accordant.prove.solve import solve
+from accordant.verdict import Proved
+
+
+def failures(model, claim, number):
+    """Return the obligations of a step that are not proved; 0 is the conclusion."""
+    facts = [Axiom(fact.name, fact.formula, "fact") for fact in model.facts]
+    work = work_of(reduced(model, claim), facts)
+    tasks = tuple(task for task in work.tasks if task.obligation.name == step_name(claim, number))
+    answers = solve(dataclasses.replace(work, tasks=tasks), effort="quick", first_failure=True)
+    return [answer for answer in answers if not isinstance(answer.outcome, Proved)]

@@ -1,0 +1,151 @@
+"""The proofs of the bundled claims are confirmed, and fail if an `arm` or a resend is dropped."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import accordant
+import pytest
+from accordant.diagnostics import Source
+from accordant.frontend import compile_source
+
+from .steps import failures
+
+SPECS = Path(__file__).parents[3] / "specs"
+
+ON_DEMAND = [
+    ("bank_transfer", "settled"),
+    ("flexible_paxos", "every_learner_decides"),
+    ("flexible_paxos", "some_learner_decides"),
+    ("linearizable_register", "answers"),
+    ("multi_paxos", "decides"),
+    ("multi_paxos", "elects"),
+    ("multi_paxos", "learners_catch_up"),
+    ("paxos", "every_learner_decides"),
+]
+"""`build` proves those that are not `on demand`, and `test_protocols.py` has some more."""
+
+
+# Flexible Paxos has the proofs of Paxos, so only the next test repeats them.
+@pytest.mark.slow
+@pytest.mark.parametrize(("spec", "name"), [one for one in ON_DEMAND if one[0] != "flexible_paxos"])
+def test_it_is_proved(spec, name, proofs):
+    result = accordant.verify(spec, only=name, jobs=1, timeout=1800, cache=proofs)
+    assert (result.status, result.claim(name).status) == ("proved", "proved")
+
+
+@pytest.mark.soak("test_it_is_proved")
+@pytest.mark.parametrize(("spec", "name"), ON_DEMAND)
+def test_the_proof_checker_confirms_it(spec, name, proofs):
+    result = accordant.verify(spec, only=name, jobs=1, timeout=1800, cache=proofs, check=True)
+    assert (result.status, result.claim(name).status) == ("proved", "proved")
+
+
+MUTANTS = {
+    ("three_phase_commit", "ended_by_the_backup"): [
+        (
+            "own) to Participant\n        arm again(transaction)",
+            "own) to Participant",
+            "inductive b",
+        ),
+        (
+            "        broadcast Query(transaction, own) to Participant\n",
+            "",
+            "armed(b.again(t)) and p",
+        ),
+        (
+            "            broadcast Rescue(transaction, own) to Participant\n        b",
+            "            pass\n        b",
+            "armed(b.again(t)) and p",
+        ),
+    ],
+    ("map_reduce", "commits"): [
+        ("on recover: arm ask_for_work", "on recover: pass", "inductive forall w"),
+        (
+            "send Idle to Master\n        arm ask_for_work",
+            "send Idle to Master",
+            "inductive forall w",
+        ),
+    ],
+    ("consistent_hashing", "routers_catch_up"): [
+        ("on recover: arm refresh", "on recover: pass", "inductive r"),
+        ("send AskChange(view) to Directory\n        arm", "arm", "never armed"),
+    ],
+    ("shard_transfer", "served"): [
+        ("owner\n            arm resend(key)", "owner", "inductive forall n"),
+        (
+            "leaving:\n        send Transfer(key, value[key], epoch[key]) to epoch[key].owner",
+            "leaving:",
+            "never exists n",
+        ),
+    ],
+    ("multi_paxos", "decides"): [
+        ("to Acceptor\n            arm retry", "to Acceptor", "inductive p"),
+        (
+            "broadcast Accept(ballot, slot, command) to Acceptor",
+            "pass",
+            "never exists a: Acceptor, l: Learner: armed",
+        ),
+    ],
+    ("multi_paxos", "learners_catch_up"): [
+        (
+            "        arm scan if idle\n        arm report",
+            "        arm report",
+            "never armed(b.report)",
+        ),
+    ],
+    ("paxos", "every_learner_decides"): [
+        ("to Acceptor\n        arm retry", "to Acceptor", "inductive forall p"),
+    ],
+    ("flexible_paxos", "some_learner_decides"): [
+        ("to Acceptor\n        arm retry", "to Acceptor", "inductive (p"),
+    ],
+    ("linearizable_register", "answers"): [
+        ("on recover: arm resend", "on recover: pass", "inductive Primary"),
+        ("else: send Invalidated(version) to Primary", "else: pass", "never pending Get"),
+    ],
+    ("pn_counter", "spreads"): [
+        ("share(origin)\n        arm gossip", "share(origin)", "inductive o")
+    ],
+    ("money_transfer", "credited_when_stable"): [
+        ("        arm resend(payee) if idle\n", "", "inductive a")
+    ],
+    ("timed_lease", "grants"): [
+        ("if wanted: send Claim(now) to Server", "pass", "never armed(c.renewal)")
+    ],
+    ("bank_transfer", "settled"): [
+        (
+            "if found is some (id, owner, owed):",
+            "if found is some (id, owner, owed) and owed > 1:",
+            "never exists t: Teller: t.every.awaits = East.unsettled",
+        )
+    ],
+}
+"""Each mutant has a text, its replacement, and words of the step of the proof that then fails."""
+
+CHEAP = "shard_transfer", "timed_lease"
+
+
+@pytest.mark.parametrize(
+    ("spec", "name", "old", "new", "step"),
+    [
+        pytest.param(
+            *claim,
+            *mutant,
+            id=f"{claim[0]} {claim[1]} {number}",
+            marks=pytest.mark.ci if claim[0] in CHEAP else pytest.mark.slow,
+        )
+        for claim, mutants in MUTANTS.items()
+        for number, mutant in enumerate(mutants)
+    ],
+)
+def test_a_mutant_is_not_proved(spec, name, old, new, step):
+    text = (SPECS / f"{spec}.accord").read_text()
+    assert text.count(old) == 1
+    text = re.sub(rf"(eventually {name}\b.*) on demand", r"\1", text.replace(old, new))
+    model = compile_source(Source(str(SPECS / f"{spec}.accord"), text)).model
+    (claim,) = (one for one in model.eventualities if one.name == name)
+    line = text.count("\n", 0, text.index(step, text.index(f"eventually {name}"))) + 1
+    number = sum(one.span.line <= line for one in claim.proof)
+    assert failures(model, claim, number)
