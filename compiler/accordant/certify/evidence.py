@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
@@ -16,9 +17,10 @@ from accordant.certify.matching import as_hints, matched
 from accordant.certify.models import Refinement
 from accordant.certify.sums import Sums
 from accordant.certify.triggers import Tactic
+from accordant.model.probes import guard_parts
 from accordant.model.sorts import ListSort
 from accordant.model.system import Model
-from accordant.model.term import Sum, symbols_of
+from accordant.model.term import Sum, Term, symbols_of
 from accordant.proofcheck import smtlib
 from accordant.proofcheck.certificate import Evidence
 from accordant.proofcheck.check import NoEvidence
@@ -82,7 +84,8 @@ class Finder:
         self, obligation: Obligation, encoder: Encoder, until: float
     ) -> Iterator[Evidence]:
         """Yield evidence until the checker is content."""
-        core = Evidence(self._core(obligation))
+        ignores = self._ignored(obligation)
+        core = Evidence(self._core(obligation, ignores), ignores=ignores)
         formulas = encoder.query(obligation, core).formulas
         key = key_of("evidence", smtlib.text(formulas)) if self.cache else ""
         if self.cache and (known := self.cache.get(key, Evidence)) is not None:
@@ -105,12 +108,27 @@ class Finder:
             raise NoEvidence
         yield Evidence(tuple(obligation.hypotheses), finite=True)
 
-    def _core(self, obligation: Obligation) -> tuple[str, ...]:
+    @cached_property
+    def _guard_parts(self) -> dict[str, dict[Term, str]]:
+        return guard_parts(self.model)
+
+    def _ignored(self, obligation: Obligation) -> tuple[int, ...]:
+        """Return the positions of the parts of a probe's guard that the prover's core lacks."""
+        step = obligation.step
+        name = step.action.name if step.action else ""
+        if (core := self.draft.cores.get((obligation.claim, name))) is None:
+            return ()
+        parts = self._guard_parts.get(name, {}).items()
+        unused = {step.before(part) for part, own in parts if own not in core}
+        return tuple(number for number, part in enumerate(step.enabled) if part in unused)
+
+    def _core(self, obligation: Obligation, ignores: tuple[int, ...]) -> tuple[str, ...]:
         """Return the prover's core, and the background that its encodings have built in."""
         step, known = obligation.step, obligation.hypotheses
         action = step.action.name if step.action else None if obligation.after else COROLLARY
         core = {obligation.claim, *self.draft.cores.get((obligation.claim, action), ())}
-        terms = (obligation.goal, *step.enabled, *(known[name] for name in core if name in known))
+        needed = (part for number, part in enumerate(step.enabled) if number not in ignores)
+        terms = (obligation.goal, *needed, *(known[name] for name in core if name in known))
         symbols = frozenset().union(*map(symbols_of, terms))
         core.update(f"unique {symbol}" for symbol in symbols)
         core.update(f"{symbol}: not negative" for symbol in symbols)
@@ -136,7 +154,7 @@ class Finder:
         uses = (
             n for n in obligation.hypotheses if n in core.uses or (attempt.wide and n not in own)
         )
-        evidence = Evidence(tuple(name for name in uses if not name.endswith(_BUILT_IN)))
+        evidence = replace(core, uses=tuple(n for n in uses if not n.endswith(_BUILT_IN)))
         signature, fixed = encoder.signature, {}
         if has_sums:
             sums = Sums(encoder, encoder.query(obligation, evidence).formulas, attempt.sums)

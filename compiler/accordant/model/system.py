@@ -329,6 +329,9 @@ class Action(Placed, frozen=True):
     loses_timers: bool = False  # as a crash does
     branches: tuple[Branch, ...] = ()
     questions: tuple[Effect, ...] = ()
+    is_probe: bool = (
+        False  # an obligation of a liveness proof: a long guard, no contents or updates
+    )
 
     @property
     def changed(self) -> frozenset[Symbol]:

@@ -48,13 +48,15 @@ class Evidence(_Part, frozen=True):
 
     Each of `instances` is a list: the name of a quantifier, and a term for each of its variables.
     If they are given, the solver gets them and no quantifiers. `finite` asks cvc5 to try its finite
-    model finder too, which seldom helps.
+    model finder too, which seldom helps. `ignores` are the positions of the conjuncts of the guard
+    that it does not need.
     """
 
     uses: tuple[str, ...] = ()
     laws: tuple[SumLaw, ...] = ()
     instances: tuple[list[Any], ...] | None = None
     finite: bool = False
+    ignores: tuple[int, ...] = ()
 
 
 class Proof(_Part, frozen=True):

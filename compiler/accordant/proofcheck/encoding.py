@@ -71,7 +71,8 @@ class Encoder:
             if name not in obligation.hypotheses:
                 raise BadEvidence(f"it uses `{name}`, which is not one of its hypotheses")
             hypotheses[name] = self.formula(step.before(obligation.hypotheses[name]))
-        own = (*map(self.formula, step.enabled), ("not", self._term(obligation.goal)))
+        needed = (part for n, part in enumerate(step.enabled) if n not in evidence.ignores)
+        own = (*map(self.formula, needed), ("not", self._term(obligation.goal)))
         names = smtlib.atoms((*own, *hypotheses.values()))
         is_exact = self.binders.keys().isdisjoint(names) and self.operations.keys().isdisjoint(
             names

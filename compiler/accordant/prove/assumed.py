@@ -16,6 +16,7 @@ from msgspec import structs
 
 from accordant.diagnostics import Span
 from accordant.model.membership import mentioned
+from accordant.model.probes import guard_parts
 from accordant.model.system import Action, Axiom, Model
 from accordant.model.term import (
     BOOL,
@@ -26,6 +27,7 @@ from accordant.model.term import (
     conjunction,
     conjuncts,
     disjunction,
+    implication,
     negation,
     symbols_of,
 )
@@ -38,7 +40,7 @@ def work_of(
     model: Model, facts: Sequence[Axiom], *, lemmas: bool = True, counted: bool = False
 ) -> Obligations:
     """Return all that is to be shown of a model; see `obligations`, and `counted` for that flag."""
-    switched = _switched(model)
+    switched = _with_named_guards(_switched(model))
     # A proof whose properties speak of no quorum needs its sizes as numbers, unless it has facts
     # about quorums that no handler uses: those can only be meant for the sizes.
     members = {quorum.member for quorum in model.quorums}
@@ -98,6 +100,26 @@ def _switched(model: Model) -> Model:
             *(Axiom(s.name, Apply(s, ()), "assumption", span) for span, s in switches.items()),
         ),
         actions=tuple(_weakened(action, switches) for action in model.actions),
+    )
+
+
+def _with_named_guards(model: Model) -> Model:
+    """Return the model with a switch for each of its `guard_parts`; itself if it has none."""
+    if not (named := guard_parts(model)):
+        return model
+    names = (name for parts in named.values() for name in parts.values())
+    switches = {name: Symbol(name, (), BOOL, mutable=False) for name in names}
+
+    def switched(action: Action) -> Action:
+        on = {part: Apply(switches[name], ()) for part, name in named.get(action.name, {}).items()}
+        parts = (implication(on.get(part, TRUE), part) for part in conjuncts(action.guard))
+        return structs.replace(action, guard=conjunction(parts)) if on else action
+
+    return structs.replace(
+        model,
+        symbols=(*model.symbols, *switches.values()),
+        axioms=(*model.axioms, *(Axiom(n, Apply(s, ()), "fact") for n, s in switches.items())),
+        actions=tuple(map(switched, model.actions)),
     )
 
 

@@ -18,7 +18,7 @@ from typing import Final, Literal, NamedTuple, TypeAlias
 
 from accordant.prove.collection_laws import Strength
 from accordant.prove.direct import Reach
-from accordant.prove.instantiation import HORIZON, WORK
+from accordant.prove.instantiation import ELEMENTS, HORIZON, WORK
 from accordant.prove.selection import Selection
 from accordant.prove.sum_lemmas import Depth
 from accordant.prove.theory import Effort
@@ -27,7 +27,9 @@ Engine: TypeAlias = Literal["z3", "forward", "both ways", "model-based", "blocki
 """Who instantiates the quantifiers: Z3 as it likes; E-matching alone, in one of the two forms of
 `triggers`; `instantiation`, without or with `blocking`; or E-matching in the `direct` encoding."""
 
-Condition: TypeAlias = Literal["", "hinted", "no sums", "only maps", "openable", "cyclic", "heavy"]
+Condition: TypeAlias = Literal[
+    "", "hinted", "no sums", "only maps", "openable", "cyclic", "heavy", "probe"
+]
 """See `Prover._applies`."""
 
 
@@ -48,6 +50,7 @@ class Attempt(NamedTuple):
     of counters have next ones."""
     seed: int = 0
     horizon: int = HORIZON
+    elements: int = ELEMENTS
     sums: Depth = Depth.STEP
     laws: Strength = Strength.ELEMENTS
     reach: Reach = Reach.NARROW
@@ -81,6 +84,9 @@ def _first_order() -> Iterator[Attempt]:
     yield Attempt(FIRST, "all", "z3", TINY, when="hinted")
     for work, engine in product((WORK // 6, WORK), _MODEL_BASED):
         yield Attempt(FIRST, "all", engine, work, when="hinted")
+    yield Attempt(
+        FIRST, "universal or own", "model-based", WORK, elements=4 * ELEMENTS, when="probe"
+    )
     yield Attempt(FIRST, "cached", "z3", LARGE)
     yield Attempt(FIRST, "stratified", "z3", SMALL, movable=True)
     yield Attempt(FIRST, "near", "both ways", MEDIUM, movable=True)

@@ -276,6 +276,7 @@ class Engines:
         ]
         kind = BlockingInstantiation if attempt.engine == "blocking" else Instantiation
         search = kind(signature, formulas, ranked, self._seed + attempt.seed)
+        search.elements = attempt.elements
         result = search.run(time.monotonic() + seconds, attempt.horizon, attempt.budget)
         if self._counts is not None:
             self._counts.instances += search.instances

@@ -73,7 +73,7 @@ _BUDGET = 600_000
 """Steps that the solver may take for one model."""
 
 _ROWS = 200_000  # of all functions in a model; a comprehension can have many arguments
-_ELEMENTS = 120
+ELEMENTS = 120
 """Elements of a model from which on it is given up."""
 
 
@@ -157,6 +157,7 @@ class Instantiation:
         self._digests: dict[str, str] = {}
         self._assumed: dict[str, z3.BoolRef] = {}
         self.instances: Counter[str] = Counter()
+        self.elements = ELEMENTS
         for hypothesis, rank in hypotheses:
             if not signature.says(hypothesis):
                 self._give(hypothesis.digest, hypothesis.formula, rank)
@@ -204,7 +205,7 @@ class Instantiation:
                 self._hopeless = True
                 break
             last = self._last = Candidate(self._signature, model_of(self._solver), self._constants)
-            if sum(map(len, last.names.values())) > _ELEMENTS or last.function_rows > _ROWS:
+            if sum(map(len, last.names.values())) > self.elements or last.function_rows > _ROWS:
                 self._hopeless = True
                 break
             self._terms += last.terms

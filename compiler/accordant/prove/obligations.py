@@ -279,6 +279,12 @@ def _apart(formula: Term) -> Term:
     return rename(formula, numbered("a"), {})
 
 
+@lru_cache(10_000)
+def _probe_conjunct(formula: Term, enums: tuple[tuple[Sort, tuple[Element, ...]], ...]) -> Term:
+    constants = {one: Var(f"p {one.name}", one.sort) for one in free_variables(formula)}
+    return _solver_form(rename(formula, numbered("g"), constants), True, dict(enums))
+
+
 class Transition:
     """The initial state or one action, with variables renamed, ready to be put into properties."""
 
@@ -293,6 +299,8 @@ class Transition:
         name = numbered("p")
         parameters = action.parameters if action is not None else ()
         self.constants = {parameter: name(parameter) for parameter in parameters}
+        if probe := action is not None and action.is_probe:  # so that equal conjuncts stay equal
+            self.constants = {one: Var(f"p {one.name}", one.sort) for one in parameters}
         formal = numbered("f")
         bound = numbered("u")
         self.conditions: dict[Term, Var] = {}
@@ -303,9 +311,13 @@ class Transition:
             value = _name_conditions(value, frozenset(formals.values()), self.conditions)
             self.updates[update.symbol] = (tuple(formals.values()), value)
         guard = action.guard if action is not None else TRUE
-        apart = rename(guard, numbered("g"), self.constants)
         named = [equivalence(name_, condition) for condition, name_ in self.conditions.items()]
-        self.guard = conjuncts(_solver_form(conjunction((apart, *named)), True, enums))
+        if probe:
+            parts = [_probe_conjunct(part, tuple(enums.items())) for part in conjuncts(guard)]
+        else:
+            apart = rename(guard, numbered("g"), self.constants)
+            parts = [_solver_form(conjunction((apart, *named)), True, enums)]
+        self.guard = conjuncts(conjunction(parts))
         self.given: tuple[str, ...] = ()
 
     def give(self, name: str, formula: Term) -> None:
@@ -423,8 +435,9 @@ def _open(formula: Term, constant: Callable[[Var], Var]) -> list[Term]:
 
 def digest(formulas: Iterable[Term], enums: Mapping[Sort, tuple[Element, ...]]) -> str:
     """Return the SHA-256 of the formulas, as a set, and of the enums they speak of."""
-    used: set[Sort] = set()
-    lines = sorted(_text(formula, used) for formula in formulas)
+    written = [*map(_written, formulas)]
+    lines = sorted(text for text, _ in written)
+    used = set[Sort]().union(*(sorts for _, sorts in written))
     for sort in sorted((s for s in used if s in enums), key=str):
         lines.append(f"{sort}={','.join(element.name for element in enums[sort])}")
     return hashlib.sha256("\n".join(lines).encode()).hexdigest()
@@ -434,6 +447,12 @@ def total_digest(symbol: Symbol) -> str:
     """Return the digest of the hypothesis that the function behind `symbol` is total."""
     columns = ",".join(str(sort) for sort in symbol.arguments)
     return hashlib.sha256(f"total {symbol.name}({columns})".encode()).hexdigest()
+
+
+@lru_cache(10_000)
+def _written(formula: Term) -> tuple[str, set[Sort]]:
+    used: set[Sort] = set()
+    return _text(formula, used), used
 
 
 def _text(term: Term, used: set[Sort]) -> str:

@@ -155,6 +155,8 @@ class Prover:
                 return True
             case "hinted":  # this is the pass with the hinted hypotheses alone
                 return hinted
+            case "probe":  # its long guard has most of what a proof needs
+                return (action := task.obligation.action) is not None and action.is_probe
             case "no sums":
                 return not self._engines.has_sums(task.formulas)
             case "only maps":

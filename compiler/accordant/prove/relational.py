@@ -85,6 +85,7 @@ from accordant.model.term import (
     Var,
     children,
     conjunction,
+    conjuncts,
     disjunction,
     exists,
     forall,
@@ -150,13 +151,48 @@ class _Encoder:
         self.collections = collections
         self.relations = relations
         self.members = members
+        self._values: dict[Apply, Var] = {}
+        self._parts: dict[Term, tuple[dict[Var, Term], Term]] = {}
 
     def formula(self, formula: Term) -> Term:
         """Encode a closed formula."""
         names = Names(variable.name for variable in free_variables(formula))
         return self._place(self._prepare(formula, names), True, names)
 
+    def _probe(self, action: Action) -> Action:
+        """Encode conjunct by conjunct: a liveness proof's hundreds of probes share most of them."""
+        rows: dict[Var, Term] = {}
+
+        def encoded(formula: Term) -> Term:
+            if formula not in self._parts:
+                self._parts[formula] = self._part(formula)
+            rows.update(self._parts[formula][0])
+            return self._parts[formula][1]
+
+        guard = [*map(encoded, conjuncts(action.guard))]
+        assertions = tuple(Assertion(a.name, encoded(a.formula), a.span) for a in action.assertions)
+        return structs.replace(
+            action,
+            parameters=(*action.parameters, *rows),
+            guard=conjunction((*rows.values(), *guard)),
+            assertions=assertions,
+        )
+
+    def _part(self, formula: Term) -> tuple[dict[Var, Term], Term]:
+        """Encode a formula over parameters. Also return new ones for its reads, with their rows."""
+        names = Names(variable.name for variable in free_variables(formula))
+        term, rows = self._prepare(formula, names), dict[Var, Term]()
+        while found := self._available(term):
+            for read in found:
+                new = Var(f"the read {len(self._values)}", read.symbol.result)
+                value = self._values.setdefault(read, new)
+                rows[value] = self._row(read, value)
+            term = replace(term, {read: self._values[read] for read in found})
+        return rows, self._place(term, True, names)
+
     def action(self, action: Action) -> Action:
+        if action.is_probe:
+            return self._probe(action)
         names = Names(variable.name for variable in action.parameters)
         guard = self._prepare(action.guard, names)
         contents = [self._prepare(content.formula, names) for content in action.contents]

@@ -23,6 +23,7 @@ Selection: TypeAlias = Literal[
     # A witness is an `exists` inside a `forall`. Such hypotheses feed each other without end, and a
     # proof needs few of them. The task's own property counts as universal.
     "universal",
+    "universal or own",  # also the other invariants of the same liveness proof
     "near universal",
     "own",  # of those, the task's own property and what is about one symbol
     "one witness",
@@ -107,6 +108,13 @@ class Selector:
                 )
             case "universal":
                 yield universal
+            case "universal or own":
+                claim = name.partition(": ")[0] + ": "
+                yield tuple(
+                    h
+                    for h in usable
+                    if h.name.startswith(claim) or not self._alternations[h.digest]
+                )
             case "own":
                 others = {h.digest for h in self._theory.properties if h.name != name}
                 yield tuple(h for h in universal if h.digest not in others or len(h.symbols) == 1)
