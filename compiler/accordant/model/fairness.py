@@ -26,6 +26,10 @@ a `fifo` one. Other copies may be lost, so these messages get the ghost too, and
 only with it. For `fifo`, every send sets it: there are finitely many links, so a late enough tail
 sends only on those that are sent on infinitely often, and these do not stall.
 
+**Nodes that stay down.** After `without recover` a node that is down in the tail counts as stopped.
+Finitely many crashes allow finitely many recoveries, so the tail still has none. A late enough
+stable tail delivers no message from or to such a node, so a lossy one is not pending.
+
 **Fair requests** are awaited while the node would accept them. **A fair question** that a late
 enough tail asks with fixed arguments is asked infinitely often. So each answer is `owed` from then
 on: it will be given again.
@@ -58,10 +62,12 @@ from accordant.model.answers import answers_in, may_decline
 from accordant.model.clocks import rounded
 from accordant.model.layout import Flat, History, leaves
 from accordant.model.pending import in_flight
+from accordant.model.probes import has_quantifiers
 from accordant.model.substitute import exists_conjunction
 from accordant.model.system import (
     Action,
     CallSite,
+    Content,
     Crashed,
     Elements,
     Eventuality,
@@ -84,8 +90,12 @@ from accordant.model.term import (
     AtMost,
     Element,
     Equal,
+    Join,
     Not,
+    Operation,
+    Quantified,
     Sort,
+    Sum,
     Symbol,
     Term,
     Var,
@@ -183,6 +193,7 @@ class Fairness:
 
     def __init__(self, model: Model, claim: Eventuality, constants: Sequence[Term]) -> None:
         self._model, self._claim, self._constants = model, claim, constants
+        self._stay_down = "recover" in claim.without
         self._actions = [action for action in model.actions if not action.raises]
         self._fresh = forms.numbered("hidden ")
         self._links = {link.message: link for link in model.links}
@@ -242,7 +253,7 @@ class Fairness:
 
     def _has_stopped(self, node: Term) -> Term:
         stops = any(a.trigger == Crashed(True) and a.node.sort == node.sort for a in self._actions)
-        return self._in_phase(node, "Down") if stops else FALSE
+        return self._in_phase(node, "Down") if stops or self._stay_down else FALSE
 
     def _is_correct(self, node: Term) -> Term:
         """Return that fairness applies to a node, while it is up."""
@@ -263,7 +274,19 @@ class Fairness:
                 node = Var("a node", role)
                 up = disjunction((self._in_phase(node, "Up"), self._has_stopped(node)))
                 found.append(forall((node,), implication(self._is_correct(node), up)))
+        for symbol in self._pending:
+            row = row_of(symbol)
+            found.append(
+                forall(row, implication(Apply(symbol, row), self._can_arrive(symbol, row)))
+            )
         return conjunction(found)
+
+    def _can_arrive(self, symbol: Symbol, row: Sequence[Term]) -> Term:
+        """Return that neither end of a message stays down, if it is pending only then."""
+        if not (self._stay_down and self._claim.stable and symbol in self.lossy):
+            return TRUE
+        gone = (conjunction((self._is_correct(n), self._has_stopped(n))) for n in row[:2])
+        return negation(disjunction(gone))
 
     # --- events ---
 
@@ -315,7 +338,7 @@ class Fairness:
         accepted = disjunction(
             exists_conjunction(
                 taker.parameters,
-                (given, *map(equal, own.arguments, row), taker.guard, *_contents(taker)),
+                (given, *map(equal, own.arguments, row), taker.guard, *contents_of(taker)),
             )
             for action in (self._takers[event.symbol] if among is None else among)
             for own, given in self._taken(action).items()
@@ -543,10 +566,21 @@ class Fairness:
         )
 
     @cached_property
+    def instant_over(self) -> Term:
+        """That nothing is left to do at once. If time passes, each instant ends in such a state.
+
+        A timer keeps its delay, so one without a delay fires in the instant in which it is armed.
+        """
+        prompt = (s for s in self._timers if self._delay(s)[1] == 0 and not self._model.clocks)
+        rows = ((row_of(symbol), Apply(symbol, row_of(symbol))) for symbol in prompt)
+        fired = (forall(row, negation(conjunction((t, self.awaited(t))))) for row, t in rows)
+        return conjunction((self.quiet, *fired))
+
+    @cached_property
     def quiet_start(self) -> Term:
         """What a tail can begin with before anything is proved."""
         passes = self._claim.stable and self.unblocked == TRUE and not self.stall()
-        return self.quiet if passes else TRUE
+        return self.instant_over if passes else TRUE
 
     def _is_faster(self, fast: Symbol, slow: Symbol) -> bool:
         """Whether a timer's delay is below another's; with clocks, despite drift and rounding."""
@@ -607,7 +641,8 @@ class Fairness:
             steps = (
                 self._racing(self._when_stable(s)) for s in steps if not self._is_fault(s.action)
             )
-        return [self._asking(self._with_messages(s, self._pending, settled)) for s in steps]
+        steps = (self._asking(self._with_messages(s, self._pending, settled)) for s in steps)
+        return [Step(_with_definitions(s.action), s.taken) for s in steps]
 
     def _is_fault(self, action: Action) -> bool:
         """Whether an action is a step of a call that a stable network does not have."""
@@ -618,7 +653,10 @@ class Fairness:
 
     @cached_property
     def _steps(self) -> list[Step]:
-        """The actions with timers, also those that would otherwise change nothing."""
+        """The actions with timers, also those that would otherwise change nothing.
+
+        Their assertions are proved, and so can be assumed. We take the cheap ones.
+        """
         found = []
         for action in (*self._actions, *self._crashes(), *map(self._ignoring, self._events())):
             taken, arming = self._taken(action), action.arming
@@ -626,7 +664,8 @@ class Fairness:
                 timers = (t.armed for t in self._model.timers if t.role == action.node.sort)
                 arming = tuple(_without(symbol, (action.node,)) for symbol in timers)
             armed = (event for event in taken if event.symbol in self._timers)
-            guard = conjunction((*armed, action.guard, *self._first_handler(action)))
+            proved = (a.formula for a in action.assertions if not has_quantifiers(a.formula))
+            guard = conjunction((*armed, action.guard, *self._first_handler(action), *proved))
             updates = *action.updates, *arming
             action = replace(action, guard=guard, updates=updates, arming=(), assertions=())
             found.append(Step(action, taken))
@@ -718,6 +757,7 @@ class Fairness:
                 fixed = conjunction(self._is_fixed(column, settled or ()) for column in row)
                 recurs = FALSE if settled is None else Apply(self.recurs[symbol], row)
                 sent = [conjunction((one, disjunction((fixed, recurs)))) for one in sent]
+            sent = [conjunction((one, self._can_arrive(symbol, row))) for one in sent]
             gone = conjunction((step.takes(event), negation(again) if stable else TRUE))
             if (value := disjunction((conjunction((event, negation(gone))), *sent))) != event:
                 updates.append(Update(symbol, row, value))
@@ -735,6 +775,35 @@ class Fairness:
                 inside = exists([other for other in row if other != column], formula)
                 same.append(forms.rename(inside, self._fresh, {column: value}))
         return disjunction(same)
+
+
+def _with_definitions(action: Action) -> Action:
+    """Return the same action, with parameters for the quantifiers and collections in its updates.
+
+    The solver then sees "the votes include a majority" once, not in each read of the next state.
+    And it sees that a message is sent, without the laws of the map in it.
+    """
+    names, parameters = dict[Term, Var](), {*action.parameters}
+
+    def named(term: Term) -> Term:
+        built = isinstance(term, Operation | Join) and term.sort not in (BOOL, INT)
+        if not (built or isinstance(term, Quantified)) or not free_variables(term) <= parameters:
+            return term if isinstance(term, Quantified | Sum | Join) else forms.rebuild(term, named)
+        canonical = forms.rename(term, forms.numbered("inner "), {})
+        return names.setdefault(canonical, Var(f"named {len(names)}", term.sort))
+
+    def renamed(updates: Iterable[Update]) -> tuple[Update, ...]:
+        return tuple(
+            replace(u, value=named(u.value)) if parameters.isdisjoint(u.formals) else u
+            for u in updates
+        )
+
+    action = replace(action, updates=renamed(action.updates), restarts=renamed(action.restarts))
+    return replace(
+        action,
+        parameters=(*action.parameters, *names.values()),
+        contents=(*action.contents, *(Content.defining(v, term) for term, v in names.items())),
+    )
 
 
 def _fields(trigger: Requested | TimedOut) -> Iterator[Var]:
@@ -767,7 +836,7 @@ def _without(symbol: Symbol, beginning: Sequence[Term]) -> Update:
     return Update(symbol, row, conjunction((Apply(symbol, row), negation(gone))))
 
 
-def _contents(action: Action) -> Iterator[Term]:
+def contents_of(action: Action) -> Iterator[Term]:
     """Yield what the parameters that stand for an option's content or for a subterm are."""
     for content in action.contents:
         absent = negation(exists(content.variables, content.formula))

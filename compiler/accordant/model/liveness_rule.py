@@ -26,6 +26,10 @@ Q`, nothing is assumed of `Q`, and the facts must imply it.
   a tail of it, all steps are of `Fairness.endless` kinds. None of these adds to this finite set,
   and one for `M` takes from it if it causes another event. So in a shorter tail the set is constant
   and `M` causes nothing. Once no kind is endless, there is no such instant, and time passes.
+  If the last two variables are the ends of an interval, a step for `M` may replace an element by
+  ones with narrower intervals. An interval can narrow only finitely often, so each change lowers
+  the set in the multiset order, which is well-founded. An `every` that precedes another for `M`
+  only shows that its set is constant in a shorter tail.
 
 `fairness.py` says which events are awaited, and when the tail can begin with an empty network.
 """
@@ -33,12 +37,12 @@ Q`, nothing is assumed of `Q`, and the facts must imply it.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import groupby, product
+from itertools import groupby, pairwise, product
 
 from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Diagnostic, SpecError
-from accordant.model.fairness import Fairness, Rows, Step, row_of
+from accordant.model.fairness import Fairness, Rows, Step, contents_of, row_of
 from accordant.model.forms import instantiate, numbered, rename, transform
 from accordant.model.layout import Stored, StoredMap, StoredProduct, StoredSet, leaves
 from accordant.model.sorts import SetSort
@@ -230,11 +234,29 @@ class _Proof:
             variable = one.variables[row.index(unbounded[0])].name
             help_ = "add a bound with `and`, such as `u <= t`; an `int` needs one on each side"
             raise _wrong(one, f"this set may have infinitely many values of `{variable}`", help_)
-        for step in steps:
-            if step.changes(formula):
-                goal = forall(row, implication(step.after(formula), formula))
-                self._in_step(name, step, goal, "", constant)
+        for step in (step for step in steps if step.changes(formula)):
+            goal = forall(row, implication(step.after(formula), formula))
+            own = one.kind == "every" and self._fairness.kind(step.action) == one.name
+            if own and (narrower := self._narrower(step, row, formula)) is not None:
+                self._in_step(name, step, narrower, ", intervals", constant)
+                takes = self._causes(step) if self._is_last(one) else _loses(step, row, formula)
+                goal = disjunction((goal, takes))  # `_every` shows that whatever causes also takes
+            self._in_step(name, step, goal, "", constant)
         return row, formula
+
+    def _narrower(self, step: Step, row: tuple[Var, ...], formula: Term) -> Term | None:
+        """Return that all intervals which a step adds to a set lie inside all that it takes."""
+        if len(row) < 2 or row[-2].sort != row[-1].sort or row[-1].sort not in self._model.orders:
+            return None
+        old, less = tuple(map(self._fresh, row)), self._model.orders[row[-1].sort]
+        was = rename(formula, self._fresh, dict(zip(row, old, strict=True)))
+        swapped = was, negation(step.after(was)), step.after(formula), negation(formula)
+        ends = old[-2], row[-2], row[-1], old[-1]
+        inside = (negation(Apply(less, (high, low))) for low, high in pairwise(ends))
+        strictly = disjunction((Apply(less, ends[:2]), Apply(less, ends[2:])))
+        return forall(
+            (*old, *row), implication(conjunction(swapped), conjunction((*inside, strictly)))
+        )
 
     def _every(self, name: str, one: ProofStep) -> None:
         fairness = self._fairness
@@ -245,22 +267,33 @@ class _Proof:
             raise _wrong(one, f"`{one.name}` cannot keep time from passing", help_)
         steps = [step for step in self._tail if fairness.kind(step.action) in endless]
         row, formula = self._not_growing(name, one, steps, self._drained)
+        if not self._is_last(one):
+            self._drained.append((row, formula))
+            return
         for step in (step for step in steps if fairness.kind(step.action) in named):
-            if (causes := disjunction(when for _, when in fairness.causes(step.action))) != FALSE:
-                loses = exists(row, conjunction((formula, negation(step.after(formula)))))
-                self._in_step(name, step, implication(causes, loses), EVENT, self._drained)
+            if (causes := self._causes(step)) != FALSE:
+                goal = implication(causes, _loses(step, row, formula))
+                self._in_step(name, step, goal, EVENT, self._drained)
         self._drained.append((row, formula))
         self._ended |= named
         if not fairness.stall(self._ended):
             self._time_passes(name)
             self._first = [self._quiet]
 
+    def _is_last(self, every: ProofStep) -> bool:
+        """Whether the next step is not an `every` for the same kind."""
+        later = (two for one, two in pairwise(self._claim.proof) if one is every)
+        return all((two.kind, two.name) != ("every", every.name) for two in later)
+
+    def _causes(self, step: Step) -> Term:
+        return disjunction(when for _, when in self._fairness.causes(step.action))
+
     def _time_passes(self, name: str) -> None:
         """Show that time passes on a stable network, given that no instant is endless."""
         if self._quiet == TRUE and (unblocked := self._fairness.unblocked) != TRUE:
             self._in_state(name, (), unblocked, HELD_UP)
             self._holds.append(unblocked)
-        self._quiet = self._fairness.quiet
+        self._quiet = self._fairness.instant_over
 
     def _by(self, name: str, one: ProofStep) -> None:
         claim, claims = self._claim, {other.name: other for other in self._model.eventualities}
@@ -341,7 +374,8 @@ class _Proof:
         guard, nobody = conjunction((*self._holds, *given)), Var("self", BOOL)
         trigger, claims = Forged("", BOOL, None, ()), (Assertion(name, goal),)
         label = f"one state ({name}{case})"
-        self._probes.append(Action(label, "", "", nobody, trigger, (), (), (), guard, (), claims))
+        probe = Action(label, "", "", nobody, trigger, (), (), (), guard, (), claims, is_probe=True)
+        self._probes.append(probe)
 
     def _in_step(
         self, name: str, step: Step, goal: Term, case: str = "", constant: Sequence[Rows] = ()
@@ -356,9 +390,11 @@ class _Proof:
         probe = replace(
             action,
             name=f"{action.name} ({name}{case})",
-            guard=conjunction((action.guard, *self._holds, *after, *same)),
+            contents=(),
+            guard=conjunction((action.guard, *contents_of(action), *self._holds, *after, *same)),
             updates=(),
             assertions=(Assertion(name, goal),),
+            is_probe=True,
         )
         self._probes.append(probe)
 
@@ -487,6 +523,10 @@ class _Proof:
         while bounded := [variable for variable in left if is_bounded(variable)]:
             left = [variable for variable in left if variable not in bounded]
         return left
+
+
+def _loses(step: Step, row: tuple[Var, ...], formula: Term) -> Term:
+    return exists(row, conjunction((formula, negation(step.after(formula)))))
 
 
 def _sets(stored: Stored) -> Iterator[tuple[Symbol, int]]:

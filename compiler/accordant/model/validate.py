@@ -124,7 +124,7 @@ class _Validator:
         for claim in in_instances:
             there = {layout.name for layout in model.roles}
             if isinstance(claim, Eventuality):
-                there |= {timer.name for timer in model.timers}
+                there |= {"recover", *(timer.name for timer in model.timers)}
             for name in claim.without:
                 if name not in there:
                     yield f"property {claim.name}: {name} is not a role"

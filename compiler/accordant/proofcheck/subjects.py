@@ -87,6 +87,8 @@ def of_liveness(
         raise Refused(f"the spec has no `eventually {name}` with a proof")
     for missing in (other for other in claim.uses if other not in covered):
         raise Refused(f"the proof of `{name}` uses `{missing}`, which it does not cover")
+    for missing in (a.name for one in model.actions for a in one.assertions if a.name in omitted):
+        raise Refused(f"the proof of `{name}` assumes `{missing}`, which it does not cover")
     subject = Subject(reduced(model, claim), given=frozenset(p.name for p in model.properties))
     return subject, tuple(one for one in omitted if not one.startswith(f"{name}: "))
 

@@ -532,11 +532,12 @@ class _ProtocolCheck:
         return False
 
     def _idle(self, declaration: tree.PropertyDeclaration) -> Iterator[tree.Name]:
-        """Yield the names of timers that an `eventually` does without."""
+        """Yield the names of timers that an `eventually` does without, and `recover`."""
         for name in declaration.without if declaration.kind == "eventually" else ():
             owners = [role for role, own in self.symbols.timers.items() if name.text in own]
             if owners:
                 self.declarations.note_part(name, owners[0], "timer")
+            if owners or name.text == "recover":
                 yield name
 
     # --- roles ---

@@ -162,12 +162,14 @@ class Fairness:
     """What a stable phase owes beyond the default, and what not.
 
     `silent` nodes take no step, and the `muted` timers never fire. `fair` has the names of the
-    requests that clients keep making, and of the questions that get every answer.
+    requests that clients keep making, and of the questions that get every answer. The
+    `unrecovered` nodes stay down if they are down.
     """
 
     silent: Collection[NodeId] = ()
     muted: Collection[str] = ()
     fair: Collection[str] = ()
+    unrecovered: Collection[NodeId] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -218,7 +220,9 @@ class StablePhase:
         self._draws, self.fresh = draws(module), Fresh(schedule.steps)
         self._calls: dict[Call, tuple[int, int]] = {}  # the ticket of each, and when it is due
         down = (node for node in player.nodes.values() if not node.up)
-        self.stopped = [node.id for node in down if node.role in stopping(module)]
+        self.stopped = [
+            n.id for n in down if n.role in stopping(module) or n.id in fairness.unrecovered
+        ]
         self._absent = {*self.stopped, *fairness.silent}
         self.lost = self._lose(schedule.stable.loss)
         for step in schedule.steps:

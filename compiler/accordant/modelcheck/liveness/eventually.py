@@ -57,11 +57,15 @@ from accordant.verdict import (
     Endless,
     EventualityResult,
     Explored,
+    Possible,
     Reachable,
     Skipped,
     Unknown,
 )
 
+_ALL_RECOVER = Unknown(
+    "it holds in instances if all nodes recover; `without recover` needs a proof"
+)
 _SPURIOUS = Unknown(
     "it fails if the amounts of time are ignored, but no times were found for that execution; "
     "if timing excludes it, state that as a `safety` property without clocks"
@@ -95,7 +99,8 @@ def decide(
         given = (with_draws(compacted(plain)), claim, deadline, states, sizes)
         survey = StableNetwork(*given, resolves) if claim.stable else _LeadsTo(*given)
         survey.turns = turns
-        return survey.cached(cache, claim, [[*own.items()] for own in resolves.values()])
+        found = survey.cached(cache, claim, [[*own.items()] for own in resolves.values()])
+        return _ALL_RECOVER if "recover" in claim.without and isinstance(found, Possible) else found
 
     if (plain := untimed(model, (eventuality.before, eventuality.after), armed=False)) is not None:
         return EventualityResult(eventuality, with_ticks(model, check(plain, eventuality, {}, 1)))

@@ -177,7 +177,8 @@ class StableRun:
             return [name for name in names if Random(f"{seed}:idle:{name}").random() < 0.7]
 
         timers = dict.fromkeys(name for _, name in self.module.TIMERS if name in without)
-        return Fairness(idle(free), idle(timers), self.claim.fair)
+        down = [node for node, _ in members if "recover" in without]
+        return Fairness(idle(free), idle(timers), self.claim.fair, idle(down))
 
     def _permits(self, step: Handled) -> bool:
         possible = not isinstance(step, Request) or self._possible(step.request)
