@@ -45,9 +45,7 @@ def test_it_is_proved_and_checked(tmp_path, text, name):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("spec", "name"), [("multi_paxos", "decides_despite_loss"), ("raft", "commits_despite_loss")]
-)
+@pytest.mark.parametrize(("spec", "name"), [("multi_paxos", "decides_despite_loss")])
 def test_a_replicated_log_makes_progress(spec, name):
     result = accordant.verify(spec, only=name, jobs=1, timeout=1800)
     assert (result.status, result.claim(name).status) == ("proved", "proved")

@@ -1,0 +1,60 @@
+"""The production Raft makes progress, and its proofs fail if an `arm` or a resend is dropped."""
+
+from __future__ import annotations
+
+import dataclasses
+from pathlib import Path
+
+import accordant
+import pytest
+from accordant.diagnostics import Source
+from accordant.frontend import compile_source, demanding
+from accordant.model.liveness_rule import reduced, step_name
+from accordant.model.system import Axiom
+from accordant.prove.assumed import work_of
+from accordant.prove.solve import solve
+from accordant.verdict import Proved
+from msgspec.structs import replace
+
+pytestmark = pytest.mark.slow
+
+RAFT = Path(__file__).parents[3] / "specs" / "raft.accord"
+CLAIMS = "has_a_leader", "commits_everywhere", "elects", "commits_despite_loss"
+
+
+def test_its_progress_is_proved_and_checked(proofs):
+    result = accordant.verify("raft", only=CLAIMS, check=True, cache=proofs, jobs=1, timeout=3600)
+    assert result.status == "proved"
+    assert [result.claim(name).status for name in CLAIMS] == ["proved"] * len(CLAIMS)
+
+
+MUTANTS = {
+    "one election": (
+        ("to Server\n        arm election\n\n", "to Server\n\n"),
+        ("has_a_leader", "inductive forall s", "Server.on_timeout_election"),
+    ),
+    "a lost batch is not resent": (
+        ("            probe := {}  # a lost batch is asked for again\n", ""),
+        ("commits_everywhere", "never armed(s.heartbeat)", "Server.on_timeout_heartbeat"),
+    ),
+}
+"""An edit; and the claim, the words of the step, and the action for which the proof then fails."""
+
+
+@pytest.mark.parametrize("mutant", MUTANTS)
+def test_a_mutant_is_not_proved(mutant):
+    (old, new), (name, words, action) = MUTANTS[mutant]
+    assert RAFT.read_text().count(old) == 1
+    text = RAFT.read_text().replace(old, new)
+    model = demanding(compile_source(Source(str(RAFT), text)), [name]).model
+    (claim,) = model.eventualities
+    line = text.count("\n", 0, text.index(words, text.index(f"eventually {name}"))) + 1
+    step = step_name(claim, sum(one.span.line <= line for one in claim.proof))
+
+    problem = reduced(model, claim)
+    actions = tuple(a for a in problem.actions if a.name in (action, f"{action} ({step}, event)"))
+    facts = [Axiom(fact.name, fact.formula, "fact") for fact in model.facts]
+    work = work_of(replace(problem, actions=actions), facts)
+    tasks = tuple(t for t in work.tasks if t.obligation.name == step and t.obligation.action)
+    (answer,) = solve(dataclasses.replace(work, tasks=tasks), effort="quick")
+    assert not isinstance(answer.outcome, Proved)
