@@ -2,7 +2,9 @@
 
 This is a part of the trusted rule in `liveness_rule.py`. Ghost relations are added for events. An
 event that stays `awaited` in a tail is taken or postponed by some step of it. If a handler has an
-`assume`, its event is awaited only while it can be taken.
+`assume`, its event is awaited only while it can be taken. If that depends on an answer, it is never
+awaited, since the application may always give the same one. The exception is a message on a stable
+network: it takes no time, so it stays in flight only if the `assume` is false of every answer.
 
 **Timers.** A timer is `armed` as in generated code. An armed timer of a correct node fires, unless
 a step restarts or disarms it.
@@ -28,7 +30,7 @@ sends only on those that are sent on infinitely often, and these do not stall.
 
 **Fair requests** are awaited while the node would accept them. **A fair question** that a late
 enough tail asks with fixed arguments is asked infinitely often. So each answer is `owed` from then
-on: it will be given again.
+on: it will be given again. That must be in a step which takes its event; see `_is_plain`.
 
 **Calls.** The event is that a task waits at a site, and `answered` and `unknown` take it. Unless
 the claim does without the service, a call that is unknown infinitely often is answered too. So an
@@ -90,6 +92,7 @@ from accordant.model.term import (
     Term,
     Var,
     conjunction,
+    conjuncts,
     disjunction,
     equal,
     exists,
@@ -107,9 +110,9 @@ Rows: TypeAlias = tuple[tuple[Var, ...], Term]
 _DEADLINE = Symbol("a deadline", (INT,), BOOL, mutable=False)
 
 
-def owed_symbol(name: str, columns: Iterable[Term]) -> Symbol:
+def owed_symbol(name: str, row: Sequence[Term]) -> Symbol:
     """Return the relation of a node and a request's fields, or a question's and its answer."""
-    return Symbol(f"owed {name}", tuple(column.sort for column in columns), BOOL, mutable=True)
+    return Symbol(f"owed {row[0].sort}.{name}", tuple(one.sort for one in row), BOOL, mutable=True)
 
 
 def race_symbol(first: Symbol, second: Symbol) -> Symbol:
@@ -344,7 +347,8 @@ class Fairness:
 
     def _needs_answer(self, action: Action) -> bool:
         """Whether its guard or an `assume` depends on an answer, which may always be the same."""
-        assumed = answers_in(action, action.assumption)
+        prompt = self._claim.stable and isinstance(action.trigger, Received)
+        assumed = answers_in(action, TRUE if prompt else action.assumption)
         return may_decline(action) or not assumed.issubset(self._model.draws)
 
     def _taken(self, action: Action) -> dict[Apply, Term]:
@@ -388,9 +392,12 @@ class Fairness:
         return found
 
     def _is_plain(self, question: str) -> bool:
-        """Whether no step asks a question twice, or may decline its event after an answer."""
+        """Whether no handler asks a question twice, or tests a condition after it.
+
+        One that asks and then declines its event, for whatever reason, uses up an answer.
+        """
         return all(
-            len(asked) == len(answers) == 1 and not may_decline(action)
+            len(asked) == len(answers) == 1 and not _tests_after(action, asked[0].condition)
             for action in self._actions
             for asked in [[q for q in action.questions if q.name == question]]
             for answers in [[c for c in action.choices if (c.kind, c.name) == ("ask", question)]]
@@ -774,6 +781,13 @@ def _contents(action: Action) -> Iterator[Term]:
         yield (
             content.formula if content.value is not None else disjunction((content.formula, absent))
         )
+
+
+def _tests_after(action: Action, reached: Term) -> bool:
+    """Whether code that has `reached` a place may still decline its event."""
+    given = conjuncts(conjunction((reached, action.assumption, action.above)))
+    tested = conjuncts(conjunction(part for part, _ in action.conditions))
+    return may_decline(action) or any(part not in given for part in tested)
 
 
 def _may_wait(action: Action) -> bool:

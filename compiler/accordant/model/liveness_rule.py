@@ -176,7 +176,8 @@ class _Proof:
         for symbol in sorted(symbols_of(step.formula) - known, key=str):
             help_ = (
                 "`due_before` needs `when stable`, and a first timer with the shorter delay. "
-                "`owed` needs `with fair`, fields without options, and for a request a `never` step"
+                "`owed` needs `with fair`, fields without options or sets, and for a request a "
+                "`never` step. No condition may follow an `ask` of that question"
             )
             raise _wrong(step, f"nothing is known about `{symbol}`", help_)
         for part in subterms(step.formula):

@@ -81,6 +81,27 @@ eventually ends with fair ready:
         never armed(n.poll)
 """
 
+TWO_ASK = edited(
+    ASKS,
+    "eventually",
+    ASKS[ASKS.index("role") : ASKS.index("eventually")].replace("Node", "Other") + "eventually",
+    *("t: Try: n", "o: Other, t: Try: n"),
+    *("        never owed", "        never owed(o.ready(t), true) and not o.done and n.done\n"
+      "        never owed"),
+)  # fmt: skip
+
+
+def asking_in_vain(handler):
+    """Return a spec in which another handler may get each `true`, and then decline its event."""
+    return edited(
+        ASKS,
+        *("    timer poll\n", "    open: set Node\n    timer poll\n    timer other\n"),
+        *("start: arm poll", "start:\n        arm poll\n        arm other"),
+        "eventually",
+        f"    on timeout other{handler}\n    on timeout other: arm other\neventually",
+    )
+
+
 ASSUMES = """protocol Assumes
 request Toggle
 role Node never crashes:
@@ -204,6 +225,16 @@ HELD = edited(
     *("    on Ping when left > 0:\n", "    on Ping when left > 0:\n        assume left != 0\n"),
 )
 
+COMPUTES = edited(
+    HANDSHAKE,
+    *("message Hello", "ask draw(): bool\nmessage Hello"),
+    *(
+        "on Hello: reply",
+        "on Hello:\n        let lot = ask draw()\n        assume lot\n        reply",
+    ),
+    *("joins", "joins when stable"),
+)
+
 TWICE = (
     COUNT
     + """eventually passes_both:
@@ -249,12 +280,18 @@ TRUE = {
     "an earlier claim": TWICE,
     "an earlier claim for good": TRUSTING,
 }
+"""The seeds of `tests/fuzz/liveness_edits.py` choose among these, so a new one changes them."""
+
+ALL_TRUE = TRUE | {
+    "a question of two roles": TWO_ASK,
+    "an assume that some answer satisfies": COMPUTES,
+}
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", TRUE)
+@pytest.mark.parametrize("name", ALL_TRUE)
 def test_it_is_proved_and_confirmed(tmp_path, name):
-    (spec := tmp_path / "spec.accord").write_text(TRUE[name])
+    (spec := tmp_path / "spec.accord").write_text(ALL_TRUE[name])
     result = accordant.verify(spec, certificate=(file := tmp_path / "proof.json"), jobs=1)
     assert {claim["status"] for claim in result.data["eventualities"]} == {"proved"}, result.text
     checked = accordant.check_proof(file, spec=spec, jobs=1)
@@ -366,6 +403,10 @@ FALSE = {
         2,
     ),
     "a message that is held up": (edited(HELD, "left != 0", "left != 2"), 2),
+    "an assume that no answer satisfies": (
+        edited(COMPUTES, "assume lot", "assume lot and exists c: Client: c.joined"),
+        4,
+    ),
     "an earlier claim without its premise": (
         edited(TRUSTING, "true leads to always", "f.trusts leads to always"),
         1,
@@ -403,8 +444,9 @@ REFUSED = {
     "block its fifo link": edited(
         FIFO, "on Ping: reply Pong", "on Ping:\n        assume done\n        reply Pong"
     ),
-    "about `owed Release`": edited(RELEASE, " with fair Release", ""),
-    "about `owed ready`": edited(
+    "on_hello can wait for ever": edited(COMPUTES, " when stable", ""),
+    "about `owed Node.Release`": edited(RELEASE, " with fair Release", ""),
+    "about `owed Node.ready`": edited(
         ASKS,
         "poll:\n        if ask ready(tries): done",
         "poll when ask ready(tries):\n        done",
@@ -450,6 +492,26 @@ def test_a_step_in_a_wrong_form_is_refused(words):
     assert words in f"{found.message} {found.help}"
 
 
+@pytest.mark.parametrize(
+    "handler",
+    [
+        ":\n        let yes = ask ready(tries)\n        require self in open\n        done := yes",
+        ":\n        let yes = ask ready(tries)\n        pick m in open\n        done := yes",
+        " when (ask ready(tries) or true) and self in open: done := true",
+    ],
+    ids=["require", "pick", "guard"],
+)
+def test_an_answer_is_not_owed_if_a_condition_follows_its_question(handler):
+    with pytest.raises(SpecError, match=r"nothing is known about `owed Node\.ready`"):
+        compile_source(Source("spec.accord", asking_in_vain(handler)))
+
+
+def test_an_answer_is_owed_if_the_conditions_precede_its_question():
+    handler = ":\n        pick m in open\n        if ask ready(tries): done := true"
+    model = compile_source(Source("spec.accord", asking_in_vain(handler))).model
+    assert not any(failures(model, model.eventualities[0], number) for number in range(5))
+
+
 @pytest.mark.soak("test_it_is_proved_and_confirmed")
 def test_a_job_queue_with_a_lease_is_proved(tmp_path, proofs):
     here = Path(__file__).parent
@@ -471,6 +533,9 @@ def test_a_claim_counts_only_with_those_that_it_uses(tmp_path):
     spec.write_text(TWICE)
     accordant.verify(spec, certificate=file, jobs=1)
     data = json.loads(file.read_text())
+    data["eventualities"]["passes"] = {}
+    file.write_text(json.dumps(data))
+    assert accordant.check_proof(file, spec=spec, jobs=1).status != "confirmed"
     del data["eventualities"]["passes"]
     file.write_text(json.dumps(data))
     with pytest.raises(accordant.UsageError, match="uses `passes`"):
