@@ -1,7 +1,8 @@
 """A spec's text without its proof: what is left for inference to start from.
 
 Invariants and facts go. So does every ghost that no safety property or assumption depends on, with
-its assignments, and with the assertions, definitions and scenarios that mention it.
+its assignments, and with the assertions, definitions, scenarios and liveness claims that mention
+it. A claim goes too if its proof mentions that ghost, or uses a claim that has gone.
 
 Dependencies are followed by name. A name that has two meanings can only keep more of the spec.
 """
@@ -44,7 +45,7 @@ def _indent(line: str) -> int:
 
 
 def _unused(protocol: tree.Protocol) -> set[str]:
-    """Return the proof-only ghosts, and the definitions that mention them."""
+    """Return the proof-only ghosts, and the definitions and claims that mention them."""
     reads: dict[str, set[str]] = {}
     needed: set[str] = set()
     ghosts: set[str] = set()
@@ -63,8 +64,13 @@ def _unused(protocol: tree.Protocol) -> set[str]:
     while more := {name for one in needed for name in reads.get(one, ())} - needed:
         needed |= more
     unused = ghosts - needed
-    formulas = [node for node in nodes(protocol.declarations) if isinstance(node, _Formula)]
-    while more := {f.name.text for f in formulas if _names(f.body, unused)} - unused:
+    formulas = [
+        (node.name.text, (node.body, getattr(node, "proof", ())))
+        for node in nodes(protocol.declarations)
+        if isinstance(node, _Formula)
+        or (isinstance(node, tree.PropertyDeclaration) and node.kind == "eventually")
+    ]
+    while more := {name for name, parts in formulas if _names(parts, unused)} - unused:
         unused |= more
     return unused
 
@@ -102,7 +108,8 @@ def _cuts(protocol: tree.Protocol, unused: Set[str]) -> Iterator[_Cut]:
         if isinstance(node, tree.Handler | tree.ProcedureDeclaration | tree.Migration):
             yield from _cuts_in(node.body, unused)
         elif isinstance(node, tree.PropertyDeclaration):
-            if node.kind in _WRITTEN or _names(node.body, unused):
+            parts = node.body, node.proof
+            if node.kind in _WRITTEN or _names(parts, unused):
                 yield node.span, ""
         elif isinstance(node, tree.ScenarioDeclaration):
             if _names(tuple(i for i in node.items if isinstance(i, tree.Expected)), unused):

@@ -55,6 +55,17 @@ def test_only_what_the_safety_properties_depend_on_is_kept():
         assert kept in left.text
 
 
+def test_a_liveness_claim_goes_with_the_ghosts_and_claims_that_its_proof_uses():
+    proofs = {"first": "always not is_spare(v)", "second": "by first(v)", "third": "always gate"}
+    claims = (
+        f"eventually {name}:\n    forall v: Value: true leads to is_seen(v)\n"
+        f"    proof:\n        {step}\n"
+        for name, step in proofs.items()
+    )
+    left = without_proof(Source("tally.accord", "\n".join((SPEC, *claims))))
+    assert [claim.name for claim in compile_source(left).model.eventualities] == ["third"]
+
+
 def test_a_proof_is_counted_in_declarations_and_in_clauses():
     assert proof_size(Source("tally.accord", SPEC)) == (1, 2)
 
