@@ -1,4 +1,7 @@
-"""The proofs of the bundled claims are confirmed, and fail if an `arm` or a resend is dropped."""
+"""The proofs of the bundled claims are confirmed, and fail if an `arm` or a resend is dropped.
+
+Each such mutant also stalls in simulation, so its claim is really false.
+"""
 
 from __future__ import annotations
 
@@ -7,8 +10,12 @@ from pathlib import Path
 
 import accordant
 import pytest
+from accordant.conformance import Monitor
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
+from accordant.pipeline.modules import emitted
+from accordant.testing.campaign import Plan, simulate_seed, stable_runs
+from accordant_runtime.load import load
 
 from .steps import failures
 
@@ -55,9 +62,9 @@ MUTANTS = {
             "armed(b.again(t)) and p",
         ),
         (
-            "            broadcast Rescue(transaction, own) to Participant\n        b",
-            "            pass\n        b",
-            "armed(b.again(t)) and p",
+            "appointed) to Participant\n        arm conclude(transaction)",
+            "appointed) to Participant",
+            "inductive b",
         ),
     ],
     ("map_reduce", "commits"): [
@@ -67,6 +74,10 @@ MUTANTS = {
             "send Idle to Master",
             "inductive forall w",
         ),
+    ],
+    ("lineage", "collects"): [
+        ("to Driver\n        arm ask_for_work", "to Driver", "inductive forall w"),
+        ("to Worker\n        arm missing(partition) if idle", "to Worker", "inductive forall q"),
     ],
     ("consistent_hashing", "routers_catch_up"): [
         ("on recover: arm refresh", "on recover: pass", "inductive r"),
@@ -89,11 +100,7 @@ MUTANTS = {
         ),
     ],
     ("multi_paxos", "learners_catch_up"): [
-        (
-            "        arm scan if idle\n        arm report",
-            "        arm report",
-            "never armed(b.report)",
-        ),
+        ("on recover: arm report", "on recover: pass", "inductive b")
     ],
     ("paxos", "every_learner_decides"): [
         ("to Acceptor\n        arm retry", "to Acceptor", "inductive forall p"),
@@ -126,6 +133,20 @@ MUTANTS = {
 
 CHEAP = "shard_transfer", "timed_lease"
 
+SIZES = {"flexible_paxos": {"q1": 2, "q2": 2}}
+
+
+def stalls(one, name, sizes):
+    """Whether some seed is stuck. Unlike `simulate`, this neither shrinks nor repeats the run."""
+    with emitted(one.protocol) as file:
+        module, monitor = load(file), Monitor(one.model, check="end")
+        plan = Plan(str(file), sizes, steps=60, model=one.model)
+        for seed in range(2000):
+            faulty = simulate_seed(plan, module, seed, monitor, record=True).schedule
+            if any(run.stuck for run in stable_runs(plan, module, seed, monitor, faulty, [name])):
+                return True
+    return False
+
 
 @pytest.mark.parametrize(
     ("spec", "name", "old", "new", "step"),
@@ -144,7 +165,9 @@ def test_a_mutant_is_not_proved(spec, name, old, new, step):
     text = (SPECS / f"{spec}.accord").read_text()
     assert text.count(old) == 1
     text = re.sub(rf"(eventually {name}\b.*) on demand", r"\1", text.replace(old, new))
-    model = compile_source(Source(str(SPECS / f"{spec}.accord"), text)).model
+    mutant = compile_source(Source(str(SPECS / f"{spec}.accord"), text))
+    assert stalls(mutant, name, SIZES.get(spec, {}))
+    model = mutant.model
     (claim,) = (one for one in model.eventualities if one.name == name)
     line = text.count("\n", 0, text.index(step, text.index(f"eventually {name}"))) + 1
     number = sum(one.span.line <= line for one in claim.proof)
