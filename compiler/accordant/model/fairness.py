@@ -255,8 +255,9 @@ class Fairness:
         return TRUE if phase == "Up" else FALSE
 
     def _has_stopped(self, node: Term) -> Term:
-        stops = any(a.trigger == Crashed(True) and a.node.sort == node.sort for a in self._actions)
-        return self._in_phase(node, "Down") if stops or self._stay_down else FALSE
+        own = [action.trigger for action in self._actions if action.node.sort == node.sort]
+        stops = Crashed(True) in own or (self._stay_down and Recovered() in own)
+        return self._in_phase(node, "Down") if stops else FALSE
 
     def _is_correct(self, node: Term) -> Term:
         """Return that fairness applies to a node, while it is up."""
