@@ -113,10 +113,9 @@ def test_specs_have_the_layout(path: Path) -> None:
     assert laid_out(text) == text
 
 
-@pytest.mark.default_cases(
-    "fast_paxos_majorities", "flexible_paxos_touching_quorums", "bucket_log_deletes_first"
-)
-@pytest.mark.parametrize("path", SPECS[:14], ids=lambda path: path.stem)
+@pytest.mark.slow_cases("*")
+@pytest.mark.default_cases("bucket_log", "flexible_paxos", "vector_clocks")
+@pytest.mark.parametrize("path", sorted(ROOT.glob("specs/*.accord")), ids=lambda path: path.stem)
 def test_only_white_space_changes(path: Path) -> None:
     """However a spec is spaced, its tree stays, and formatting again changes nothing."""
     random = Random(path.stem)
