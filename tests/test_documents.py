@@ -94,6 +94,7 @@ def test_a_test_names_the_pages_that_it_claims(test: str) -> None:
         assert Path(page).name in source
 
 
+@pytest.mark.slow_cases("docs/commands.md")
 @pytest.mark.parametrize(
     "page", [page for page, kinds in CLAIMS["tests/test_documents.py"].items() if "python" in kinds]
 )

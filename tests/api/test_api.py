@@ -37,7 +37,7 @@ def renders(result):
     assert bool(result) == result.ok == (result.exit_code == 0)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_bundled_spec_is_proved():
     result = accordant.verify("paxos")
     assert (result.status, result.protocol, result.counterexample) == ("proved", "Paxos", None)
@@ -142,7 +142,7 @@ def test_an_exploration_that_is_cut_short_is_unknown():
     assert (result.status, result.ok) == ("unknown", False)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_build_load_and_simulate():
     built = accordant.build("once.accord", output="out")
     assert (built.status, built.path.read_text()) == ("written", built.source)
@@ -235,7 +235,7 @@ def test_a_bug_is_an_internal_error(monkeypatch):
         accordant.verify("once.accord", cache=False)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_script_needs_no_main_guard():
     Path("script.py").write_text(
         "import sys, accordant\n"
@@ -248,7 +248,7 @@ def test_a_script_needs_no_main_guard():
     assert (done.stdout, done.stderr) == ("begins\nproved\nno violation\n", "")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_interrupt_leaves_the_process_usable():
     program = """
 import accordant

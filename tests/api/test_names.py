@@ -76,7 +76,7 @@ import {top}.checking.nothing
     assert done.stderr.endswith(f"No module named '{top}.checking.nothing'\n")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_former_packages_do_not_hide_the_functions():
     program = """
 import accordant.explore.scope, accordant.infer.find, compiler.explore.scope, runtime.faults

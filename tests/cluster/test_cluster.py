@@ -240,7 +240,7 @@ def test_an_application_may_be_false(tmp_path: Path, options: dict[str, Any]) ->
     assert "day 0\n" in (tmp_path / "nodes" / "n1" / "log").read_text("utf-8")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_variables_may_be_long() -> None:
     async def run() -> int:
         async with Cluster(SHARDS, 1, trace=False) as cluster:

@@ -42,7 +42,7 @@ async def _go_on(cluster: Driver) -> None:
     raise AssertionError("nothing is applied any more")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_who_was_cut_off_does_not_depose_the_leader(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         leader, before = await _leader(cluster)
@@ -76,7 +76,7 @@ def test_who_lags_catches_up_while_the_leader_goes_on(accordant_simulator: Runne
     accordant_simulator(RAFT, body, nodes=3, latency=in_order, check=False)
 
 
-@pytest.mark.default_cases("simulator")
+@pytest.mark.slow
 def test_a_leader_of_old_and_one_who_knows_better_go_on_together(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         first, _ = await _leader(cluster)

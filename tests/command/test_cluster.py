@@ -58,7 +58,7 @@ def up(
             process.communicate(timeout=60)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_cluster_is_driven_from_elsewhere(tmp_path: Path) -> None:
     directory = tmp_path / ("a directory whose name is long" * 4)  # too long for a socket's name
     data = ("--data", str(directory))
@@ -135,7 +135,7 @@ def test_a_request_without_an_answer_may_still_be_done(
     assert (result.code, result.err) == (3, f"accordant: {problem}\n")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_request_says_what_came_of_it(tmp_path: Path) -> None:
     def request(*words: str) -> Result:
         return run("cluster", "request", *words, "--data", tmp_path)
@@ -149,7 +149,7 @@ def test_a_request_says_what_came_of_it(tmp_path: Path) -> None:
         )
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_integers_in_requests_and_traces(tmp_path: Path) -> None:
     def add(amount: str) -> Result:
         return run("cluster", "request", "1", "Add", amount, "--data", tmp_path)
@@ -170,7 +170,7 @@ def test_integers_in_requests_and_traces(tmp_path: Path) -> None:
     assert run("check-trace", tmp_path, "--spec", ROOT / "specs" / "pn_counter.accord").code == 0
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_state_of_a_node_is_told_and_logged(tmp_path: Path) -> None:
     """Nobody votes, so the proposer gets no further."""
     propose = ("cluster", "request", "p1", "Propose", "tea", "--data", tmp_path)
@@ -192,7 +192,7 @@ def test_the_state_of_a_node_is_told_and_logged(tmp_path: Path) -> None:
     assert [line["since"] <= line["timestamp"] for line in states] == [True, True]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_constants_of_a_file(tmp_path: Path) -> None:
     """The next `up` in the same directory needs no file."""
     data, file = tmp_path / "data", tmp_path / "constants.toml"
@@ -204,7 +204,7 @@ def test_constants_of_a_file(tmp_path: Path) -> None:
             assert "clients=" not in status.out  # without an application nobody listens for them
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_a_signal_stops_it(tmp_path: Path, number: signal.Signals) -> None:
     with up(tmp_path / "data", "--nodes", "1", "--no-trace", "--tls") as process:
@@ -217,7 +217,7 @@ def test_a_signal_stops_it(tmp_path: Path, number: signal.Signals) -> None:
     assert (tmp_path / "data" / "certs" / "n1.pem").exists()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_terminal_shows_the_nodes_while_they_start(tmp_path: Path) -> None:
     arguments = ("--nodes", "1", "--app", "tests.cluster.applications:Refuses")
     terminal, other = pty.openpty()
@@ -281,7 +281,7 @@ def test_what_cannot_be_is_told(tmp_path: Path, arguments: tuple[str, ...], text
     assert text in result.err
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("recorded", [True, False])
 def test_who_records_steps_is_told_that_the_files_grow(tmp_path: Path, recorded: bool) -> None:
     said: list[str] = []
@@ -352,7 +352,7 @@ def test_torture_refuses_what_an_earlier_run_has_written(tmp_path: Path) -> None
     assert (result.code, "of an earlier run; choose another directory" in result.err) == (2, True)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("twice", [False, True])
 def test_an_interrupt_ends_torture_early_and_a_second_one_at_once(
     tmp_path: Path, twice: bool

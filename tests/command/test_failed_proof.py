@@ -151,7 +151,7 @@ def test_inference_that_gives_up(monkeypatch, reason, seconds):
     assert run(*command_in(result.text)).code == 0
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_invariant_that_only_needs_inferred_lemmas_is_proved(monkeypatch):
     lemma = Declaration("first", "invariant first:\n    sent First implies requested Go\n")
     give_up(monkeypatch, "time ran out", (lemma,))
@@ -208,7 +208,7 @@ def test_an_undecided_obligation(reason, option):
     assert run(*command_in(text), *QUICK, "--no-infer").code == 1
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_long_names_and_a_large_state_still_fit():
     names = [f"a_variable_with_a_rather_long_name_{i}" for i in range(40)]
     text = "protocol Wide\nrequest Go\nrole Node never crashes:\n    done: bool\n"

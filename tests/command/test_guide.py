@@ -80,7 +80,7 @@ def test_the_examples_compile_without_warnings(text: str) -> None:
     assert accordant.compile_file(spec(text)).warnings == ()
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "size"),
     [(ELECTION, ""), (QUEUE, "Backup=2,Item=1,Number=3")],

@@ -78,7 +78,7 @@ A line in the first column.
 '''
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_inferred_text_avoids_the_names_and_line_numbers_of_an_import(tmp_path):
     (tmp_path / "library.accord").write_text(IMPORTED)
     (spec := tmp_path / "main.accord").write_text(IMPORTING)

@@ -61,7 +61,7 @@ def test_the_manual_lists_every_kind_of_document_and_only_keys_that_exist() -> N
     assert {name for name in named if "_" in name} <= keys
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_each_command_prints_its_document() -> None:
     Path("renamed.accord").write_text(ONCE.replace("kept", "held"))
     for kind, status, command in (

@@ -44,6 +44,7 @@ def test_every_sarif_result_has_a_location(command):
     assert files == {command.split()[1]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("shutdown", "code"), [(True, 0), (False, 1)])
 def test_the_exit_code_of_the_language_server(proofs, shutdown, code):
     messages = [

@@ -65,6 +65,7 @@ def test_paths_that_cannot_be_read(command: str, path: str, message: str) -> Non
     assert message in result.err
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("conjunctions", "negations", "sums")
 @pytest.mark.parametrize("name", DEEP)
 def test_deep_nesting_is_understood_or_refused(work: Path, name: str) -> None:

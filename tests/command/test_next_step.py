@@ -51,7 +51,7 @@ def test_inference_adds_the_missing_quorum_fact() -> None:
     assert run("verify", SELF_REMOVAL, "--jobs", "1").code == 0
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_nearly_inductive_lemmas_can_be_pasted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -97,7 +97,7 @@ def test_the_end_of_inference_is_announced_while_the_search_goes_on(
     assert "out of candidates for caused. Only the search for a bug goes on" in result.err
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["verify", "infer"])
 @pytest.mark.parametrize(
     "lemma",

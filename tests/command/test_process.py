@@ -88,6 +88,7 @@ def on_terminal(command: list[str], env: dict[str, str]) -> tuple[int, str]:
     return process.wait(), written.decode()
 
 
+@pytest.mark.slow
 def test_a_terminal_sees_progress_and_then_the_result(proofs: Path) -> None:
     env = environment(proofs) | {"TERM": "xterm-256color", "COLUMNS": "100"}
     env.pop("NO_COLOR", None)
@@ -148,7 +149,7 @@ except KeyboardInterrupt:
         assert process.wait(timeout=30) == code
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.skipif(not Path("/proc/self/task").exists(), reason="needs Linux's /proc")
 @pytest.mark.parametrize("command", ["verify", "simulate"])
 @pytest.mark.parametrize("to_all", [False, True], ids=["to the command", "to all, as ^C"])

@@ -70,6 +70,7 @@ def test_a_refutation_comes_with_its_execution() -> None:
     check(execution)
 
 
+@pytest.mark.slow
 def test_each_message_knows_the_step_that_sent_it() -> None:
     run("verify", ROOT / "specs/paxos.accord", "--report", "report.html")
     page = part()

@@ -126,7 +126,7 @@ def test_the_same_seeds_give_the_same_result(work: Path, forgetful: str) -> None
     assert set(os.listdir(work / "generated")) - {"__pycache__"} == {"forgetful.py"}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_constants_are_drawn_or_given(work: Path) -> None:
     Path("given.accord").write_text(GIVEN)
     assert run("build", "--unproved", "given.accord").code == 0

@@ -210,6 +210,7 @@ HOLDS = {
 }
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("a *")
 @pytest.mark.parametrize("name", HOLDS)
 def test_a_right_liveness_property_holds(name):

@@ -411,7 +411,7 @@ def test_each_execution_is_told_once(work: Path) -> None:
     assert "never_goes and not_alone are violated by this execution" in only
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_fact_is_asked_for_where_no_invariant_helps() -> None:
     told = run("verify", SPECS / "seats_not_provable.accord", "--search", "2").out
     assert "The proof needs a `fact` about these quorums." in told

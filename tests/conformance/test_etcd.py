@@ -31,7 +31,7 @@ def check(logs: Path, **options):
     return accordant.check_log(logs, **{**OPTIONS, **options})
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_page_on_recorded_logs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The page shows the report on them, and on the same with a second vote."""
     monkeypatch.chdir(tmp_path)

@@ -331,6 +331,7 @@ def test_the_guard_that_fails_is_named(check) -> None:
     assert found.data["advice"] == []
 
 
+@pytest.mark.slow
 def test_states_of_explained_lines_are_freed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(decide, "WINDOW", 100)
     counts, done = [], []

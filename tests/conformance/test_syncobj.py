@@ -36,6 +36,6 @@ def test_a_duplicated_vote_counts_twice(tmp_path: Path) -> None:
     assert len(result.data["variables"]["votes"].split(",")) == 2
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_spec_is_proved() -> None:
     assert accordant.verify(SPEC).status == "proved"

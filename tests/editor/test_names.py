@@ -73,6 +73,7 @@ def changed(analysis: Analysis, edits: list[types.TextEdit]) -> str:
     return result
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.parametrize("path", SPECS)
 @pytest.mark.default_cases("all_*", "seats")
 def test_a_spec_means_the_same_with_all_its_names_changed(path: Path) -> None:

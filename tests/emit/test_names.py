@@ -110,7 +110,7 @@ role {18}:
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @settings(max_examples=examples(20), deadline=None, derandomize=True)
 @given(words_of_a_spec)
 def test_any_names_make_a_module_that_works(words: list[str]) -> None:

@@ -263,6 +263,7 @@ def test_a_cluster_file_that_does_not_fit_is_named(tmp_path: Path) -> None:
     assert fails(tmp_path) == (2, f"accordant: {path}: {problem}\n")
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases(
     "change2-cannot use /dev/null", "change5-cannot import nowhere", "change8---log-level"
 )

@@ -66,6 +66,7 @@ def test_acknowledgements_are_read_off_the_handlers():
     assert found["BeatOk"] == [beat, f"s.term <= x2 or {beat}"]
 
 
+@pytest.mark.slow
 def test_a_lemma_excludes_the_counterexample_and_no_sample():
     evidence, deadline = sampled("read_index"), Deadline(3600)
     model = evidence.model

@@ -223,7 +223,7 @@ invariant ordered_: forall r: Receiver: r.b implies r.a
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_invariant_that_needs_the_links_is_not_given_up():
     assert is_proved(rewritten(ORDERED))
 
@@ -256,7 +256,7 @@ def test_a_proof_that_compares_two_thresholds_keeps_its_arithmetic():
     assert verify(rewritten(THRESHOLDS).model, CHECK).status == "proved"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_lemmas_that_need_only_facts_about_counted_quorums_carry_back():
     text = (ROOT / "tests/inference/witnesses/hybrid_broadcast.accord").read_text()
     faults = "arbitrary + symmetric"
@@ -342,7 +342,7 @@ def test_lemmas_about_an_opaque_integer_name_its_literals(monkeypatch):
     assert is_proved(rewritten(REGISTER))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_size_that_equals_a_majority_implies_a_quorum(monkeypatch):
     monkeypatch.setattr("accordant.inference.find.Mined.is_wanted", False)
     monkeypatch.setattr("accordant.inference.find.Clauses.is_wanted", False)

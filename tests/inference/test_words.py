@@ -59,6 +59,7 @@ def test_of_a_faulty_node_only_is_said_what_means_something(path: str) -> None:
     assert extended(one, declarations(model, tuple(lemmas), taken)).warnings == one.warnings
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("primary_backup")
 @pytest.mark.parametrize("name", ["multi_paxos", "primary_backup", "three_phase_commit"])
 def test_a_declaration_says_what_its_lemma_does(name: str) -> None:

@@ -152,7 +152,7 @@ def test_an_asynchronous_pipeline(nodes: Nodes) -> None:
     assert asyncio.run(work()) == [True, 2, b"2"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_who_asks_for_too_much_is_told_and_others_are_answered(nodes: Nodes) -> None:
     follower = nodes.followers()[0]
 
@@ -293,6 +293,7 @@ def test_redis_cli(nodes: Nodes) -> None:
     assert said.stderr == ""
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("redis-benchmark") is None, reason="there is no redis-benchmark")
 def test_redis_benchmark(nodes: Nodes) -> None:
     port = str(nodes.port("s2"))

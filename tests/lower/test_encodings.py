@@ -59,6 +59,7 @@ def forced(monkeypatch):
     monkeypatch.setattr(storage, "SPLIT_OPTIONS", 0)
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("options", "set", "toggle")
 @pytest.mark.parametrize("kind", KINDS)
 def test_sizes_are_linear_or_quadratic(kind):

@@ -129,7 +129,7 @@ def test_a_found_name_cannot_change_what_the_spec_says(name: str):
         extended(compiled(), [Declaration(name, f"definition {name}(n: int):\n    true\n")])
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_upgrade_is_proved_with_histories(tmp_path: Path):
     old = written(tmp_path, TEXT, "old.accord")
     new = written(tmp_path, TEXT.replace("    timer elect", "    count: int\n    timer elect"))

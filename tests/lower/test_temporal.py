@@ -85,7 +85,7 @@ def test_the_meaning_of_a_claim(
     assert accordant.verify(spec, jobs=1).status == ("proved" if holds else "refuted")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_shop_is_proved_from_safety_alone() -> None:
     assert accordant.verify(SHOP, jobs=1).status == "proved"
 
@@ -116,7 +116,7 @@ def test_the_properties_do_not_change_the_protocol(tmp_path: Path) -> None:
     assert len({accordant.load(one.path).SPEC_SHA256 for one in built}) == 1
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_new_words_are_still_names(tmp_path: Path) -> None:
     text = """\
 protocol Names

@@ -33,7 +33,7 @@ def test_a_whole_float_is_an_integer():
     assert "at `$.steps`" in call("simulate", spec="a", seeds=2.0, steps=2.5).content[0].text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_nul_in_a_path_is_the_specs_error():
     Path("a.accord").write_text('protocol A\nupgrades from "a\0b.accord"\n')
     assert answer("check", spec="a.accord")["report"].startswith("a.accord:2: ")

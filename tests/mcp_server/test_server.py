@@ -105,7 +105,7 @@ def test_invalid_calls(tool: str, arguments: dict[str, object], message: str) ->
     assert message in result.content[0].text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_command_serves_over_standard_streams(folder: Path) -> None:
     command = ["-m", "accordant", "mcp", folder.name]
     served = StdioServerParameters(

@@ -60,7 +60,7 @@ def test_the_flawed_specs_of_the_benchmark_have_lost_their_scenarios_only() -> N
     assert "\nsafety leader_completeness:" in specs["raft_counts_older_terms"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "claim", "seed"),
     [

@@ -29,7 +29,7 @@ def result(turn: Turn, ending: Ending, states: int = 1) -> Seen:
     return Seen(Visited(turn.scope, states, states, 1, ending == "done"), ending)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_shallow_bug_that_needs_longer_lists_is_found() -> None:
     found = accordant.explore(OVERSOLD, time=25)
     assert (found.status, found.violated) == ("refuted", "never_oversold")
@@ -84,7 +84,7 @@ def test_no_probes_without_growth_or_when_resuming() -> None:
         assert next(Schedule(model, options).turns()).probe is None
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_no_time_goes_to_instances_in_which_nothing_can_fail() -> None:
     found = accordant.explore(TERMS, time=600)
     assert found.violated == "one_history"
@@ -99,7 +99,7 @@ def test_given_sizes_are_explored_and_said_to_be_too_small() -> None:
     assert "needs at least 2 Command" in found.text
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_probe_finds_a_bug_below_the_levels_that_it_can_finish(monkeypatch) -> None:
     model = compile_file(TERMS).model
     (scope,) = growing_scopes(model, {"Server": 2, "Command": 2, "Term": 3, "Index": 2})

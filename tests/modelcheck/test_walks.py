@@ -23,6 +23,7 @@ def violation(model: Model, name: str) -> Reachable:
     return found
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("paxos_volatile_promise-agreement")
 @pytest.mark.parametrize(
     ("name", "property_"),
@@ -43,7 +44,7 @@ def test_no_step_of_a_violation_can_be_left_out(name: str, property_: str) -> No
         assert fewer is None or property_ not in broken_properties(model, fewer.states[-1])
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_they_are_the_same_every_time() -> None:
     model = model_of_file("flawed/paxos_volatile_promise.accord")
     first, second = violation(model, "agreement"), violation(model, "agreement")
@@ -57,6 +58,7 @@ def test_an_assertion_fails_in_the_last_step() -> None:
     assert assertion in found.trace.steps[-1].action.assertions
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("primary_backup", "shard_transfer")
 @pytest.mark.parametrize(
     "name", ["previous/raft_1", "multi_paxos", "primary_backup", "shard_transfer"]

@@ -43,7 +43,7 @@ def test_it_is_proved(name: str) -> None:
     assert _open(_model(name)) == []
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_log_matching_with_batches_is_proved() -> None:
     report = verify(_model("log_matching"), VerifyOptions(search=False))
     assert {result.status for result in report.properties} == {"proved"}

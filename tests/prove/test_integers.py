@@ -25,6 +25,7 @@ def unproved(model: Model, only: str | None = None, cache: Cache | None = None) 
     return {a.obligation.name for a in answers if not isinstance(a.outcome, Proved)}
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("bank", "crashes", "slots")
 @pytest.mark.parametrize("name", PROVED)
 def test_a_correct_spec_is_proved(name: str) -> None:
@@ -106,7 +107,7 @@ def statuses(text: str) -> dict[str, str]:
     return {p.property.name: p.status for p in verify(model_of(text), options).properties}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_corollaries_of_invariants_about_sums_are_proved() -> None:
     assert set(statuses(text_of("counter")).values()) == {"proved"}
 

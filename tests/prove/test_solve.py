@@ -62,6 +62,7 @@ def only(work: Obligations, action: str, name: str) -> Obligations:
     return dataclasses.replace(work, tasks=tuple(tasks))
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("two_phase_commit.accord-0")
 @pytest.mark.parametrize("seed", [0, 1])
 @pytest.mark.parametrize("name", SPECS)
@@ -197,7 +198,7 @@ def test_a_worker_that_dies_proves_nothing(monkeypatch: pytest.MonkeyPatch) -> N
     assert {answer.outcome for answer in answers} == {Unknown("the solver's process ended")}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_solver_is_not_loaded_for_a_cached_run(tmp_path: Path) -> None:
     script = (
         "import sys\n"

@@ -264,7 +264,7 @@ invariant b: forall n: Node, v: Value: v in n.kept implies requested Add(v)
     assert [(f.kind, f.name) for f in report.findings] == [("redundant", "b")]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_second_run_is_answered_from_the_cache(tmp_path: Path) -> None:
     text = (Path(__file__).parents[2] / "specs" / "two_phase_commit.accord").read_text()
     first = report_on(text, cache=Cache(tmp_path))

@@ -212,7 +212,7 @@ def test_copies_run_at_another_time_and_without_reads(calls: Any) -> None:
         replicated.check(Till, calls)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_class_that_passes_is_warned_of_its_clocks() -> None:
     with pytest.warns(UserWarning, match=r"(time\.time|datetime\.now) at .*state.py:\d+"):
         replicated.check(Till, [("add",), ("price",), ("pay",)])
@@ -270,7 +270,7 @@ def test_bad_input_is_explained() -> None:
             replicated.check(Shop, calls)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_example_of_the_manual_also_runs_as_a_script(tmp_path: Path) -> None:
     (tmp_path / "shop.py").write_text(f"{CHECK}\ntest_shop()\n")
     done = subprocess.run([sys.executable, "shop.py"], cwd=tmp_path, capture_output=True, text=True)

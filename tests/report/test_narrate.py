@@ -49,6 +49,7 @@ def execution(name: str) -> tuple[Model, Trace]:
     return model, found.trace
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", TWINS)
 def test_every_step_is_told(name: str) -> None:
     model, trace = execution(name)

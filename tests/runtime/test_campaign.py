@@ -27,6 +27,7 @@ def comparable(result: CampaignResult) -> CampaignResult:
     return replace(result, seconds=0.0, busy=0.0)
 
 
+@pytest.mark.slow
 def test_a_campaign_adds_up_its_runs() -> None:
     seen: list[Progress] = []
     plan = Plan(

@@ -83,15 +83,10 @@ def test_a_lease_that_safety_does_not_need_is_left_out():
     assert all(symbol.result != INT for symbol in simple.symbols)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
-    [
-        *(pytest.param(name, marks=pytest.mark.ci) for name in ("commit", "jobs")),
-        *(
-            pytest.param(name, marks=pytest.mark.slow)
-            for name in ("icechunk_fixed", "sequence", "fencing", "outbox", "idempotent_counter")
-        ),
-    ],
+    ["commit", "jobs", "icechunk_fixed", "sequence", "fencing", "outbox", "idempotent_counter"],
 )
 def test_safety_is_proved_with_no_written_invariant(name):
     one = compile_text(text_of(name))

@@ -279,7 +279,7 @@ def test_a_path_with_calls_becomes_a_scenario(capsys, monkeypatch):
     assert not REWRITE.search(out)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_simulated_violation_has_a_transcript(tmp_path, capsys, monkeypatch):
     monkeypatch.chdir(tmp_path)
     assert main(["build", "--unproved", str(SPECS / "commit_cleans_up.accord")]) == 0

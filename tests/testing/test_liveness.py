@@ -85,7 +85,7 @@ def test_the_leaver_with_the_longest_log_does_not_campaign():
     )
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "nodes"), [("prevote", 3), ("prevote", 5), ("selfremove", 2), ("selfremove", 3)]
 )
@@ -95,7 +95,7 @@ def test_the_fixes_recover(name, nodes):
     assert sum(run.recovery is not None for run in runs) >= 12
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_equal_delays_are_named_as_the_cause():
     text = (SPECS / "selfremove_fixed.accord").read_text().replace(" after 20 to 40", "")
     found = first_stuck(plan_of(written(text), sizes={"Node": 2}))
@@ -281,7 +281,7 @@ def test_safety_is_checked_in_the_stable_phase_and_reported_first():
     assert both.violation.kind == "property"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_report_has_percentiles_and_the_faulty_runs_are_unchanged():
     result, without = simulate(PING, seeds=24), simulate(PING, seeds=24, safety_only=True)
     assert result.status == without.status == "no violation"

@@ -21,7 +21,7 @@ def run(workload, bug, **options):
     )
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("workload", WORKLOADS)
 def test_the_spec_is_proved(workload):
     assert accordant.verify(f"maelstrom/{workload}", infer=False, jobs=1).status == "proved"
@@ -95,7 +95,7 @@ def drawn(result):
     return execution
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_drawing_ends_at_the_wrong_answer():
     execution = drawn(run("g_set", "invents", play_timeout=120))
     steps, last = execution["steps"], execution["steps"][-1]

@@ -36,7 +36,7 @@ def test_a_correct_participant_reaches_every_branch():
     assert (result.data["branches"], result.data["unreached"]) == (11, [])
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.usefixtures("no_scenarios")
 def test_branches_that_were_not_reached_are_named():
     result = commit(Participant, faults="none", steps=30)
@@ -273,7 +273,7 @@ def test_the_fixture_fails_with_the_report(accordant_play):
         accordant_play("two_phase_commit", {"p2": NoTimers}, seeds=1, steps=40)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.usefixtures("no_scenarios")
 def test_the_tests_of_the_manual_pass(accordant_play, accordant_simulator):
     (code,) = blocks("docs/existing-code.md#model-based-testing", "python")

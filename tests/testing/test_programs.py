@@ -98,7 +98,7 @@ def test_a_program_that_fails_in_a_step_is_a_violation(command, code, complaint,
     assert "| my last words" in report
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("on", "code", "complaint"),
     [
@@ -126,6 +126,7 @@ def test_output_after_the_end_of_a_step_is_reported(command, capsys):
     assert "printed 'late' after `sync_ok`" in capsys.readouterr().out
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("15")
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_a_signal_ends_the_program_too(command, number, tmp_path):

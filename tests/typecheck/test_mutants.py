@@ -31,6 +31,7 @@ def mutant(text: str, random_: random.Random) -> str:
     return "\n".join(lines)
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("tests/specs/all_systems.accord")
 @pytest.mark.parametrize("name", SPECS)
 def test_mutants(name: str) -> None:

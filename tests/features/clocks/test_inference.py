@@ -20,7 +20,7 @@ def assert_inferred(one):
     assert report.status == "proved"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", [n if n == "lease" else pytest.param(n, marks=pytest.mark.slow) for n in NAMES]
 )

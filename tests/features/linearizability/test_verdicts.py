@@ -80,7 +80,7 @@ def test_without_marks_it_holds_in_named_instances(tmp_path: Path, proofs: Path)
     assert accordant.build(tmp_path / "spec.accord", output=tmp_path, cache=proofs).proved
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_marks_prove_it_with_inferred_invariants(tmp_path: Path, proofs: Path) -> None:
     result, entry = verified(saved(tmp_path, MARKED), proofs)
     assert (result.status, entry["status"]) == ("proved", "proved")
@@ -260,6 +260,7 @@ def test_explore_limits_the_operations(tmp_path: Path) -> None:
         accordant.explore(spec, size={"operations": 6})
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("queue")
 @pytest.mark.parametrize("name", ["key_value", "queue"])
 def test_other_objects_are_proved(name: str, proofs: Path) -> None:
@@ -268,13 +269,13 @@ def test_other_objects_are_proved(name: str, proofs: Path) -> None:
     assert ("clients do not use one `id`" in result.text) == (entry["by"] == "id")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_bundled_register_is_proved(proofs: Path) -> None:
     result, entry = verified(ROOT / "specs/linearizable_register.accord", proofs, infer=False)
     assert (result.status, entry["status"]) == ("proved", "proved")
 
 
-@pytest.mark.ci_cases("counter", "tickets")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["abd", "counter", "tickets"])
 def test_it_holds_without_hints(name: str, proofs: Path) -> None:
     result, entry = verified(SPECS / f"{name}.accord", proofs)

@@ -44,7 +44,7 @@ def test_every_kind_of_atom_is_offered() -> None:
     assert {query.kind for query in queries if query} == {"some", "twice", "ahead"}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_printed_lemmas_keep_their_meaning() -> None:
     round_trip(CHANNELS)
 

@@ -29,7 +29,7 @@ def _claims(text):
     return word + rest
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "name"),
     [

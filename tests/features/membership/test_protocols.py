@@ -28,7 +28,7 @@ def test_joint_consensus_is_proved() -> None:
     assert verify(model_of(JOINT), VerifyOptions()).status == "proved"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(("sign", "status"), [(">", "proved"), (">=", "refuted")])
 def test_a_fact_about_the_size_of_a_set_applies_to_a_variable(sign: str, status: str) -> None:
     text = (SPECS / "large_enough.accord").read_text()
