@@ -13,6 +13,7 @@ import socket
 import subprocess
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache
@@ -21,6 +22,7 @@ from uuid import uuid4
 
 import boto3
 import pytest
+from accordant_common.processes import die_with_parent
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
@@ -55,6 +57,9 @@ class Minio:
     def __init__(self) -> None:
         self._folder = Path(tempfile.mkdtemp(prefix="minio-"))
         self._process: subprocess.Popen[bytes] | None = None
+        # A killed worker of xdist runs no `atexit`, so the system ends the server with the thread
+        # that started it. That must not be the short-lived thread of a test that restarts it.
+        self._starter = ThreadPoolExecutor(1)
         # Bound but not listening: nobody else is given the port while the server is down.
         self._reserved = socket.socket()
         self._reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -73,13 +78,15 @@ class Minio:
         log = self._folder / "log"
         command = [shutil.which("minio"), "server", "--quiet", str(self._folder / "data")]
         with log.open("ab") as output:
-            self._process = subprocess.Popen(
+            self._process = self._starter.submit(
+                subprocess.Popen,
                 [*command, "--address", f"127.0.0.1:{self.port}"],
                 env={**_SERVER, "HOME": str(self._folder), "PATH": os.defpath},
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=output,
-            )
+                preexec_fn=die_with_parent,
+            ).result()
         deadline = time.monotonic() + 120
         while self._process.poll() is None and time.monotonic() < deadline:
             with suppress(BotoCoreError, ClientError):
@@ -102,6 +109,7 @@ class Minio:
     def close(self) -> None:
         """End the server and remove its data."""
         self.kill()
+        self._starter.shutdown()
         self._reserved.close()
         shutil.rmtree(self._folder, ignore_errors=True)
 
