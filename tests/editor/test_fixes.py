@@ -137,7 +137,8 @@ def test_an_error_in_an_imported_file_does_not_edit_this_one(tmp_path: Path) -> 
 @pytest.mark.slow
 def test_an_editor_gets_the_fix_for_its_present_text() -> None:
     uri = "file:///typo.accord"
-    text = "protocol Typo\nrequest Press\nrole Bulb:\n    has: bool\n    on request Press: hsa := true\n"  # noqa: E501
+    text = "protocol Typo\nrequest Press\nrole Bulb:\n    has: bool\n"
+    text += "    on request Press: hsa := true\n"
 
     async def session() -> None:
         async with editor() as client:

@@ -93,7 +93,7 @@ def test_long_texts_wrap_and_the_lanes_follow(tab, tmp_path, width):
         overlapping: heads.filter((a, n) => heads.slice(0, n).some((b) => a.top === b.top && a.left < b.right)).length,
         misplaced: all("svg .event").filter((e) => Math.abs(middle(e) - middle(all(".row .number")[Number(e.dataset.step) + 1])) > 4).length,
       })
-    }""") == dict.fromkeys(("outside", "clipped", "sideways", "overlapping", "misplaced"), 0)  # noqa: E501
+    }""") == dict.fromkeys(("outside", "clipped", "sideways", "overlapping", "misplaced"), 0)  # noqa: E501 - the script has long lines
 
 
 @pytest.mark.parametrize(

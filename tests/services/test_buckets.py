@@ -429,7 +429,7 @@ def proxy(s3, rule):
             self.end_headers()
             self.wfile.write(data)
 
-        do_GET = do_PUT = do_DELETE = do_HEAD = forward  # noqa: N815
+        do_GET = do_PUT = do_DELETE = do_HEAD = forward  # noqa: N815 - http.server names them
 
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()

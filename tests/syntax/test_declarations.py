@@ -26,24 +26,24 @@ def declarations(text: str) -> list[str]:
         ("enum E: A, B", "(EnumDeclaration E [A B] -)"),
         ("enum E:\n    A,\n    B,\n", "(EnumDeclaration E [A B] -)"),
         ("message M", "(SignatureDeclaration message M [] - -)"),
-        ("message M(a: A, b: B,)", "(SignatureDeclaration message M [(Parameter a A) (Parameter b B)] - -)"),  # noqa: E501
+        ("message M(a: A, b: B,)", "(SignatureDeclaration message M [(Parameter a A) (Parameter b B)] - -)"),  # noqa: E501 - one row per case
         ("request R()", "(SignatureDeclaration request R [] - -)"),
         ("output O(\na: A)", "(SignatureDeclaration output O [(Parameter a A)] - -)"),
         ("ask q(a: A): bool", "(SignatureDeclaration ask q [(Parameter a A)] bool -)"),
         ("parameter f", "(ParameterDeclaration f - -)"),
-        ("parameter f: 2 * f < total A", "(ParameterDeclaration f ((2 * f) < (CallExpression total [A])) -)"),  # noqa: E501
-        ("quorum Q of A:\n    2 * size\n    > total", "(QuorumDeclaration Q A ((2 * size) > total) -)"),  # noqa: E501
-        ("definition d(a: A):\n    a.x\n    or a.y", "(DefinitionDeclaration d [(Parameter a A)] ((FieldExpression a x) or (FieldExpression a y)) -)"),  # noqa: E501
+        ("parameter f: 2 * f < total A", "(ParameterDeclaration f ((2 * f) < (CallExpression total [A])) -)"),  # noqa: E501 - one row per case
+        ("quorum Q of A:\n    2 * size\n    > total", "(QuorumDeclaration Q A ((2 * size) > total) -)"),  # noqa: E501 - one row per case
+        ("definition d(a: A):\n    a.x\n    or a.y", "(DefinitionDeclaration d [(Parameter a A)] ((FieldExpression a x) or (FieldExpression a y)) -)"),  # noqa: E501 - one row per case
         ("fact f: a", "(PropertyDeclaration fact f a -)"),
         ("possible p: a", "(PropertyDeclaration possible p a -)"),
         ("possible p without R, S: a", "(PropertyDeclaration possible p a - [R S])"),
         ("eventually p: a leads to b", "(PropertyDeclaration eventually p (a implies b) -)"),
-        ("eventually p when stable: a leads to always b", "(PropertyDeclaration eventually p (a implies b) - true true)"),  # noqa: E501
-        ("eventually fair with fair stable without R: a leads to always", "(PropertyDeclaration eventually fair (a implies always) - [R] [stable])"),  # noqa: E501
-        ("eventually p: a leads to always or b", "(PropertyDeclaration eventually p (a implies (always or b)) -)"),  # noqa: E501
-        ("eventually p: a leads to always not b", "(PropertyDeclaration eventually p (a implies (not b)) - true)"),  # noqa: E501
-        ("scenario s:\n    with a, b: R, q = 1\n    ...\n    expect violation of p", "(ScenarioDeclaration s [(Instance [(Binder [a b] R)] [[q 1]]) (OpenSteps []) (Expected p)] -)"),  # noqa: E501
-        ("scenario s:\n    a: M(_) from b\n    a: request R\n    a: start\n    ... by a\n    expect true", "(ScenarioDeclaration s [(GivenStep a message (Message M [_]) b) (GivenStep a request (Message R []) -) (GivenStep a start - -) (OpenSteps [a]) (Expected true)] -)"),  # noqa: E501
+        ("eventually p when stable: a leads to always b", "(PropertyDeclaration eventually p (a implies b) - true true)"),  # noqa: E501 - one row per case
+        ("eventually fair with fair stable without R: a leads to always", "(PropertyDeclaration eventually fair (a implies always) - [R] [stable])"),  # noqa: E501 - one row per case
+        ("eventually p: a leads to always or b", "(PropertyDeclaration eventually p (a implies (always or b)) -)"),  # noqa: E501 - one row per case
+        ("eventually p: a leads to always not b", "(PropertyDeclaration eventually p (a implies (not b)) - true)"),  # noqa: E501 - one row per case
+        ("scenario s:\n    with a, b: R, q = 1\n    ...\n    expect violation of p", "(ScenarioDeclaration s [(Instance [(Binder [a b] R)] [[q 1]]) (OpenSteps []) (Expected p)] -)"),  # noqa: E501 - one row per case
+        ("scenario s:\n    a: M(_) from b\n    a: request R\n    a: start\n    ... by a\n    expect true", "(ScenarioDeclaration s [(GivenStep a message (Message M [_]) b) (GivenStep a request (Message R []) -) (GivenStep a start - -) (OpenSteps [a]) (Expected true)] -)"),  # noqa: E501 - one row per case
         ("role R single stops", "(RoleDeclaration R true false - [] [] [] [] - true)"),
         ("ghost g: set T = {}", "(VariableDeclaration ghost g (SetType T) (SetExpression []) -)"),
         ("role R", "(RoleDeclaration R false false - [] [] [] [] -)"),
@@ -136,9 +136,9 @@ role R single:
         ("assert a", "(Assert a)"),
         ("assume a", "(Assume a)"),
         ("for x in s: y += x", "(For x s [(Assign y += x)])"),
-        ("for (a, b) in s:\n            y := a\n            reply M", "(For (TuplePattern [a b]) s [(Assign y := a) (Reply (Message M []))])"),  # noqa: E501
+        ("for (a, b) in s:\n            y := a\n            reply M", "(For (TuplePattern [a b]) s [(Assign y := a) (Reply (Message M []))])"),  # noqa: E501 - one row per case
         ("if a: reply M", "(If [(Branch a [(Reply (Message M []))])] -)"),
-        ("if a:\n            reply M\n        elif b: reply N\n        else:\n            reply O", "(If [(Branch a [(Reply (Message M []))]) (Branch b [(Reply (Message N []))])] [(Reply (Message O []))])"),  # noqa: E501
+        ("if a:\n            reply M\n        elif b: reply N\n        else:\n            reply O", "(If [(Branch a [(Reply (Message M []))]) (Branch b [(Reply (Message N []))])] [(Reply (Message O []))])"),  # noqa: E501 - one row per case
     ],
 )  # fmt: skip
 def test_statements(text: str, tree: str) -> None:

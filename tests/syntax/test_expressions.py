@@ -12,7 +12,7 @@ from tests.syntax.sketch import expression, parsed, sketch
     ("text", "tree"),
     [
         # Precedence, loosest first.
-        ("a iff b implies c or d and not e = f", "(a iff (b implies (c or (d and (not (e = f))))))"),  # noqa: E501
+        ("a iff b implies c or d and not e = f", "(a iff (b implies (c or (d and (not (e = f))))))"),  # noqa: E501 - one row per case
         ("a iff b iff c", "((a iff b) iff c)"),
         ("a implies b implies c", "(a implies (b implies c))"),
         ("a or b or c and d", "((a or b) or (c and d))"),
@@ -22,22 +22,22 @@ from tests.syntax.sketch import expression, parsed, sketch
         ("a + b - c * d // e <= -f", "(((a + b) - ((c * d) // e)) <= (- f))"),
         ("2 * size > total", "((2 * size) > total)"),
         ("(a or b) and c", "((a or b) and c)"),
-        ("a.x.y[b, c].z", "(FieldExpression (IndexExpression (FieldExpression (FieldExpression a x) y) [b c]) z)"),  # noqa: E501
+        ("a.x.y[b, c].z", "(FieldExpression (IndexExpression (FieldExpression (FieldExpression a x) y) [b c]) z)"),  # noqa: E501 - one row per case
         ("some a.x = some b", "((SomeExpression (FieldExpression a x)) = (SomeExpression b))"),
         ("votes[a] includes Majority", "((IndexExpression votes [a]) includes Majority)"),
         # Quantifiers reach to the right as far as they can.
-        ("forall x: T: a and b implies c", "(Quantifier forall [(Binder [x] T)] ((a and b) implies c))"),  # noqa: E501
+        ("forall x: T: a and b implies c", "(Quantifier forall [(Binder [x] T)] ((a and b) implies c))"),  # noqa: E501 - one row per case
         ("a and forall x: T: b or c", "(a and (Quantifier forall [(Binder [x] T)] (b or c)))"),
-        ("a implies not exists x: T: b iff c", "(a implies (not (Quantifier exists [(Binder [x] T)] (b iff c))))"),  # noqa: E501
-        ("forall x, y: T, z: set U: exists v in s: x", "(Quantifier forall [(Binder [x y] T) (Binder [z] (SetType U))] (Quantifier exists [(SetBinder v s)] x))"),  # noqa: E501
+        ("a implies not exists x: T: b iff c", "(a implies (not (Quantifier exists [(Binder [x] T)] (b iff c))))"),  # noqa: E501 - one row per case
+        ("forall x, y: T, z: set U: exists v in s: x", "(Quantifier forall [(Binder [x y] T) (Binder [z] (SetType U))] (Quantifier exists [(SetBinder v s)] x))"),  # noqa: E501 - one row per case
         # Patterns and tests.
         ("a is some", "(IsExpression a (SomePattern -))"),
         ("a is some x and b", "((IsExpression a (SomePattern x)) and b)"),
-        ("a is some (x, (_, y))", "(IsExpression a (SomePattern (TuplePattern [x (TuplePattern [_ y])])))"),  # noqa: E501
+        ("a is some (x, (_, y))", "(IsExpression a (SomePattern (TuplePattern [x (TuplePattern [_ y])])))"),  # noqa: E501 - one row per case
         ("a is none or n is Leader", "((IsExpression a none) or (IsExpression n Leader))"),
         # Messages in formulas.
         ("sent M", "(SentExpression sent M [] - -)"),
-        ("sent M(a, _) from p.x to q and b", "((SentExpression sent M [a -] (FieldExpression p x) q) and b)"),  # noqa: E501
+        ("sent M(a, _) from p.x to q and b", "((SentExpression sent M [a -] (FieldExpression p x) q) and b)"),  # noqa: E501 - one row per case
         ("requested R(a) at n", "(SentExpression requested R [a] n -)"),
         ("output O(_) implies a", "((SentExpression output O [-] - -) implies a)"),
         # The rest.
