@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -18,6 +19,7 @@ from accordant.verdict import (
 )
 
 from tests.command.running import ASSERTING, ONCE, ROOT, run, text_report
+from tests.command.test_time_limit import hang_in
 
 SPECS = Path(__file__).parent / "specs"
 
@@ -65,11 +67,14 @@ def test_the_search_for_an_execution_takes_as_long_as_it_may() -> None:
     assert "No execution was found: nothing was searched within the time limit" in result.out
 
 
-def test_out_of_time_is_unknown_and_never_proved(work: Path) -> None:
-    result = run("verify", ROOT / "specs/paxos.accord", "--timeout", "0.2", "--no-cache")
+def test_out_of_time_is_unknown_and_never_proved(monkeypatch: pytest.MonkeyPatch) -> None:
+    hang_in(monkeypatch, "pipeline.claims.solve")
+    result = run(
+        "verify", ROOT / "specs/paxos.accord", "--timeout", "600", "--no-cache", "--no-infer"
+    )
     assert result.code == 3
     assert "unknown: Paxos" in result.out.splitlines()[-1]
-    assert "    agreement                                  proved" not in result.out
+    assert re.search(r"open +agreement", result.out)
 
 
 def test_what_is_named_is_proved_with_what_it_leans_on() -> None:

@@ -78,6 +78,25 @@ def test_code_takes_the_steps_of_its_model(first: int) -> None:
     check(first, 12, range(2))
 
 
+COMPARISONS = """\
+protocol Comparisons
+parameter f: f < total Node
+quorum Majority of Node: 2 * size > total
+counter Level
+request Try(a: int, b: int, x: Level, y: Level)
+output Seen(less: bool, at_most: bool, more: bool, at_least: bool)
+role Node:
+    on request Try(a, b, x, y):
+        output Seen(a < b, a <= b, a > b, a >= b)
+        output Seen(x < y, x <= y, x > y, x >= y)
+"""
+
+
+def test_comparisons_agree_for_equal_operands() -> None:
+    """Few random specs have a step that tells `<` from `<=`."""
+    assert not list(mismatches(build(COMPARISONS), range(2)))
+
+
 @pytest.mark.soak("test_code_takes_the_steps_of_its_model")
 @pytest.mark.parametrize(
     "first", [*range(10_000, 20_000, 1000), 51_000, 52_000, WITH_SYSTEMS + 1000]

@@ -143,9 +143,24 @@ def test_what_is_proved_holds(first: int) -> None:
     check_proofs(first, 6, limit=100)
 
 
+RELAY = """\
+protocol Relay
+request Go
+message Ping
+role Node:
+    heard: bool
+    on request Go: send Ping to Node - self
+    on Ping: heard := true
+safety silent: forall n: Node: not n.heard
+"""
+
+
 @pytest.mark.ci
 def test_executions_run_on_the_code() -> None:
     assert check_executions(0, 3)
+    # Most random properties fail in the initial state, where there is no step to run.
+    built = built_from(0, RELAY)
+    assert executions_run(built, verify(built.model)) == 1
 
 
 @pytest.mark.soak("test_what_is_proved_holds")

@@ -117,7 +117,7 @@ async def send_all(port: int, data: Iterator[bytes], at_once: int) -> None:
     await asyncio.gather(*(work(Random(number)) for number in range(at_once)))
 
 
-def check(tmp_path: Path, count: int, logged: pytest.CaptureFixture[str]) -> None:
+def check(tmp_path: Path, count: int, logged: pytest.CaptureFixture[str], caplog) -> None:
     """Send that many inputs to a follower and see that all goes on as before."""
     with Nodes(tmp_path) as nodes:
         id = nodes.followers()[0]
@@ -131,6 +131,7 @@ def check(tmp_path: Path, count: int, logged: pytest.CaptureFixture[str]) -> Non
             )
             time.sleep(0.01)
         assert "client failed" not in "".join(logged.readouterr())
+        assert "data_received() call failed" not in caplog.text  # asyncio logs the parser's errors
         assert not any(host.failed for host in nodes.hosts.values())
         with connect(port=port) as client:
             client.set("fuzz", "over")
@@ -150,13 +151,13 @@ def test_a_hostile_number_is_answered_and_so_is_what_follows(number: str) -> Non
 
 
 def test_a_thousand_inputs_change_nothing(
-    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+    tmp_path: Path, capfd: pytest.CaptureFixture[str], caplog
 ) -> None:
-    check(tmp_path, 1000, capfd)
+    check(tmp_path, 1000, capfd, caplog)
 
 
 @pytest.mark.soak("test_a_thousand_inputs_change_nothing")
 def test_a_hundred_thousand_inputs_change_nothing(
-    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+    tmp_path: Path, capfd: pytest.CaptureFixture[str], caplog
 ) -> None:
-    check(tmp_path, 100_000, capfd)
+    check(tmp_path, 100_000, capfd, caplog)

@@ -161,7 +161,7 @@ role Node:
         assert isinstance(verdict, Unknown)
         if "more than" in verdict.reason:
             break
-    assert "more than" in verdict.reason
+    assert verdict.reason.startswith("more than")  # and not that only `Read` lacks an answer
 
 
 TRUSTING = f"""{LOCAL.partition("role Node")[0]}
