@@ -86,6 +86,7 @@ LIBRARIES = {
 """The libraries that one room alone may know."""
 
 
+@cache
 def room(name: str) -> str:
     """Return the innermost room that a module of the house lies in."""
     return max((r for r in MAY_IMPORT if within(name, r)), key=len)
@@ -102,8 +103,14 @@ def imports(path: Path) -> tuple[tuple[int, str], ...]:
     return tuple(imported(path))
 
 
+@cache
+def imports_and_calls(path: Path) -> tuple[ast.AST, ...]:
+    nodes = ast.walk(ast.parse((ROOT / path).read_text("utf-8")))
+    return tuple(node for node in nodes if type(node) in (ast.Import, ast.ImportFrom, ast.Call))
+
+
 def imported(path: Path) -> Iterator[tuple[int, str]]:
-    for node in ast.walk(ast.parse((ROOT / path).read_text("utf-8"))):
+    for node in imports_and_calls(path):
         if isinstance(node, ast.Import):
             yield from ((node.lineno, alias.name) for alias in node.names)
         elif isinstance(node, ast.ImportFrom):
@@ -261,8 +268,10 @@ def renames(path: Path) -> Iterator[str]:
     """Yield the calls in a module that rename a file or create a temporary one."""
     functions = r"os\.(replace|renames?)|shutil\.move|tempfile\.(mks?temp|NamedTemporaryFile)"
     yield from (name for _, name in imports(path) if re.fullmatch(functions, name))
-    for node in ast.walk(ast.parse((ROOT / path).read_text("utf-8"))):
+    for node in imports_and_calls(path):
         if isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute):
+            if not re.search("replace|rename|move|temp|Temp", node.func.attr):
+                continue
             name = ast.unparse(node.func)
             of_path = node.func.attr in ("replace", "rename") and len(node.args) == 1
             if re.fullmatch(functions, name) or (of_path and not node.keywords):
@@ -277,12 +286,8 @@ def test_there_is_one_atomic_write() -> None:
 
 
 def test_every_module_has_a_docstring() -> None:
-    silent = [
-        str(path.relative_to(ROOT))
-        for path in PYTHON
-        if ast.get_docstring(ast.parse(path.read_text("utf-8"))) is None
-    ]
-    assert silent == []
+    documented = re.compile(r'(#.*\n|\n)*r?"""')
+    assert [str(path) for path in PYTHON if not documented.match(path.read_text("utf-8"))] == []
 
 
 FOREIGN = re.compile(

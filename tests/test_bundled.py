@@ -24,6 +24,7 @@ def test_the_committed_module_is_what_build_writes(name, proofs, tmp_path):
     checker = built.data["check"]["checker"]
     assert (checker["solver"], checker["undecided"]) == ("cvc5", [])
     assert checker["confirmed"] == checker["obligations"] > 0
+    assert built.data["check"]["interpreter"]["decided"]
 
     assert [check for check in built.checks if check.status != "validated"] == []
     actions = compile_spec(f"specs/{name}.accord").model.actions

@@ -105,6 +105,7 @@ def test_the_programs_of_a_page_run(page: str, tmp_path: Path) -> None:
         assert shell.run(shlex.join(["python", "-c", program]))
 
 
+@pytest.mark.slow
 def test_the_simulator_example_runs(tmp_path: Path) -> None:
     (command,) = blocks("docs/testing.md#the-simulator", "sh")
     with shell_in(tmp_path) as shell:

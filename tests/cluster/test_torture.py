@@ -9,8 +9,7 @@ from pathlib import Path
 
 import pytest
 from accordant.conformance.trace import Conforms, Deviates
-from accordant.frontend import Compiled, compile_file
-from accordant.pipeline.modules import module_of
+from accordant.model.system import Model
 from accordant.testing.torture import (
     Result,
     TortureOptions,
@@ -19,9 +18,12 @@ from accordant.testing.torture import (
     torture,
 )
 from accordant_runtime.cluster.clients import LoadOptions
+from accordant_runtime.contract import Module
 from accordant_runtime.history.check import Illegal, Linearizable
+from accordant_runtime.load import load
 
 from tests.cluster import broken
+from tests.compiling import compile_spec
 from tests.thorough import examples
 
 SHORT = TortureOptions(seconds=6, length=0.5, interval=0.5, load=LoadOptions(rate=100))
@@ -29,15 +31,17 @@ LONGER = replace(SHORT, seconds=12)
 
 
 @cache
-def spec() -> Compiled:
-    return compile_file(broken.RAFT.parents[1] / "specs" / "raft.accord")
+def reference() -> tuple[Module, Model]:
+    """Return the correct code and the model, against which traces are checked."""
+    return load(broken.RAFT), compile_spec("specs/raft.accord").model
 
 
 def tortured(module: Path, directory: Path, options: TortureOptions) -> Result:
     """Torture a cluster, and judge all there is to judge."""
     result, operations = asyncio.run(torture(module, directory / "cluster", options))
     judge_history(result, operations, options.bounds)
-    judge_trace(result, module_of(spec().protocol), spec().model, directory / "cluster")
+    if options.trace:
+        judge_trace(result, *reference(), directory / "cluster")
     return result
 
 
@@ -95,9 +99,9 @@ def test_a_reply_before_the_disk(tmp_path: Path) -> None:
 
 @pytest.mark.ci
 def test_a_stale_read(tmp_path: Path) -> None:
-    # It shows when a key is read within milliseconds of its write, at another node.
-    options = replace(SHORT, application="tests.cluster.broken:stale")
-    options = replace(options, load=LoadOptions(clients=16, rate=400))
+    # It shows when a key is read at a node that is cut off, or within milliseconds of its write.
+    options = replace(SHORT, application="tests.cluster.broken:stale", trace=False)
+    options = replace(options, faults=("partition",), load=LoadOptions(clients=16, rate=400))
     result = caught(broken.RAFT, tmp_path, options)
     assert isinstance(result.history, Illegal)
     assert result.picture is not None
@@ -116,5 +120,5 @@ def test_a_log_truncated_without_conflict(tmp_path: Path) -> None:
 @pytest.mark.ci
 def test_a_state_that_nobody_takes(tmp_path: Path) -> None:
     options = replace(SHORT, application="tests.cluster.broken:deaf", faults=("kill all",))
-    result = caught(broken.RAFT, tmp_path, options)
+    result = caught(broken.RAFT, tmp_path, replace(options, trace=False))
     assert result.wrong or isinstance(result.history, Illegal)

@@ -108,6 +108,7 @@ def test_written_invariants_that_are_not_inductive():
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["two words; $x.accord", "./-dash.accord"])
 def test_the_next_command_works_as_printed(name):
     words = command_in(run("verify", spec(REGISTRATION, name), "--no-infer", *QUICK).out)

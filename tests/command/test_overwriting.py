@@ -65,7 +65,7 @@ def test_executions_are_saved_beside_a_file_of_the_user():
 @pytest.mark.parametrize("name", ["history.jsonl", "history.svg", "backup/photo"])
 def test_torture_refuses_a_directory_with_the_names_of_its_results(name):
     path = mine(name)
-    result = run("torture", "raft", "--data", ".")
+    result = run("torture", "raft", "--no-trace", "--data", ".")
     assert (result.code, path.read_text()) == (2, MINE)
     assert "would be overwritten" in result.err
 

@@ -99,6 +99,7 @@ def test_a_terminal_sees_progress_and_then_the_result(proofs: Path) -> None:
     assert "\x1b[0m: Once, for any number of Store nodes" in written
 
 
+@pytest.mark.slow
 def test_colour_can_be_declined(proofs: Path, work: Path) -> None:
     (work / "bad.accord").write_text("protocol\n")
     command = [*COMMAND, "show", "bad.accord"]

@@ -102,6 +102,7 @@ def most_objects(monkeypatch: pytest.MonkeyPatch, events, spec) -> tuple[str, in
         gc.unfreeze()
 
 
+@pytest.mark.slow_cases("*")
 @pytest.mark.default_cases("duplicates, deviating")
 @pytest.mark.parametrize("name", ["heartbeats", "duplicates, deviating", "fifo"])
 def test_memory_does_not_grow_with_the_log(monkeypatch: pytest.MonkeyPatch, name: str) -> None:

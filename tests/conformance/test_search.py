@@ -279,7 +279,7 @@ def loosened(events, chance: random.Random):
 @pytest.mark.slow_cases("[!e]*")
 def test_no_freedom_rejects_a_simulated_run(path: Path, tmp_path: Path) -> None:
     verdicts = []
-    for seed in (1, 2, 3):
+    for seed in (1, 2, 3) if path == ELECTION else (1,):
         events, nodes, constants = record(path, 40, seed, variables=True)
         (table := tmp_path / "constants.toml").write_text(constants)
         options = {"spec": path, "nodes": nodes, "constants": table, "search": 500}

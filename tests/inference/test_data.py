@@ -110,6 +110,7 @@ def test_distinct_integers_of_elements_and_rows_are_candidates():
     assert any("Server.running = some" in text and "in Server.queue" in text for text in distinct)
 
 
+@pytest.mark.slow
 def test_a_value_taken_from_a_list_keeps_its_provenance():
     text = """protocol Queue
 opaque Job
@@ -136,6 +137,7 @@ invariant also: forall items: list Item: requested Many(items) implies len(items
     assert any(re.search(r"second = some j implies .*Many\(l\) and Item\(j, ", x) for x in found)
 
 
+@pytest.mark.slow
 def test_a_case_without_fields_is_an_element_too():
     text = """protocol Stack
 request Push(n: int)

@@ -113,7 +113,7 @@ safety {}
 """
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_what_holds_only_in_the_samples_is_not_proved():
     found = find(compiled(LONG.format("no_round: Clock.rounds = 0")).model)
     assert (found.complete, found.proved) == (False, ())
@@ -121,7 +121,7 @@ def test_what_holds_only_in_the_samples_is_not_proved():
     assert found.open.step.action.name == "Clock.on_request_tick"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_proofs_that_assumed_an_open_assertion_do_not_count():
     text = LONG.format("no_round: Clock.rounds = 0").replace(
         "        if ticks", "        assert ticks <= 50000\n        if ticks"
@@ -130,6 +130,7 @@ def test_proofs_that_assumed_an_open_assertion_do_not_count():
     assert (found.complete, found.proved) == (False, ())
 
 
+@pytest.mark.slow
 def test_a_bound_that_no_sample_attains():
     text = """protocol Far
 request Tick

@@ -32,8 +32,7 @@ pytestmark = pytest.mark.skipif(library() is None, reason="this search takes a C
 
 
 def without_invariants(name):
-    folder = "specs/tutorial" if name == "textbook_raft" else "tests/inference/logs"
-    return bare(ROOT / folder / f"{name}.accord")
+    return bare(ROOT / f"tests/inference/logs/{name}.accord")
 
 
 @cache
@@ -107,9 +106,12 @@ def test_the_written_invariants_are_proved(name):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["textbook_raft", "pre_vote", "step_down", "read_index", "terms"])
+@pytest.mark.parametrize("name", ["pre_vote", "step_down", "read_index", "terms"])
 def test_it_is_proved_from_safety_alone(name):
-    """test_spelling.py proves `plain_raft`, and test_reproducible.py `high_watermark`."""
+    """test_spelling.py proves `plain_raft`, and test_reproducible.py `high_watermark`.
+
+    test_simplify.py proves the textbook's Raft, after it has undone four rewrites.
+    """
     one = without_invariants(name)
     assert verdict(one, infer(one.model)) == "proved"
 

@@ -25,7 +25,11 @@ FILES = [path.stem for path in sorted((ROOT / "tests/inference/protocols").glob(
 @pytest.mark.default_cases("first_committer", "handover")
 @pytest.mark.parametrize(
     "name",
-    [name if name in QUICK else pytest.param(name, marks=pytest.mark.slow) for name in FILES],
+    [
+        name if name in QUICK else pytest.param(name, marks=pytest.mark.slow)
+        for name in FILES
+        if name not in ("abd", "german", "last_write_wins")  # test_spelling.py proves these
+    ],
 )
 def test_it_is_proved_from_safety_alone(name: str) -> None:
     one = compile_spec(f"tests/inference/protocols/{name}.accord")
@@ -41,10 +45,10 @@ def test_it_is_proved_from_safety_alone(name: str) -> None:
     [
         "previous/multi_paxos_1",
         "reliable_broadcast",
-        "shard_transfer",
         "previous/three_phase_commit_1",
     ],
 )
 def test_a_spec_of_the_library_is_proved_without_its_invariants(name: str) -> None:
+    """test_reproducible.py proves `shard_transfer` and `consistent_hashing`."""
     one = bare(ROOT / f"specs/{name}.accord")
     assert verdict(one, infer(one.model)) == "proved"

@@ -32,6 +32,7 @@ def giving_up(
     return Found((), False, "nothing is left")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("alone", [wandering, giving_up])
 def test_another_search_succeeds_where_the_first_does_not(
     monkeypatch: pytest.MonkeyPatch, alone: Callable[..., Found]

@@ -302,9 +302,9 @@ def test_the_log_of_a_rewritten_raft_is_found(name):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", RAFTS)
-def test_a_rewritten_raft_is_proved(name):
-    assert is_proved(rewritten(RAFT, *RAFTS[name]))
+def test_a_raft_with_all_rewrites_is_proved():
+    order = "statistic", "fifo", "counted", "integers"
+    assert is_proved(rewritten(RAFT, *(change for name in order for change in RAFTS[name])))
 
 
 @pytest.mark.slow

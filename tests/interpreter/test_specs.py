@@ -44,15 +44,7 @@ def test_the_result_is_the_same_each_time():
 
 @pytest.mark.ci
 @pytest.mark.parametrize("name", sorted(path.stem for path in ROOT.glob("specs/*.accord")))
-def test_a_bundled_spec_has_no_violation(name):
-    found = search(Machine(spec(f"specs/{name}")))
-    assert found.violation is None
-    assert found.decided
+def test_a_bundled_spec_can_be_upgraded_to_itself(name):
+    """test_bundled.py runs the interpreter on each spec alone, and on its declared upgrade."""
     same = Upgrade(spec(f"specs/{name}"), spec(f"specs/{name}"), "rollback")
     assert search(same, work=30_000).violation is None
-
-
-@pytest.mark.ci
-def test_the_upgrade_of_raft_has_no_violation():
-    found = search(Upgrade(spec("specs/previous/raft_1"), spec("specs/raft"), "stop"))
-    assert found.violation is None

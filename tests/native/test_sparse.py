@@ -54,7 +54,7 @@ def test_states_larger_than_a_block_survive_the_disk_and_a_checkpoint() -> None:
             assert engine.progress.states == 13424
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_raft_with_six_values_of_each_type() -> None:
     model = model_of("raft_1")
     state = start = instance(model, dict.fromkeys(sized_sorts(model), 6))

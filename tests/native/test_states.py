@@ -46,7 +46,7 @@ def sizes_of(text: str) -> dict[str, int]:
 @pytest.mark.default_cases("False-two_phase_commit", "True-paxos", "True-two_phase_commit")
 @pytest.mark.parametrize("name", [path.stem for path in SPECS])
 @pytest.mark.parametrize("rivals", [True, False])
-@pytest.mark.slow_cases("*-raft")
+@pytest.mark.slow_cases("*-raft", "False-*")
 def test_every_step_of_random_states_is_the_same(name: str, rivals: bool) -> None:
     model = model_of(name)
     start = instance(model)

@@ -137,10 +137,14 @@ def test_a_lease_is_refuted_from_the_first_millisecond_too_many(
 
 
 @pytest.mark.ci
-def test_a_lease_for_the_wrong_duration_fails_in_the_instance_that_its_fix_finishes() -> None:
+def test_a_lease_for_the_wrong_duration_fails() -> None:
     size = "Elector=2,Version=3,tick=1,int=1"
     broken = accordant.explore(ROOT / "benchmarks/broken/leasedur_broken.accord", size=size)
     assert broken.violated == "one_leader"
+
+
+@pytest.mark.slow
+def test_the_same_instance_is_finished_with_the_right_duration() -> None:
     text = (ROOT / "benchmarks/broken/leasedur_broken.accord").read_text("utf-8")
     model = model_of(text.replace("seen_at + duration", "seen_at + lease.duration"))
     sizes = {"Elector": 2, "Version": 3, "number of ticks": 1, "int value": 1}

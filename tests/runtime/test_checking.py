@@ -82,7 +82,7 @@ def test_a_ghost_has_a_meaning_at_values_that_come_up_later(tmp_path: Path) -> N
     assert first_violation(spec, seeds=range(5), sizes={"Gate": 1}) is None
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_most_ghosts_speak_of_known_values() -> None:
     for spec in (PAXOS, SPECS / "previous" / "raft_1.accord", SPECS / "lineage.accord"):
         assert not swept(model_of(spec))

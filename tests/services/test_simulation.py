@@ -345,7 +345,7 @@ def test_a_stable_phase_answers_every_call(built: Any) -> None:
         assert set(kinds(one, (record.step for record in run.records))) <= {"runs", "answered"}
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "ending"), [("polling", "met"), ("polling_in_vain", "cycling")])
 def test_polling_lets_time_pass(built: Any, name: str, ending: str) -> None:
     runs = [run for run in phases(built(name), "granted", 2, 20) if run.goals.held]

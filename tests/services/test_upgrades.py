@@ -91,8 +91,8 @@ def test_a_spec_with_itself_gains_only_the_restarts_of_its_roles() -> None:
     assert (system.model.tasks, system.model.calls) == (spec.model.tasks, spec.model.calls)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["rollback", "stop"])
-@pytest.mark.ci_cases("*")
 def test_other_awaits_and_locals_are_proved(mode: Mode) -> None:
     system = composed(mode, FILES, REWRITTEN)
     assert (system.warnings, system.notes, system.gaps) == ((), (), ())

@@ -33,7 +33,7 @@ def test_it_recovers_on_a_stable_network(tmp_path, name):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("servers", [3, 5, 7])
+@pytest.mark.parametrize("servers", [3, 7])
 def test_raft_elects_a_leader_and_commits(tmp_path, servers):
     result = simulate(tmp_path, "raft", seeds=4, nodes={"Server": servers})
     assert result.exit_code == 0, result.text

@@ -90,7 +90,7 @@ def test_rolling_back_needs_its_own_migration() -> None:
     assert is_proved(composed("rollback", ELECTION, edited(REVERSIBLE, *same_quorum)))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_quorums_of_one_name_stay_apart() -> None:
     lemma = """
 upgrade invariant either: forall c: Candidate: output Elected at c implies

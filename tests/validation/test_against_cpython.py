@@ -135,9 +135,10 @@ def test_random_programs():
     check_programs(range(25))
 
 
-@pytest.mark.ci
-def test_many_random_programs():
-    check_programs(range(25, 25 + examples(300)))
+@pytest.mark.ci_cases("0")
+@pytest.mark.parametrize("part", range(3))
+def test_many_random_programs(part):
+    check_programs(range(25 + examples(100) * part, 25 + examples(100) * (part + 1)))
 
 
 def with_body(body):

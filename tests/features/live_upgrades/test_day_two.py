@@ -45,8 +45,10 @@ ACCORDANT: Final = (sys.executable, "-m", "accordant")
 
 
 @pytest.mark.ci_cases("variable")
-@pytest.mark.parametrize("edit", EDITS)
-def test_an_edit_is_deployed_and_rolled_back(edit: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    "edits", ["variable", "volatile,handler,field", "delay,guard,arm", "rename_local,reorder"]
+)
+def test_an_edit_is_deployed_and_rolled_back(edits: str, tmp_path: Path) -> None:
     def run(*words: str) -> str:
         done = subprocess.run(
             [*ACCORDANT, *words], cwd=tmp_path, capture_output=True, text=True, check=False
@@ -55,7 +57,8 @@ def test_an_edit_is_deployed_and_rolled_back(edit: str, tmp_path: Path) -> None:
         return done.stdout
 
     (tmp_path / "old.accord").write_text(ORDERS)
-    (tmp_path / "new.accord").write_text(edited(ORDERS, *EDITS[edit]))
+    changes = (change for edit in edits.split(",") for change in EDITS[edit])
+    (tmp_path / "new.accord").write_text(edited(ORDERS, *changes))
     run("build", "old.accord", "--jobs", "1")
     run("build", "new.accord", "--from", "old.accord", "--jobs", "1")
     up = [*ACCORDANT, "cluster", "up", "generated/old.py", "--nodes", "2"]

@@ -7,8 +7,30 @@ import re
 import accordant
 import pytest
 
-from .test_protocols import BROADCAST, ELECTION
+from .test_protocols import BROADCAST
 from .test_rule import FALSE, HANDSHAKE
+
+HIGHEST = """\
+protocol Highest
+ordered Term
+message Tell(term: Term)
+role Server:
+    durable term: Term = zero
+    durable told: Term = zero
+    timer tell after 20 to 40
+    on start:
+        pick drawn in Term where drawn > term
+        term := drawn
+        arm tell
+    on recover: arm tell
+    on timeout tell:
+        send Tell(term) to self
+        arm tell
+    on Tell(number) when number > told: told := number
+eventually known when stable:
+    true leads to exists s: Server: forall r: Server: r.term <= s.told
+"""
+"""Only in a finite set of servers does one have the greatest term."""
 
 
 def bare(folder, text):
@@ -27,7 +49,7 @@ def test_a_written_proof_is_verified_and_checked(tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("text", "name"), [(BROADCAST, "delivers"), (ELECTION, "elects")], ids=["quorums", "maximum"]
+    ("text", "name"), [(BROADCAST, "delivers"), (HIGHEST, "known")], ids=["quorums", "maximum"]
 )
 def test_the_conclusion_gets_its_witnesses(tmp_path, text, name):
     spec = bare(tmp_path, re.sub(r"\n+(?=        )", "\n", text))

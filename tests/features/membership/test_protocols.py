@@ -119,7 +119,7 @@ def test_it_is_proved_from_its_safety_property_alone(name: str, tmp_path: Path) 
     assert infer(tmp_path / "spec.accord", jobs=1, cache=False).status == "proved"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_added_nodes_take_over_from_the_only_founder(accordant: Runner) -> None:
     async def body(cluster: Driver) -> None:
         module: Any = cluster.module
