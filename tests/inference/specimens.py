@@ -8,7 +8,7 @@ from pathlib import Path
 
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.inference.atoms.atom import Word
+from accordant.inference.atoms.atom import Atom
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.sampling import sizes
 from accordant.model.system import Model
@@ -171,7 +171,7 @@ def written(folder: Path, text: str = REGISTRATION) -> Path:
     return path
 
 
-def random_lemmas(words: Sequence[Word], count: int) -> list[Lemma]:
+def random_lemmas(words: Sequence[Atom], count: int) -> list[Lemma]:
     """Return lemmas that two words never hold together, for random elements."""
     chance = random.Random(7)
     found = []

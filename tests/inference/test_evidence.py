@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from accordant.inference.atoms.atom import Word
+from accordant.inference.atoms.atom import Atom
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.sampling.evidence import Evidence
@@ -54,7 +54,7 @@ def test_a_lemma_says_more_without_an_accident() -> None:
     sent = next(symbol for symbol in model.symbols if symbol.name == "sent.Granted")
     formals = tuple(Var(f"x{number}", sort) for number, sort in enumerate(sent.arguments))
     handle = formals[-1].sort
-    word = Word(formals, Apply(sent, formals), 10, "atom")
+    word = Atom(formals, Apply(sent, formals), 10, "atom")
     twice = Lemma((formals[0].sort, formals[1].sort, handle), (Part(word, (0, 1, 2), True),) * 2)
     looser = list(twice.looser({handle}))
     assert looser

@@ -25,13 +25,13 @@ def unreached() -> tuple[Evidence, Facts, bytes]:
     evidence.gather([scope])
     members = carriers(model, scope)
     facts = Facts.of(model, words, {sort: len(elements) for sort, elements in members.items()})
-    texts = [str(words[fact.word].term) for fact in facts.facts]
+    texts = [str(words[fact.atom].term) for fact in facts.facts]
     return evidence, facts, bytes("Applicant.handles" in t and "sent" not in t for t in texts)
 
 
 def asked(facts: Facts, truth: bytes) -> Finder:
     by = finder(facts, 1)
-    cost = [facts.words[fact.word].cost for fact in facts.facts]
+    cost = [facts.atoms[fact.atom].cost for fact in facts.facts]
     by.ask(truth, array("i", (NEVER if i in facts.empty else c for i, c in enumerate(cost))))
     return by
 

@@ -16,7 +16,7 @@ from accordant.inference.logs.shape import find_log
 from accordant.inference.printing.declare import declarations
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.table import library
-from accordant.inference.search.cti_solver import Steps
+from accordant.inference.search.cti_solver import StepSolver
 from accordant.inference.search.sparse import SparseTransition, wide_messages
 from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.pipeline.lemmas import extended
@@ -71,7 +71,7 @@ def test_samples_decide_what_a_message_means():
     evidence = DefiningEvidence(histories.monotone, histories.model, (), 0, states=4_000)
     evidence.gather([sizes.first(model)])
     schema = Schema(evidence, log, histories, Deadline(3600))
-    schema.begin_again()
+    schema.restart()
     texts = {" ".join(declarations(histories.model, [x])[0].text.split()): x for x in schema.lemmas}
 
     def offered(formula):
@@ -93,7 +93,7 @@ def test_a_counterexample_with_slots_for_messages_is_a_step_of_the_spec():
     model = compile_source(Source("raft.accord", spec("plain_raft").source.text + text)).model
     claim = model.properties[-1]
     (append,) = (action for action in model.actions if action.handler == "on_append")
-    steps = Steps(model, sizes.first(model), Deadline(3600), SparseTransition)
+    steps = StepSolver(model, sizes.first(model), Deadline(3600), SparseTransition)
 
     assert steps.needed(claim, [], by=append) is None
     found = steps.breaking(claim, others=False)

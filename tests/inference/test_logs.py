@@ -17,11 +17,11 @@ from accordant.inference.denial.language import Language
 from accordant.inference.denial.records import Records
 from accordant.inference.denial.search import compares_logs
 from accordant.inference.denial.states import State
-from accordant.inference.printing.formulas import Phrases
+from accordant.inference.printing.formulas import FormulaPrinter
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.sampling.table import library
-from accordant.inference.search.cti_solver import Steps
+from accordant.inference.search.cti_solver import StepSolver
 from accordant.pipeline.claims import verify
 
 from benchmarks.infer import bare, verdict
@@ -51,7 +51,7 @@ def quorum_formulas(name):
     for one in records.acknowledgements:
         names = {variable: f"x{column}" for column, variable in one.columns.items()}
         formulas = filter(None, (one.certified, one.possible))
-        texts = [Phrases(evidence.model).say(formula, names) for formula in formulas]
+        texts = [FormulaPrinter(evidence.model).render(formula, names) for formula in formulas]
         found[one.message.declared] = [text.split(" implies ", 1)[1] for text in texts]
     return found
 
@@ -69,7 +69,10 @@ def test_acknowledgements_are_read_off_the_handlers():
 def test_a_lemma_excludes_the_counterexample_and_no_sample():
     evidence, deadline = sampled("read_index"), Deadline(3600)
     model = evidence.model
-    steps, language = Steps(model, sizes.first(model), deadline), Language(evidence, deadline, 0)
+    steps, language = (
+        StepSolver(model, sizes.first(model), deadline),
+        Language(evidence, deadline, 0),
+    )
     lemmas = []
     for _ in range(25):
         assert steps.needed(model.properties[0], lemmas) is None

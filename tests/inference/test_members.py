@@ -25,7 +25,7 @@ def test_a_node_stands_for_a_quorum() -> None:
         for single in members.of_one(lemma):
             count += 1
             assert isinstance(word.term, Quantified)
-            spoken_of = {v.sort for part in single.parts for v in bound_variables(part.word.term)}
+            spoken_of = {v.sort for part in single.parts for v in bound_variables(part.atom.term)}
             assert spoken_of.isdisjoint(quorum.sort for quorum in model.quorums)
             assert "Acceptor" in {sort.name for sort in single.sorts}
             denied = Lemma(lemma.sorts, (Part(word, lemma.parts[0].row, False),))

@@ -7,7 +7,7 @@ from itertools import product
 from accordant.inference.atoms.entailment import entails
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.printing.declare import declarations
-from accordant.inference.printing.formulas import Phrases, name_variables
+from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.search.provenance import origins
 
@@ -49,8 +49,10 @@ def test_a_cause_is_said_in_full_and_no_weaker_one_beside_it() -> None:
 
 def test_a_row_entails_those_that_leave_some_of_it_open() -> None:
     model = registration(ECHO)
-    phrases = Phrases(model)
-    said = {phrases.say(w.term, name_variables(w.formals, ())): w.term for w in vocabulary(model)}
+    phrases = FormulaPrinter(model)
+    said = {
+        phrases.render(w.term, name_variables(w.formals, ())): w.term for w in vocabulary(model)
+    }
     order = ["sent Copy(p, v) from n to o", "sent Copy(_, _) from n", "sent Copy(_, _)"]
     for (i, one), (j, other) in product(enumerate(order), repeat=2):
         assert entails(said[one], said[other]) == (i <= j)

@@ -12,7 +12,7 @@ from accordant.frontend import compile_source
 from accordant.inference.declaration import text_of
 from accordant.inference.logs.lists import appended_lists
 from accordant.inference.logs.shape import recognise
-from accordant.inference.printing.formulas import Phrases
+from accordant.inference.printing.formulas import FormulaPrinter
 from accordant.pipeline.claims import verify
 from accordant.pipeline.lemmas import extended
 
@@ -45,7 +45,7 @@ def bare(path: Path, old: str = "", new: str = ""):
 def test_the_shape_is_read_from_the_handlers(path, expected):
     model = bare(path).model
     shape = recognise(model, appended_lists)
-    leads = Phrases(model).say(shape.leads, {shape.node: "n"})
+    leads = FormulaPrinter(model).render(shape.leads, {shape.node: "n"})
     assert (shape.entries.declared, shape.epoch.declared, str(shape.stamp), leads) == (
         "log",
         *expected,

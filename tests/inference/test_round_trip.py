@@ -11,7 +11,7 @@ from accordant.frontend import compile_source
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.printing.declare import declarations
-from accordant.inference.printing.formulas import Phrases, name_variables
+from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.printing.grouping import meanings
 from accordant.inference.quorum_facts import missing_facts
 from accordant.model.tags import paddings
@@ -135,7 +135,10 @@ role Node:
 @pytest.mark.slow
 def test_a_part_of_a_record_in_a_message_is_left_open():
     model = compile_source(Source("records.accord", RECORDS)).model
-    said = {Phrases(model).say(w.term, name_variables(w.formals, ())) for w in vocabulary(model)}
+    said = {
+        FormulaPrinter(model).render(w.term, name_variables(w.formals, ()))
+        for w in vocabulary(model)
+    }
     assert {"sent Have(Vote(r, _), _)", "sent Have(_, (true, _))"} <= said
     round_trip(RECORDS)
 

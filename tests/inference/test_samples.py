@@ -5,7 +5,7 @@ from __future__ import annotations
 from accordant.finite.successors import machine
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.columns import Columns
-from accordant.inference.sampling.samples import beginning
+from accordant.inference.sampling.samples import initial_states
 from accordant.model.system import Model
 from accordant.modelcheck.explicit.sample import instance
 from accordant.native.roam import Roamer
@@ -18,8 +18,8 @@ from tests.inference.specimens import ELECTION, registration, smallest
 
 def false_in_a_sample(model: Model, steps: int, *, free: bool = False) -> set[str]:
     """Return the names of the properties that a state breaks."""
-    scope = sizes.as_proofs_see(model, smallest(model)) if free else smallest(model)
-    sample = beginning(model, scope, 1).discover(steps, 20_000, 1).sample()
+    scope = sizes.with_free_quorums(model, smallest(model)) if free else smallest(model)
+    sample = initial_states(model, scope, 1).discover(steps, 20_000, 1).sample()
     columns = Columns(model, sample)
     return {p.name for p in model.properties if columns.formula(p.formula)() != sample.all}
 

@@ -8,8 +8,8 @@ from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.search import instances
-from accordant.inference.search.candidates import Guesses
-from accordant.inference.search.cti_solver import Steps
+from accordant.inference.search.candidates import Generalizer
+from accordant.inference.search.cti_solver import StepSolver
 from accordant.inference.search.induction import Proofs
 from accordant.inference.search.loop import Search
 
@@ -28,10 +28,10 @@ safety few_owners:
 
 def begun(text: str) -> tuple[Search, Evidence]:
     model, never = registration(text), Deadline(None)
-    scope = sizes.as_proofs_see(model, smallest(model))
+    scope = sizes.with_free_quorums(model, smallest(model))
     evidence = Evidence(model, vocabulary(model), seed=1, states=500)
     evidence.gather([scope])
-    return Search(Steps(model, scope, never), Proofs(model, never), evidence, 1), evidence
+    return Search(StepSolver(model, scope, never), Proofs(model, never), evidence, 1), evidence
 
 
 def test_it_goes_on_in_an_instance_that_shows_what_is_missing() -> None:
@@ -57,7 +57,7 @@ def test_what_leans_on_a_lemma_is_open_without_it() -> None:
     argument.drop([*argument.lemmas])
     assert not argument.needs
     assert not argument.proved
-    search.begin_again(2)
+    search.restart(2)
     assert search.run() is None
     assert argument.proved.issuperset(argument.needed())
 
@@ -66,7 +66,7 @@ def test_another_lemma_takes_the_place_of_one_that_leads_nowhere() -> None:
     search, evidence = begun(REGISTRATION)
     (one_owner,) = search.argument.wanted
     assert search.steps.needed(one_owner, []) is None
-    found, guesses = search.steps.breaking(one_owner), Guesses(evidence, 1, Deadline(None))
+    found, guesses = search.steps.breaking(one_owner), Generalizer(evidence, 1, Deadline(None))
     first = next(guesses.against(found))
     guesses.avoid(first)
     others = [*guesses.against(found)]

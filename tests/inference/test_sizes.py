@@ -36,14 +36,14 @@ def test_no_greater_instance_has_more_of_what_there_is_one_of() -> None:
     model = compile_spec("specs/chain_replication.accord").model
     scope = sizes.first(model)
     assert scope is not None
-    greater = [*sizes.greater(model, sizes.as_proofs_see(model, scope))]
+    greater = [*sizes.greater(model, sizes.with_free_quorums(model, scope))]
     grown = {name for one in greater for name, size in one.sizes if size > scope.size(name)}
     assert grown == {"Replica", "Value", "Index", "View"}
 
 
 def test_instances_of_a_protocol_with_wide_messages_stay_affordable() -> None:
     model = compile_spec("specs/raft.accord").model
-    first = sizes.as_proofs_see(model, smallest(model))
+    first = sizes.with_free_quorums(model, smallest(model))
     small = sizes.affordable(model, first)
     assert [small.size(name) for name in ("Server", "Command", "Term")] == [2, 1, 3]
     assert not [*sizes.greater(model, first)]
@@ -63,7 +63,7 @@ role Node:
     on request Go(other, a, b, c, offset, record): send Data(a, b, c, offset, record) to other
     on Data(_, _, _, _, record): last := some record
 """)
-    lean = sizes.lean(wide, sizes.as_proofs_see(wide, smallest(wide)))
+    lean = sizes.lean(wide, sizes.with_free_quorums(wide, smallest(wide)))
     assert {(one.size("Epoch"), one.size("Offset")) for one in lean} >= {(5, 3), (3, 5)}
     narrow = compile_spec("specs/paxos.accord").model
-    assert not [*sizes.lean(narrow, sizes.as_proofs_see(narrow, smallest(narrow)))]
+    assert not [*sizes.lean(narrow, sizes.with_free_quorums(narrow, smallest(narrow)))]

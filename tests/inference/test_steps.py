@@ -7,8 +7,8 @@ from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
 from accordant.finite.successors import machine
 from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.sampling.sizes import as_proofs_see
-from accordant.inference.search.cti_solver import Steps
+from accordant.inference.sampling.sizes import with_free_quorums
+from accordant.inference.search.cti_solver import StepSolver
 from accordant.modelcheck.bmc.expansion import Expansion
 from accordant.modelcheck.bmc.unrolling import Unrolling
 from accordant.prove.facts import prove_facts, usable
@@ -23,7 +23,7 @@ from tests.inference.specimens import ELECTION, random_lemmas, registration, sma
 def test_a_step_is_found_where_the_search_for_executions_has_one(name: str) -> None:
     """That grounds each way to take a step, and each row of a claim, whatever its elements."""
     model, never = compile_spec(f"specs/{name}.accord").model.without_instances, Deadline(None)
-    steps, expansion = Steps(model, smallest(model), never), Expansion(model, smallest(model))
+    steps, expansion = StepSolver(model, smallest(model), never), Expansion(model, smallest(model))
     every = Unrolling(expansion, from_initial=False)
     every.grow()
     answers = set()
@@ -46,7 +46,7 @@ def test_a_step_is_found_where_the_search_for_executions_has_one(name: str) -> N
 
 def test_a_state_has_nothing_in_it_without_a_need() -> None:
     model = registration()
-    steps = Steps(model, smallest(model), Deadline(None))
+    steps = StepSolver(model, smallest(model), Deadline(None))
     assert steps.needed(model.properties[0], []) is None
     state = steps.breaking(model.properties[0]).state
     rows = {symbol.name: len(rows) for symbol, rows in state.relations.items() if rows}
@@ -58,7 +58,9 @@ def test_of_quorums_a_proof_knows_the_facts(with_facts: bool) -> None:
     model = model_of(ELECTION)
     facts = usable(model, prove_facts(model, None)) if with_facts else ()
     model, scope = replace(model, axioms=(*model.axioms, *facts)), smallest(model)
-    real, free = (Steps(model, s, Deadline(None)) for s in (scope, as_proofs_see(model, scope)))
+    real, free = (
+        StepSolver(model, s, Deadline(None)) for s in (scope, with_free_quorums(model, scope))
+    )
     (one_winner,) = (one for one in model.properties if one.kind == "safety")
     assert real.needed(one_winner, model.properties) is not None, "two majorities do meet"
     assert (free.needed(one_winner, model.properties) is not None) == with_facts

@@ -8,7 +8,7 @@ from accordant.inference.lemma import Lemma, Part
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.sampling.store import Store
 from accordant.inference.sampling.walks import Walks
-from accordant.inference.search.cti_solver import Steps
+from accordant.inference.search.cti_solver import StepSolver
 from accordant.inference.search.induction import Proofs
 from accordant.inference.search.loop import Search
 
@@ -41,7 +41,7 @@ def test_sampled_instances_refute_a_lemma_and_stay_out_of_other_tables() -> None
 
 def test_a_guided_search_drops_a_lemma_that_the_walks_of_another_source_refute() -> None:
     store, deadline, scope = Store(), Deadline(None), smallest(MODEL)
-    steps, proofs = Steps(MODEL, scope, deadline), Proofs(MODEL, deadline)
+    steps, proofs = StepSolver(MODEL, scope, deadline), Proofs(MODEL, deadline)
     search = Search(steps, proofs, evidence(store, sampled=False), 0)
     search.argument.lemmas[NEVER] = None
     assert not search._hunt(NEVER, 1)

@@ -7,7 +7,7 @@ from itertools import product
 import pytest
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.sampling.columns import Columns
-from accordant.inference.sampling.samples import beginning
+from accordant.inference.sampling.samples import initial_states
 from accordant.inference.sampling.table import CompiledTable, PlainTable, Tables
 
 from tests.compiling import compile_spec
@@ -28,7 +28,9 @@ def test_both_ways_say_the_same(path: str) -> None:
     """Of single nodes, enums, options, quorums, faulty nodes and conditions with functions."""
     model = compile_spec(path).model.without_instances
     words = vocabulary(model)
-    sample = beginning(model, smallest(model), seed=1, native=False).roam(12, 1, 200, 1).sample()
+    sample = (
+        initial_states(model, smallest(model), seed=1, native=False).roam(12, 1, 200, 1).sample()
+    )
     quick, plain = Tables(model, words)(sample), PlainTable(model, words, sample)
     assert isinstance(quick, CompiledTable)
     rows = [
@@ -42,6 +44,6 @@ def test_both_ways_say_the_same(path: str) -> None:
     near = {sort: min(size, 2) for sort, size in sample.sizes.items()}
     assert quick.look(near) == plain.look(near)
     for lemma in random_lemmas(words, 20):
-        said = [(words.index(part.word), part.row, part.truth) for part in lemma.parts]
+        said = [(words.index(part.atom), part.row, part.truth) for part in lemma.parts]
         excluded = sample.all ^ Columns(model, sample).formula(lemma.formula)()
         assert quick.together(said, 1 << 30) == plain.together(said, 1 << 30) == excluded

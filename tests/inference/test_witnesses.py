@@ -5,7 +5,7 @@ from __future__ import annotations
 import accordant
 import pytest
 from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.printing.formulas import Phrases, name_variables
+from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 
 from tests.compiling import ROOT, compile_spec
 from tests.inference.specimens import registration
@@ -22,8 +22,8 @@ WITNESSES = {
 
 
 def atoms(model):
-    phrases = Phrases(model)
-    return {phrases.say(w.term, name_variables(w.formals, ())) for w in vocabulary(model)}
+    phrases = FormulaPrinter(model)
+    return {phrases.render(w.term, name_variables(w.formals, ())) for w in vocabulary(model)}
 
 
 @pytest.mark.parametrize("name", WITNESSES)

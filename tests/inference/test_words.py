@@ -9,7 +9,7 @@ from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.declaration import Declaration
 from accordant.inference.lemma import Lemma
 from accordant.inference.printing.declare import declarations
-from accordant.inference.printing.formulas import Phrases, name_variables
+from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.modelcheck.bmc.expansion import Expansion
 from accordant.modelcheck.bmc.unrolling import Unrolling
 from accordant.modelcheck.scope import carriers
@@ -38,8 +38,8 @@ safety there_was_a_verdict: forall r: Reporter: r.told implies sent Verdict(_)
 def test_a_message_is_spoken_of_whatever_is_in_it() -> None:
     """There need not be one lemma for each value of a field."""
     model = registration(VERDICTS)
-    phrases = Phrases(model)
-    said = {phrases.say(w.term, name_variables(w.formals, ())) for w in vocabulary(model)}
+    phrases = FormulaPrinter(model)
+    said = {phrases.render(w.term, name_variables(w.formals, ())) for w in vocabulary(model)}
     assert {"sent Verdict(_)", "sent Verdict(true)"} <= said
 
 
@@ -79,8 +79,8 @@ def test_a_declaration_says_what_its_lemma_does(name: str) -> None:
 
 def test_a_quorum_has_reported_less_than_a_value_or_still_can() -> None:
     model = compile_spec("tests/inference/protocols/abd.accord").model
-    phrases, fading = Phrases(model), [word for word in vocabulary(model) if word.fading]
+    phrases, fading = FormulaPrinter(model), [word for word in vocabulary(model) if word.fading]
     assert (
         "exists m: Majority: forall t: Replica: t in m implies t.version < v"
         " or (exists w: Version: sent Have(s, w, _) from t to r and w < v)"
-    ) in [phrases.say(word.term, name_variables(word.formals, ())) for word in fading]
+    ) in [phrases.render(word.term, name_variables(word.formals, ())) for word in fading]

@@ -10,7 +10,7 @@ from accordant.cache import Cache
 from accordant.diagnostics import Diagnostics, Source, SpecError
 from accordant.frontend import compile_source
 from accordant.inference.declaration import Declaration
-from accordant.inference.printing.formulas import Phrases
+from accordant.inference.printing.formulas import FormulaPrinter
 from accordant.model.history import with_history
 from accordant.model.term import Apply, Quantified, Var, equal, subterms
 from accordant.model.validate import validate
@@ -106,7 +106,8 @@ def test_a_history_of_a_finished_model_is_printed_as_a_call():
     model, symbol = with_history(model, "was_at", (node, value), equal(Apply(term, (node,)), value))
     assert validate(model) == []
     assert (
-        Phrases(model).say(Apply(symbol, (node, value)), {node: "a", value: "b"}) == "was_at(a, b)"
+        FormulaPrinter(model).render(Apply(symbol, (node, value)), {node: "a", value: "b"})
+        == "was_at(a, b)"
     )
 
 

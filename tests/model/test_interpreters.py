@@ -22,7 +22,7 @@ from accordant.finite.compiled import compile_formula, known_sizes
 from accordant.finite.evaluate import carrier, evaluate
 from accordant.finite.integers import OTHER, lookup
 from accordant.finite.structure import Structure, Value
-from accordant.inference.atoms.atom import Word
+from accordant.inference.atoms.atom import Atom
 from accordant.inference.sampling.samples import sample_of
 from accordant.inference.sampling.table import CompiledTable, PlainTable, Table, Tables
 from accordant.model.forms import (
@@ -269,12 +269,12 @@ def _columns(case: Case, table: Table) -> Iterator[Value]:
 
 
 def columns_in_python(case: Case) -> Iterator[Value]:
-    words = [Word(case.variables, formula, 0) for formula in case.formulas]
+    words = [Atom(case.variables, formula, 0) for formula in case.formulas]
     return _columns(case, PlainTable(MODEL, words, sample_of(MODEL, case.states)))
 
 
 def columns_in_c(case: Case) -> Iterator[Value]:
-    words = [Word(case.variables, formula, 0) for formula in case.formulas]
+    words = [Atom(case.variables, formula, 0) for formula in case.formulas]
     table = Tables(MODEL, words)(sample_of(MODEL, case.states))
     assert isinstance(table, CompiledTable)
     return _columns(case, table)

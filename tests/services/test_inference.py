@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from accordant.inference.atoms.atom import NEVER
 from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.printing.formulas import Phrases, name_variables
+from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.simplify import simplifications
 from accordant.model.term import INT
 from accordant.pipeline.claims import verify
@@ -45,8 +45,8 @@ def text_of(name):
 
 def said(model):
     """Return the text of each atom of a model."""
-    phrases = Phrases(model)
-    return {w: phrases.say(w.term, name_variables(w.formals, ())) for w in vocabulary(model)}
+    phrases = FormulaPrinter(model)
+    return {w: phrases.render(w.term, name_variables(w.formals, ())) for w in vocabulary(model)}
 
 
 @pytest.mark.ci
@@ -74,7 +74,7 @@ def test_an_answer_is_mentioned_only_once_it_has_come_and_is_never_negated():
     answers = {word: text for word, text in atoms.items() if "Publish.swap_answer" in text}
     assert answers
     assert all("Publish.answered" in text and "Table.swap" in text for text in answers.values())
-    assert all(word.denied >= NEVER for word, text in atoms.items() if "Publish." in text)
+    assert all(word.neg_cost >= NEVER for word, text in atoms.items() if "Publish." in text)
 
 
 def test_a_lease_that_safety_does_not_need_is_left_out():

@@ -1,6 +1,6 @@
-"""Which of a spec's properties an obligation needs, as an unsat core of a small instance shows.
+"""Hypothesis selection for the prover, by minimal unsat cores in a small instance.
 
-The prover soon decides an obligation from a minimal set of hypotheses, and often not from ten more.
+The prover often decides an obligation quickly from a minimal set, but not with ten more.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from accordant.deadline import Deadline, OutOfTime
 from accordant.inference.denial.clauses import clause
 from accordant.inference.lemma import Lemma
 from accordant.inference.sampling import sizes
-from accordant.inference.search.cti_solver import Steps
+from accordant.inference.search.cti_solver import StepSolver
 from accordant.inference.search.sparse import SparseTransition, narrowed
 from accordant.model.forms import numbered, rename
 from accordant.model.system import Model
@@ -23,24 +23,24 @@ from accordant.verdict import Obligation
 def needs(
     model: Model, obligations: Sequence[Obligation], seconds: float
 ) -> dict[Obligation, set[str]]:
-    """Return the names of properties for those obligations that hold in the instance."""
+    """Return, for each obligation that holds in the instance, the properties in its core."""
     found: dict[Obligation, set[str]] = {}
     if (first := sizes.first(model)) is None:
         return found
-    narrow, free = narrowed(model), sizes.as_proofs_see(model, first)
+    narrow, free = narrowed(model), sizes.with_free_quorums(model, first)
     clauses = {
         p.name: [*_clauses((), rename(p.formula, numbered("v"), {}))] for p in model.properties
     }
     with suppress(OutOfTime):
         scope = sizes.longer(narrow, sizes.affordable(narrow, free))
-        steps = Steps(model, scope, Deadline(seconds), SparseTransition)
+        steps = StepSolver(model, scope, Deadline(seconds), SparseTransition)
         for obligation in (one for one in obligations if one.name in clauses):
             if (names := _least(steps, clauses, obligation)) is not None:
                 found[obligation] = names
     return found
 
 
-def _least(steps: Steps, clauses: dict[str, list[Lemma]], goal: Obligation) -> set[str] | None:
+def _least(steps: StepSolver, clauses: dict[str, list[Lemma]], goal: Obligation) -> set[str] | None:
     def core(own: Lemma, names: Sequence[str], soon: bool) -> list[str] | None:
         given = [lemma for name in (*chosen, *names) for lemma in clauses[name]]
         if goal.action is None:
@@ -66,7 +66,7 @@ def _least(steps: Steps, clauses: dict[str, list[Lemma]], goal: Obligation) -> s
 
 
 def _clauses(premises: tuple[Term, ...], formula: Term) -> Iterator[Lemma]:
-    """Yield lemmas with few variables each that together say that premises imply a formula."""
+    """Split `premises => formula` into clauses with few variables each."""
     match formula:
         case Quantified(kind="forall", body=body):
             yield from _clauses(premises, body)

@@ -1,4 +1,4 @@
-"""The sources that select among candidates which hold in samples. They suit any model."""
+"""The lemma sources that run Houdini on candidates that hold in samples. They suit any model."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ _WALKS = 200
 """The random executions that supply the samples."""
 
 _SHORT = (8, 14, 22, 36)
-"""Their lengths for clauses, whose rows are joined."""
+"""Their lengths when sampling for clauses, where joins of long histories would be slow."""
 
 _KEPT, _MINED = 3000, 800
 """The most samples of a replicated log, and those of them on which every candidate is tested."""
@@ -102,9 +102,11 @@ class _Selecting(Source, Generic[L]):
         nearly = self.selection.nearly()
         selection = self._minimized(last())
         proved = selection.proved()
-        said = self._printed(selection, proved)
+        printed = self._printed(selection, proved)
         safety = tuple(p.name for p in self.model.properties if p.kind == "safety" and p in proved)
-        found = Found(said, False, self.reason, proved=safety, nearly=self._nearly(nearly, said))
+        found = Found(
+            printed, False, self.reason, proved=safety, nearly=self._nearly(nearly, printed)
+        )
         obligation = selection.failure() if time_left() > LAST_SECONDS else None
         step = obligation and self._breaking(obligation, proved, selection.false)
         return replace(found, broken=obligation.name, open=step) if obligation and step else found
@@ -142,7 +144,7 @@ class _OfLemmas(_Selecting[Lemma]):
     def _printed(
         self, selection: Selection[Lemma], proved: Mapping[Claim, Collection[Claim]]
     ) -> tuple[Declaration, ...]:
-        return self._said(selection, proved)
+        return self._declarations(selection, proved)
 
     def _minimized(self, deadline: Deadline) -> Houdini:
         assert isinstance(self.selection, Houdini)
@@ -243,7 +245,7 @@ class Replicated(_Selecting[Candidate]):
         )
         if self._adopt(selection):
             holds = selection.is_plausible
-            selection.is_plausible = lambda lemma: selection.is_sayable(lemma) and holds(lemma)
+            selection.is_plausible = lambda lemma: selection.is_expressible(lemma) and holds(lemma)
             selection.select(problem.progress)
         return self._ending(selection)
 

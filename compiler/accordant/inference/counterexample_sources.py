@@ -1,4 +1,4 @@
-"""The sources that add a lemma for each counterexample to induction of a model without integers."""
+"""The lemma sources for models without integers, guided by counterexamples to induction."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from itertools import count
 from msgspec import structs
 
 from accordant.deadline import OutOfTime
-from accordant.inference.atoms.atom import Word
+from accordant.inference.atoms.atom import Atom
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.declaration import Declaration
 from accordant.inference.denial.search import LEVELS, DenialSearch
@@ -23,7 +23,7 @@ from accordant.inference.logs.shape import find_log
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.search.cti import Claim
-from accordant.inference.search.cti_solver import Steps
+from accordant.inference.search.cti_solver import StepSolver
 from accordant.inference.search.induction import Proofs
 from accordant.inference.search.loop import MINIMIZING, Search, Stuck
 from accordant.inference.search.sparse import SparseTransition, narrowed
@@ -33,15 +33,15 @@ from accordant.model.system import Model, Property
 from accordant.modelcheck.scope import Scope
 from accordant.verdict import Counterexample
 
-_AGAIN = 2
-"""How often a search may come to a state that it can't exclude, and begin again."""
+_RESTARTS = 2
+"""The number of tries for a search that meets a state which no lemma excludes."""
 
-_INAPT = 24
-"""What a word costs more that does not behave as it is meant to."""
+_NOT_FADING = 24
+"""The extra cost of a `fading` atom that a step can make true again."""
 
 
 class _Guided(Source):
-    words: tuple[Word, ...] = ()
+    atoms: tuple[Atom, ...] = ()
     search: Search | None = None
     stuck: Stuck | None = None
 
@@ -52,7 +52,7 @@ class _Guided(Source):
         )
         evidence = kind(
             self.model,
-            self.words,
+            self.atoms,
             options.seed,
             states=options.states,
             jobs=options.jobs,
@@ -78,7 +78,7 @@ class _Guided(Source):
         """Begin a search, without those of the spec's own invariants that a known state breaks."""
         kept = [p for p in self.model.properties if p.kind == "safety" or self._holds(evidence, p)]
         model, options = structs.replace(self.model, properties=tuple(kept)), self.options
-        steps = Steps(
+        steps = StepSolver(
             model, scope, self.deadline, Transition if kind is Search else SparseTransition
         )
         proofs = Proofs(model, self.deadline)
@@ -87,7 +87,7 @@ class _Guided(Source):
             self.search.is_plausible = lambda lemma: True
         known = self._known()
         if options.cache is not None and options.name:
-            known += recall(options.cache, options.name, self.words)
+            known += recall(options.cache, options.name, self.atoms)
         self.search.argument.lemmas |= dict.fromkeys(filter(evidence.allows, known))
         return self.search
 
@@ -108,10 +108,10 @@ class _Guided(Source):
             search.fewer(max(MINIMIZING, self.work / 3))
         self._remember(search)
         needs = search.argument.needs
-        return self._said(search.proofs, {c: needs[c] for c in search.argument.needed()})
+        return self._declarations(search.proofs, {c: needs[c] for c in search.argument.needed()})
 
     def failure(self) -> Found:
-        """Return what holds by itself of what was found, and a step that this leaves open."""
+        """Return the lemmas that can be proved, and a remaining counterexample to induction."""
         assert self.search is not None
         if not self.is_exhausted:
             self._remember(self.search)
@@ -129,17 +129,20 @@ class _Guided(Source):
         proved = max(proved, proofs.among([*proved, *safety, *hoped], argument.needs), key=len)
         if stuck is None or stuck.found is None or not stuck.found.whole:
             stuck = self._open(model, self.search.argument.wanted, [*proved])
-        said, names = self._said(proofs, proved), tuple(p.name for p in safety if p in proved)
-        nearly = self._nearly((c for c in argument.needed() if c not in proved), said)
+        printed, names = (
+            self._declarations(proofs, proved),
+            tuple(p.name for p in safety if p in proved),
+        )
+        nearly = self._nearly((c for c in argument.needed() if c not in proved), printed)
         if stuck is None or stuck.found is None:
-            return Found(said, False, self.reason, proved=names, nearly=nearly)
+            return Found(printed, False, self.reason, proved=names, nearly=nearly)
         shown = Counterexample(stuck.found.state, stuck.found.step, None)
-        return Found(said, False, self.reason, stuck.name, shown, names, nearly)
+        return Found(printed, False, self.reason, stuck.name, shown, names, nearly)
 
     def _open(self, model: Model, wanted: list[Claim], proved: list[Claim]) -> Stuck | None:
-        """Return a step that breaks what the spec claims, from a state in which all is so."""
+        """Return a counterexample to induction of a wanted claim, given the `proved` ones too."""
         with suppress(OutOfTime):
-            steps = Steps(model, self.problem.scope, last(LAST_SECONDS / 2))
+            steps = StepSolver(model, self.problem.scope, last(LAST_SECONDS / 2))
             for claim in wanted:
                 if not isinstance(claim, Lemma) and steps.needed(claim, wanted + proved) is None:
                     return Stuck(claim.name, steps.breaking(claim))
@@ -147,19 +150,19 @@ class _Guided(Source):
 
 
 class General(_Guided):
-    """Lemmas over the spec's own predicates.
+    """Lemmas over the spec's own predicates, by the IC3-style loop of `search.loop`.
 
-    The search knows no more of quorums and counters than a proof does. At a state that it cannot
-    exclude, it begins again with what holds by itself. In the end it runs once more with quorums
-    and counters as they are, so that the state which is shown is one that people can judge.
+    Quorums and counters are abstract, as in a proof. At a state that it cannot exclude, the search
+    restarts from the lemmas that are inductive by themselves. A last run uses concrete quorums and
+    counters, so that the reported state is meaningful to a reader.
     """
 
     def _search(self) -> str:
         problem = self.problem
         small, evidence = self._sampled()
-        hopeful = self._is_safe(evidence)
-        if hopeful:
-            search, left = self._begin(small, evidence), _AGAIN
+        seems_safe = self._is_safe(evidence)
+        if seems_safe:
+            search, left = self._begin(small, evidence), _RESTARTS
             for seed in count(self.options.seed + 1):
                 stuck = search.run()
                 if stuck is None:
@@ -167,15 +170,15 @@ class General(_Guided):
                 left -= stuck.found is not None
                 if not left:
                     break
-                search.begin_again(seed)
+                search.restart(seed)
             evidence.forget_supposed()
         else:
             problem.settled_by = self
-        if problem.simple is not None and not (hopeful and self.model.quorums):
+        if problem.simple is not None and not (seems_safe and self.model.quorums):
             return "no proof"  # only a failure on the original is explained
         if self.model.quorums:
             evidence = self._evidence(problem.scope)
-            if not hopeful and self._is_safe(evidence):
+            if not seems_safe and self._is_safe(evidence):
                 return "the quorum facts are too weak for any inductive invariant"
         self.stuck = self._begin(problem.scope, evidence).run()
         if self.stuck is None:
@@ -189,30 +192,30 @@ class General(_Guided):
         self.model = self.problem.model
         with suppress(OutOfTime):
             search = self._begin(*self._sampled())
-            for seed in range(self.options.seed + 1, self.options.seed + 1 + _AGAIN):
+            for seed in range(self.options.seed + 1, self.options.seed + 1 + _RESTARTS):
                 if search.run() is None:
                     search.fewer()
                     break
-                search.begin_again(seed)
+                search.restart(seed)
         if self.search is None:
             return {}
         return {c: self.search.argument.needs.get(c, ()) for c in self.search.argument.needed()}
 
     def _sampled(self) -> tuple[Scope, Evidence]:
         """Return the instance in which to look for counterexamples, and samples."""
-        free = sizes.as_proofs_see(self.model, self.problem.scope)
+        free = sizes.with_free_quorums(self.model, self.problem.scope)
         small = sizes.affordable(self.model, free)
-        self.words = self._apt(vocabulary(self.model), small)
+        self.atoms = self._penalized(vocabulary(self.model), small)
         return small, self._evidence(free)
 
-    def _apt(self, words: tuple[Word, ...], scope: Scope) -> tuple[Word, ...]:
-        """Make those words dear which say "it can still happen", and may be so anew."""
-        if not any(word.fading for word in words):
-            return words
-        steps = Steps(self.model, scope, self.deadline)
+    def _penalized(self, atoms: tuple[Atom, ...], scope: Scope) -> tuple[Atom, ...]:
+        """Raise the cost of each `fading` atom that some step can make true."""
+        if not any(atom.fading for atom in atoms):
+            return atoms
+        steps = StepSolver(self.model, scope, self.deadline)
         return tuple(
-            structs.replace(w, cost=w.cost + _INAPT) if w.fading and steps.arises(w) else w
-            for w in words
+            structs.replace(w, cost=w.cost + _NOT_FADING) if w.fading and steps.arises(w) else w
+            for w in atoms
         )
 
 
@@ -221,7 +224,7 @@ class Bounded(_Guided):
 
     def _search(self) -> str:
         problem, log = self.problem, find_log(self.model)
-        free = sizes.as_proofs_see(self.model, problem.scope)
+        free = sizes.with_free_quorums(self.model, problem.scope)
         finite = problem.simple is not None and problem.simple.counters is not None
         histories = None if log is None else Histories(self.model, log, finite=finite)
         if log is None or histories is None or not histories.can_be_declared:
@@ -235,7 +238,7 @@ class Bounded(_Guided):
             search = self._begin(small, evidence, partial(DenialSearch, schema=self.schema))
             for level in range(LEVELS):
                 if level:
-                    search.begin_again(self.options.seed + level)
+                    search.restart(self.options.seed + level)
                 if search.run() is None:
                     return ""
         self.explains = False

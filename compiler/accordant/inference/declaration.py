@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 @dataclass(frozen=True, slots=True)
 class Declaration:
-    """An invariant as it stands in a spec: its name, and the lines of its declaration.
+    """The name and source text of an invariant.
 
     `supports`: the names of the claims and actions whose proofs used it, if they are known.
     """

@@ -20,7 +20,7 @@ from accordant.inference.clauses.refinement import has_tagged_sets, sends_tagged
 from accordant.inference.counterexample_sources import Bounded, General
 from accordant.inference.denial.search import compares_logs, is_applicable
 from accordant.inference.logs.shape import find_log
-from accordant.inference.printing.formulas import Unsayable
+from accordant.inference.printing.formulas import Inexpressible
 from accordant.inference.sampling import sizes
 from accordant.inference.simplify import Simplified, simplifications
 from accordant.inference.source import LAST_SECONDS, Problem, Source
@@ -59,9 +59,11 @@ def _find(model: Model, options: Options, progress: Callable[[str], None]) -> Fo
     with closing(in_turns(sources)) as ended:
         for source in (source for source in ended if not source.reason):
             simple = source.problem.simple
-            with suppress(Unsayable):
-                said = (*(simple.quorums if simple else ()), *source.proof())
-                return Found(said, True, simplified=simple is not None, work=meter().done - start)
+            with suppress(Inexpressible):
+                printed = (*(simple.quorums if simple else ()), *source.proof())
+                return Found(
+                    printed, True, simplified=simple is not None, work=meter().done - start
+                )
     exhausted = all(s.is_exhausted or not s.is_wanted for s in sources) and deadline.remaining > 0
     found = _failure([source for source in sources if source.problem.simple is None])
     if deadline.remaining <= 0 and any(s.is_wanted and not s.is_exhausted for s in sources):

@@ -1,9 +1,8 @@
-"""Keys: values each of which has a protocol of its own, as the transactions of a commit protocol.
+"""Keys: opaque types with an independent protocol per value, such as a commit's transactions.
 
-Where no step and no property speaks of two values of a type, none is the content of anything, and
-a step that speaks of one changes nothing that all have in common, as a clock, what is reached for
-one of them has nothing to do with what is reached for others. So instances have one, and lemmas
-speak of one. That leaves fewer states, and less that is true by accident.
+A type is a key if no step or property mentions two of its values, none is stored as content, and a
+step that mentions one changes only that value's rows. The values then do not interact, so instances
+and lemmas need only one. That leaves fewer states and fewer coincidences.
 """
 
 from __future__ import annotations
@@ -30,26 +29,26 @@ def keys(model: Model) -> frozenset[Sort]:
         elif isinstance(declaration, MapSort):
             contents.update((*leaves(declaration.key), *declaration.value_sorts))
     contents.update(quorum.of for quorum in model.quorums)
-    spoken_of = [*map(_of_action, model.actions)]
-    spoken_of += [bound_variables(property_.formula) for property_ in model.properties]
+    mentioned = [*map(_of_action, model.actions)]
+    mentioned += [bound_variables(property_.formula) for property_ in model.properties]
     return frozenset(
         d.sort
         for d in model.sorts_of(OpaqueSort)
         if d.sort not in contents
-        and all(sum(variable.sort == d.sort for variable in row) < 2 for row in spoken_of)
+        and all(sum(variable.sort == d.sort for variable in row) < 2 for row in mentioned)
         and not any(_shares(action, d.sort) for action in model.actions)
     )
 
 
 def _shares(action: Action, sort: Sort) -> bool:
-    """Whether a step speaks of a value of a sort and changes what does not belong to it."""
+    """Whether a step mentions a value of a sort and changes a symbol without such a column."""
     return any(variable.sort == sort for variable in _of_action(action)) and any(
         sort not in update.symbol.arguments for update in action.updates
     )
 
 
 def _of_action(action: Action) -> frozenset[Var]:
-    """Return all variables that a step has to do with, but not those that name a row it changes."""
+    """Return the parameters and bound variables of a step, without the formals of its updates."""
     return frozenset((*action.parameters, *(v for t in _terms(action) for v in bound_variables(t))))
 
 

@@ -7,7 +7,7 @@ from typing import Generic, Protocol, TypeAlias, TypeVar
 
 from accordant.deadline import Deadline
 from accordant.inference.lemma import Lemma
-from accordant.inference.printing.implications import plainly
+from accordant.inference.printing.implications import as_implication
 from accordant.model.system import Assertion, Model, Property
 from accordant.model.term import Term
 from accordant.prove.obligations import Hypothesis, Task
@@ -121,5 +121,7 @@ class Ledger(Generic[L]):
 
     def _formula(self, claim: Claimed[L]) -> Term:
         if claim not in self._formulas:
-            self._formulas[claim] = (plainly(claim) if isinstance(claim, Lemma) else claim).formula
+            self._formulas[claim] = (
+                as_implication(claim) if isinstance(claim, Lemma) else claim
+            ).formula
         return self._formulas[claim]

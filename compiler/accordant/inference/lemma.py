@@ -1,4 +1,4 @@
-"""Lemmas: facts that are never together, whatever the elements."""
+"""Lemmas: universally quantified clauses, stored as the literals that never all hold."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from itertools import combinations
 
 from msgspec import Struct
 
-from accordant.inference.atoms.atom import Word, asks_for, in_turn
+from accordant.inference.atoms.atom import Atom, canonicalize, needs_witness
 from accordant.inference.atoms.facts import Facts, idle
 from accordant.model.forms import numbered, rename
 from accordant.model.term import (
@@ -24,19 +24,19 @@ from accordant.model.term import (
 from accordant.modelcheck.bmc.ground import conjuncts
 
 _PLACES = 5
-"""Of so many places of a variable at most, several are given to another one at once."""
+"""The most occurrences of a variable for which `looser` renames several at once."""
 
 
 class Part(Struct, frozen=True):
-    """That a word holds, or does not, of some variables, given by their numbers."""
+    """A literal: an atom, the numbers of the variables that it is applied to, and its sign."""
 
-    word: Word
+    atom: Atom
     row: tuple[int, ...]
     truth: bool
 
 
 class Lemma(Struct, frozen=True, cache_hash=True, dict=True):
-    """For all values of variables of these sorts the parts do not all hold."""
+    """`forall variables of these sorts: not (all parts hold)`."""
 
     sorts: tuple[Sort, ...]
     parts: tuple[Part, ...]
@@ -45,27 +45,24 @@ class Lemma(Struct, frozen=True, cache_hash=True, dict=True):
     def of(
         facts: Facts, numbers: Collection[int], truth: Sequence[int] | Mapping[int, int]
     ) -> Lemma:
-        """Return the lemma that some facts are never together, each as `truth` has it.
-
-        With them come the facts that they need to mean something.
-        """
+        """Return the lemma that excludes some facts, as in `truth`, and their side conditions."""
         held = {given: True for n in numbers for given in facts.given.get(n, ())}
         held.update((n, bool(truth[n])) for n in numbers)
         chosen = [(facts.facts[n], holds) for n, holds in held.items()]
-        chosen.sort(key=lambda pair: (pair[0].word, not pair[1], pair[0].row))
+        chosen.sort(key=lambda pair: (pair[0].atom, not pair[1], pair[0].row))
         elements = dict.fromkeys(element for fact, _ in chosen for element in fact.row)
         variable = {element: number for number, element in enumerate(elements)}
         return Lemma(
             tuple(facts.elements[element][0] for element in elements),
             tuple(
-                Part(facts.words[fact.word], tuple(variable[e] for e in fact.row), held)
+                Part(facts.atoms[fact.atom], tuple(variable[e] for e in fact.row), held)
                 for fact, held in chosen
             ),
         )
 
     @staticmethod
     def saying(formula: Term) -> Lemma:
-        """Return a closed formula as a lemma, in words of its own."""
+        """Return a closed formula as a lemma, with new atoms for its subformulas."""
         variables: list[Var] = []
         parts: list[Part] = []
         waiting = [negation(rename(formula, numbered("v"), {}))]
@@ -76,9 +73,9 @@ class Lemma(Struct, frozen=True, cache_hash=True, dict=True):
                     variables += inner.variables
                     waiting.append(inner.body if truth else negation(inner.body))
                     continue
-                row, said = in_turn(variables, inner)
+                row, said = canonicalize(variables, inner)
                 formals = tuple(Var(f"x{i}", variable.sort) for i, variable in enumerate(row))
-                parts.append(Part(Word(formals, said, 0), tuple(map(variables.index, row)), truth))
+                parts.append(Part(Atom(formals, said, 0), tuple(map(variables.index, row)), truth))
         return Lemma.numbered([variable.sort for variable in variables], parts)
 
     @staticmethod
@@ -88,19 +85,19 @@ class Lemma(Struct, frozen=True, cache_hash=True, dict=True):
         number = {old: new for new, old in enumerate(order)}
         return Lemma(
             tuple(sorts[old] for old in order),
-            tuple(Part(p.word, tuple(number[i] for i in p.row), p.truth) for p in parts),
+            tuple(Part(p.atom, tuple(number[i] for i in p.row), p.truth) for p in parts),
         )
 
     def looser(self, alone: Collection[Sort]) -> Iterator[Lemma]:
-        """Yield lemmas that say more: with another variable at some of the places of one.
+        """Yield stronger lemmas, with a new variable for some occurrences of an old one.
 
-        `sent M(e, f, e)` says that two fields are the same; mostly that is an accident of the state
-        to be explained. There is one variable of each sort that is `alone`.
+        That two fields of `sent M(e, f, e)` are equal is usually an accident of the counterexample.
+        Sorts that are `alone` keep their single variable.
         """
         places: dict[int, list[tuple[int, int]]] = {}
-        fixed = {i for part in self.parts if part.word.rigid for i in part.row}
+        fixed = {i for part in self.parts if part.atom.rigid for i in part.row}
         for number, part in enumerate(self.parts):
-            if not part.word.rigid:
+            if not part.atom.rigid:
                 for place, variable in enumerate(part.row):
                     places.setdefault(variable, []).append((number, place))
         for variable, where in places.items():
@@ -113,10 +110,10 @@ class Lemma(Struct, frozen=True, cache_hash=True, dict=True):
                     yield self._with_another(variable, chosen)
 
     def _with_another(self, variable: int, places: Collection[tuple[int, int]]) -> Lemma:
-        """Return the lemma with a variable of its own at some places of one."""
+        """Return the lemma with a new variable at some occurrences of one."""
         parts = [
             Part(
-                part.word,
+                part.atom,
                 tuple(
                     len(self.sorts) if (number, place) in places else old
                     for place, old in enumerate(part.row)
@@ -128,19 +125,19 @@ class Lemma(Struct, frozen=True, cache_hash=True, dict=True):
         return Lemma.numbered((*self.sorts, self.sorts[variable]), parts)
 
     def has_idle(self) -> bool:
-        """Whether a variable comes in that explains nothing; see `facts.idle`."""
-        said = ((part.word, part.row, part.truth) for part in self.parts)
+        """Whether a variable is only compared with others; see `facts.idle`."""
+        said = ((part.atom, part.row, part.truth) for part in self.parts)
         return idle(said) is not None
 
     @cached_property
     def existential(self) -> bool:
         """Whether it says that something exists."""
-        return any(asks_for(part.word.term, part.truth) for part in self.parts)
+        return any(needs_witness(part.atom.term, part.truth) for part in self.parts)
 
     @cached_property
     def price(self) -> int:
-        """What it costs to say it."""
-        return sum(p.word.cost + p.word.denied * (not p.truth) for p in self.parts) + len(
+        """The total cost of its literals and variables."""
+        return sum(p.atom.cost + p.atom.neg_cost * (not p.truth) for p in self.parts) + len(
             self.sorts
         )
 
@@ -153,7 +150,7 @@ class Lemma(Struct, frozen=True, cache_hash=True, dict=True):
     def literals(self) -> tuple[Term, ...]:
         """The parts as formulas over the variables."""
         variables = self.variables
-        terms = [(part.word.at([variables[i] for i in part.row]), part) for part in self.parts]
+        terms = [(part.atom.at([variables[i] for i in part.row]), part) for part in self.parts]
         return tuple(term if part.truth else negation(term) for term, part in terms)
 
     @property

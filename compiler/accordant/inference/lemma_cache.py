@@ -1,7 +1,7 @@
-"""The lemmas of the last search in a file, for the next one to begin with.
+"""A cache of the last search's lemmas, from which the next search on that file starts.
 
-Most of them are still true after an edit, and a search that ran out of time goes on from them. They
-are guesses like any other: held against the samples, and proved if anything leans on them.
+Most still hold after an edit or a timeout. They are only candidates: they are tested on the
+samples, and proved if anything depends on them.
 """
 
 from __future__ import annotations
@@ -13,34 +13,34 @@ from typing import TypeAlias
 import msgspec
 
 from accordant.cache import Cache
-from accordant.inference.atoms.atom import Word
+from accordant.inference.atoms.atom import Atom
 from accordant.inference.lemma import Lemma, Part
 
 _Kept: TypeAlias = list[list[tuple[str, tuple[int, ...], bool]]]
-"""Of each part of each lemma: the digest of its word, its variables, and whether it holds."""
+"""For each literal of each lemma: the digest of its atom, its variables, and its sign."""
 
 
 def remember(cache: Cache, name: str, lemmas: Iterable[Lemma]) -> None:
     """Keep some lemmas under a name."""
-    kept: _Kept = [[(_digest(p.word), p.row, p.truth) for p in lemma.parts] for lemma in lemmas]
+    kept: _Kept = [[(_digest(p.atom), p.row, p.truth) for p in lemma.parts] for lemma in lemmas]
     cache.store(f"lemmas of {name}", [msgspec.json.encode(kept).decode()])
 
 
-def recall(cache: Cache, name: str, words: Sequence[Word]) -> Iterator[Lemma]:
-    """Yield those of the lemmas last kept under a name that can be said in some words."""
+def recall(cache: Cache, name: str, atoms: Sequence[Atom]) -> Iterator[Lemma]:
+    """Yield the lemmas last stored under a name that use only the given atoms."""
     texts = (text for entry in cache.near(f"lemmas of {name}") for text in entry)
     try:
         kept = msgspec.json.decode(next(texts, ""), type=_Kept)
     except msgspec.DecodeError:
         return
-    known = {_digest(word): word for word in words}
-    for said in kept:
-        if said and all(d in known and len(row) == len(known[d].formals) for d, row, _ in said):
-            parts = tuple(Part(known[digest], row, truth) for digest, row, truth in said)
-            sorts = {(i, v.sort) for p in parts for i, v in zip(p.row, p.word.formals, strict=True)}
+    known = {_digest(atom): atom for atom in atoms}
+    for stored in kept:
+        if stored and all(d in known and len(row) == len(known[d].formals) for d, row, _ in stored):
+            parts = tuple(Part(known[digest], row, truth) for digest, row, truth in stored)
+            sorts = {(i, v.sort) for p in parts for i, v in zip(p.row, p.atom.formals, strict=True)}
             if {i for i, _ in sorts} == {*range(len(sorts))}:
                 yield Lemma(tuple(sort for _, sort in sorted(sorts)), parts)
 
 
-def _digest(word: Word) -> str:
-    return hashlib.sha256(repr(word.term).encode()).hexdigest()[:16]
+def _digest(atom: Atom) -> str:
+    return hashlib.sha256(repr(atom.term).encode()).hexdigest()[:16]

@@ -1,8 +1,7 @@
-"""The search for invariants, with others beside it that go by other chance.
+"""A parallel portfolio: if inference takes long, further searches start with other seeds.
 
-Luck decides which lemmas come first, and some lead nowhere. So where a search takes long, others
-begin on the processors that are left, each in a process of its own. The first one that succeeds
-ends all others. What it says is no verdict either: whoever uses it has the spec verified with it.
+The seed decides which lemmas come first, and some lead nowhere. Each search is a process on an idle
+core, and the first success ends the others. The caller still verifies the result.
 """
 
 from __future__ import annotations
@@ -20,13 +19,13 @@ from accordant.inference.find import Found, Options, find
 from accordant.model.system import Model
 
 _ALONE = 10.0
-"""Seconds after which others begin."""
+"""The seconds after which further searches start."""
 
-_MOST = 3
-"""Others at most: more of them find little sooner, and each needs some hundred megabytes."""
+_MAX_WORKERS = 3
+"""The most further searches: more gain little, and each needs some hundred megabytes."""
 
-_APART = 1_000
-"""How far their seeds are from each other: a search begins anew with the next one."""
+_SEED_GAP = 1_000
+"""The distance between their seeds, since a search restarts with the next seed."""
 
 
 class _Overtaken(Exception):
@@ -43,8 +42,8 @@ class _Question:
     options: Options
 
 
-class _Rivals:
-    """The other searches, once they have begun."""
+class _Portfolio:
+    """The further searches, once they have started."""
 
     def __init__(
         self, model: Model, options: Options, count: int, alone: float, stack: ExitStack
@@ -55,15 +54,17 @@ class _Rivals:
         self._begun: list[Aside] = []
         self.found: Found | None = None
 
-    def look(self) -> None:
-        """Begin them when it is time; raise `_Overtaken` if one of them has succeeded."""
+    def poll(self) -> None:
+        """Start them when it is time; raise `_Overtaken` if one has succeeded."""
         if self.found is not None:
             raise _Overtaken(self.found)
         if not self._begun and self._alone.remaining <= 0:
             for number in range(1, self._count + 1):
-                seed = self._options.seed + number * _APART
+                seed = self._options.seed + number * _SEED_GAP
                 chosen = replace(self._options, seconds=self._deadline.remaining, seed=seed, jobs=1)
-                question = _Question(self._model, replace(chosen, swapped=number == _MOST - 1))
+                question = _Question(
+                    self._model, replace(chosen, swapped=number == _MAX_WORKERS - 1)
+                )
                 aside = Aside("accordant.inference.portfolio", question, self._keep)
                 self._begun.append(self._stack.enter_context(aside))
 
@@ -72,10 +73,10 @@ class _Rivals:
             self.found = found
 
     def wait(self) -> None:
-        """Let them go on, as long as there is time and none has succeeded."""
-        for rival in self._begun:
-            while self.found is None and not rival.has_ended and self._deadline.remaining > 0:
-                rival.wait(0.1)
+        """Wait until one succeeds, all end, or time runs out."""
+        for worker in self._begun:
+            while self.found is None and not worker.has_ended and self._deadline.remaining > 0:
+                worker.wait(0.1)
 
 
 def find_with_rivals(
@@ -85,31 +86,34 @@ def find_with_rivals(
     progress: Callable[[str], None] = lambda text: None,
     busy: float = 0.0,
 ) -> Found:
-    """Do what `find` does, where it takes long with so many `others` beside it, or three.
+    """Run `find`, and if it takes long, up to `others` further searches (three at most).
 
-    `busy`: seconds for which their processors have something else to do.
+    `busy`: the seconds for which their cores have other work.
     """
     with ExitStack() as stack:
-        rivals, last = _Rivals(model, options, min(others, _MOST), max(_ALONE, busy), stack), ""
+        portfolio, last = (
+            _Portfolio(model, options, min(others, _MAX_WORKERS), max(_ALONE, busy), stack),
+            "",
+        )
 
-        def told(text: str) -> None:
+        def report(text: str) -> None:
             nonlocal last
-            if text != last:  # the same is told again and again, to see whether to go on
+            if text != last:  # the search repeats a message in order to poll
                 progress(text)
                 last = text
-            rivals.look()
+            portfolio.poll()
 
         try:
-            found = find(model, options, told)
+            found = find(model, options, report)
             if not found.complete:
-                rivals.wait()
-            return rivals.found or found
+                portfolio.wait()
+            return portfolio.found or found
         except _Overtaken as overtaken:
             return overtaken.found
 
 
 def main() -> None:
-    """Search once, and say what was found."""
+    """Run one search, and send its result to the parent process."""
     target = pipe_for_answers()
     try:
         question: _Question = pickle.load(sys.stdin.buffer)

@@ -1,9 +1,8 @@
-"""Facts about quorums that nobody wrote: that two meet, that one is everybody, that one is correct.
+"""Inferred facts about quorums: that two intersect, or one has all nodes or a correct one.
 
-Quorums of a set may meet where the sets are equal, or differ in one node.
-
-Most proofs about quorums lean on one of these, and which of them are true follows from the
-thresholds. So all are claimed, and those stay that the arithmetic proves for any number of nodes.
+Most proofs about quorums need such a fact. All are conjectured, and those are kept that follow from
+the thresholds for any number of nodes. Quorums of sets that are equal, or differ in one node, may
+intersect too.
 """
 
 from __future__ import annotations
@@ -89,13 +88,13 @@ def further_facts(model: Model) -> Iterator[Declaration]:
 
 
 def _follows(about: _About, known: Collection[_About]) -> bool:
-    """Whether it says of quorums that they have a member, and these are known to meet others."""
+    """Whether a fact only says that a quorum has a member, which an intersection implies."""
     sorts, count, exists_ = about
     return exists_ and count == 2 and any(sorts <= others and n == 3 for others, n, _ in known)
 
 
 def _about(formula: Term | None) -> _About:
-    """Return what tells the facts here apart: of which quorums, of how many, and who exists."""
+    """Return a key that distinguishes these facts: sorts, number of variables, any `exists`."""
     assert formula is not None
     variables = bound_variables(formula)
     claims = any(isinstance(t, Quantified) and t.kind == "exists" for t in subterms(formula))

@@ -1,4 +1,4 @@
-"""What a lemma can speak of: the rows of a model's messages, requests, outputs and variables.
+"""Records: the rows of messages, requests, outputs and variables that lemmas quantify over.
 
 All sources start from these. Some extend a row, as by the request that a vote answers.
 """
@@ -65,7 +65,7 @@ def _cases(
 
 
 def cone(model: Model) -> list[Symbol]:
-    """Return the symbols on which the properties, assertions and guards depend, in their order."""
+    """Return the cone of influence of the properties, assertions and guards, in model order."""
     formulas = [TRUE, *(property_.formula for property_ in model.properties)]
     for action in model.actions:
         formulas += action.unfolded(action.guard, *(a.formula for a in action.assertions))

@@ -58,7 +58,7 @@ class Selection(Ledger[L], ABC):
         """Return the claims that are to be proved in any case."""
         return self.wanted
 
-    def _in_turn(self, needed: Sequence[Claimed[L]]) -> Iterable[Claimed[L]]:
+    def _proof_order(self, needed: Sequence[Claimed[L]]) -> Iterable[Claimed[L]]:
         """Return the needed claims, the latest first: if that fails, least work is lost."""
         return reversed(needed)
 
@@ -68,27 +68,27 @@ class Selection(Ledger[L], ABC):
     # --- the loop -----------------------------------------------------------------------------
 
     def select(self, log: Callable[[str], None]) -> None:
-        """Go on until every needed claim is proved. Raises `OutOfTime`."""
+        """Continue until every needed claim is proved. Raises `OutOfTime`."""
         is_plausible = cache(self.is_plausible)
-        self._learns()
+        self._import_lemmas()
         while True:
             needed = self._needed()
             if false := [lemma for lemma in lemmas_of(needed) if not is_plausible(lemma)]:
                 for lemma in false:
                     self._drop(lemma, None)
                 continue
-            every = ((c, task) for c in self._in_turn(needed) for task in self._tasks_of(c))
+            every = ((c, task) for c in self._proof_order(needed) for task in self._tasks_of(c))
             if (found := next((x for x in every if not self._is_done(x[1])), None)) is None:
                 return
             log(f"{len(needed)} invariants needed, {len(self.dropped)} dropped")
-            if self._discharge(*found, needed) or self._learns():
+            if self._discharge(*found, needed) or self._import_lemmas():
                 continue
             if found[0] in self.derived:
                 self.forget(found[0])
             else:
                 self._drop(*found)
 
-    def _learns(self) -> bool:
+    def _import_lemmas(self) -> bool:
         """Take what the other sources have found meanwhile; return whether there is anything."""
         if new := [lemma for lemma in self.known() if lemma not in self._taken]:
             self._taken.update(new)
@@ -96,7 +96,7 @@ class Selection(Ledger[L], ABC):
         return bool(new)
 
     def minimize(self) -> None:
-        """Do without each lemma, the costliest first, if the others suffice. Raises `OutOfTime`."""
+        """Remove each redundant lemma, the costliest first. Raises `OutOfTime`."""
         for lemma in self._by_price(self.proved()):
             others = [claim for claim in self.proved() if claim != lemma]
             users = [t for c in others for t in self._tasks_of(c) if lemma in self._cores[t.digest]]
@@ -151,7 +151,7 @@ class Selection(Ledger[L], ABC):
         return self._prove(task, given, [self._worked[task.digest]])
 
     def _shrink(self, task: Task, needed: Sequence[Claimed[L]]) -> None:
-        """Take from a core the new lemmas that it can do without, the costliest first."""
+        """Remove the redundant new lemmas from a core, the costliest first."""
         new = self._by_price(claim for claim in self._cores[task.digest] if claim not in needed)
         for lemma in new if len(new) > 1 else ():
             if lemma in (core := self._cores[task.digest]):

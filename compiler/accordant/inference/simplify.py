@@ -1,4 +1,4 @@
-"""Simpler models in which to search, and the way back for their lemmas.
+"""Simplified models in which to search, and the translation of their lemmas back to the spec.
 
 The passes are: comparisons of sizes as quorums, weaker links and no clocks, a slice, and integers
 as counters or enums. None is trusted, since the lemmas are verified on the spec itself.
@@ -17,14 +17,14 @@ from accordant.deadline import Deadline
 from accordant.finite.integers import has_computed_values, has_integers
 from accordant.finite.ranges import collection_sorts
 from accordant.finite.successors import machine
-from accordant.inference.atoms.atom import Word
+from accordant.inference.atoms.atom import Atom
 from accordant.inference.declaration import Declaration
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.logs.shape import find_log
 from accordant.inference.numeric.abstraction import Abstraction
 from accordant.inference.numeric.guards import guarded
 from accordant.inference.numeric.support import finitely_supported, is_guarded
-from accordant.inference.printing.implications import plainly
+from accordant.inference.printing.implications import as_implication
 from accordant.inference.printing.spec_names import spec_words
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.walks import Walks
@@ -57,7 +57,7 @@ class Simplified:
     waits: bool = False
 
     def lemmas(self, lemma: Lemma) -> list[Lemma]:
-        """Return lemmas about the original that together say the same. Raises `Unsayable`."""
+        """Return lemmas about the original that together say the same. Raises `Inexpressible`."""
         if (counters := self.counters) is None:
             return [self._widened(lemma)]
         if self.can_state(plain := self._widened(counters.carried(lemma))):
@@ -67,17 +67,17 @@ class Simplified:
 
     def can_state(self, lemma: Lemma) -> bool:
         """Whether a lemma that was carried back guards its integers. New histories are finite."""
-        formula = plainly(lemma).formula
+        formula = as_implication(lemma).formula
         histories = symbols_of(formula).difference(self.original.symbols)
         return not self.counters or is_guarded(
             formula, finitely_supported(self.original) | histories
         )
 
     def _widened(self, lemma: Lemma) -> Lemma:
-        def word(old: Word) -> Word:
+        def atom(old: Atom) -> Atom:
             return replace(old, term=self.sliced.back(old.term))
 
-        return Lemma(lemma.sorts, tuple(Part(word(p.word), p.row, p.truth) for p in lemma.parts))
+        return Lemma(lemma.sorts, tuple(Part(atom(p.atom), p.row, p.truth) for p in lemma.parts))
 
     def with_histories(
         self, bodies: Iterable[tuple[Symbol, Sequence[Var], Term]]

@@ -17,7 +17,7 @@ from accordant.inference.ledger import Ledger
 from accordant.inference.lemma import Lemma
 from accordant.inference.logs.schema import Schema
 from accordant.inference.printing.declare import declarations
-from accordant.inference.printing.formulas import Phrases, Unsayable
+from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible
 from accordant.inference.printing.histories import history_declaration
 from accordant.inference.quorum_facts import QuorumFact, missing_facts
 from accordant.inference.sampling.store import Store
@@ -41,11 +41,11 @@ _NEARLY = 4
 
 @dataclass(frozen=True, slots=True)
 class Options:
-    """How to look. `seconds` in all; `states` to sample of each instance.
+    """The settings of a search. `seconds` is its time limit, and `states` the samples per instance.
 
-    `native`: whether instances may be compiled. `name`: under which the `cache` has the lemmas of
-    the last search, if this one is to begin with them. `swapped`: whether to begin with the kind of
-    search that seems less suited to the model. `simplify`: whether to search simplified models too.
+    `native`: whether instances may be compiled. `name`: the key of earlier lemmas in the `cache`,
+    if the search should start from them. `swapped`: start with the search that seems less suited to
+    the model. `simplify`: search simplified models too.
     """
 
     seconds: float = 120.0
@@ -61,15 +61,14 @@ class Options:
 
 @dataclass(frozen=True, slots=True)
 class Found:
-    """What came of it.
+    """The result of inference.
 
     `complete`: the prover has shown all properties with these `invariants`, for all sizes.
-    Otherwise they are those that hold by themselves, and `reason` says what is in the way: `broken`
-    is the name of a claim, `open` a step that breaks it, from a state that nothing excludes.
-    `proved` are the safety properties that they do suffice for. `nearly` are a few further lemmas
-    that hold in all samples and that an open claim needs, but that are not proved. `exhausted`:
-    every search ended before its time did. `simplified`: the proof was of a simplified model, so
-    the verifier may reject it. `work`: that of all searches; see `deadline`.
+    Otherwise they are the ones that could be proved, `reason` says why that is all, and `open` is a
+    counterexample to induction of the claim `broken`. `proved` are the safety properties for which
+    they suffice. `nearly` are a few unproved lemmas that hold in all samples and that an open claim
+    needs. `exhausted`: every search ended before the time limit. `simplified`: the proof was of a
+    simplified model, so the verifier may reject it. `work`: that of all searches; see `deadline`.
     """
 
     invariants: tuple[Declaration, ...]
@@ -150,7 +149,7 @@ class Source(ABC):
 
     @property
     def is_wanted(self) -> bool:
-        """Whether it should begin or go on. After the deadline it only winds up."""
+        """Whether it should start or continue. After the deadline it only finishes up."""
         if self.deadline.remaining <= 0:
             return self.has_begun
         return self.problem.settled_by in (None, self) and self.is_allowed()
@@ -174,7 +173,7 @@ class Source(ABC):
 
     @abstractmethod
     def proof(self) -> tuple[Declaration, ...]:
-        """Return few declarations that suffice, after a success. Raises `Unsayable`."""
+        """Return few declarations that suffice, after a success. Raises `Inexpressible`."""
 
     @abstractmethod
     def failure(self) -> Found:
@@ -191,10 +190,10 @@ class Source(ABC):
         """Return the facts about quorums that are among some axioms, and that the spec lacks."""
         return [found.declaration for found in self.problem.facts if found.fact.name in used]
 
-    def _said(
+    def _declarations(
         self, proofs: Ledger[Lemma], needs: Mapping[Claim, Collection[Claim]]
     ) -> tuple[Declaration, ...]:
-        """Return the lemmas among some proved claims, and the facts that the proofs lean on."""
+        """Return the lemmas among some proved claims, and the quorum facts that they use."""
         supports: dict[Lemma, list[tuple[Lemma | str, str]]] = {}
         for claim in needs:
             for other, action in proofs.uses(claim):
@@ -227,20 +226,20 @@ class Source(ABC):
         lemmas: Sequence[Lemma],
         supports: Mapping[Lemma, Sequence[tuple[Lemma | str, str]]],
     ) -> tuple[Declaration, ...]:
-        """Return lemmas of a simplified model in the words of the spec. Raises `Unsayable`."""
-        model, implied, said, used = simple.original, {}, [], []
+        """Return a simplified model's lemmas as the spec's invariants. Raises `Inexpressible`."""
+        model, implied, printed, used = simple.original, {}, [], []
         if self.schema is not None:
             histories, implied = self.schema.histories, self.schema.implied
             used = histories.needed({s for lemma in lemmas for s in symbols_of(lemma.formula)})
             model, bodies = simple.with_histories((s, *histories.bodies[s]) for s in used)
             for symbol in used:
                 own = symbol.name, *bodies[symbol.name], histories.comments[symbol]
-                said.append(history_declaration(Phrases(model), *own))
+                printed.append(history_declaration(FormulaPrinter(model), *own))
         back = {lemma: simple.lemmas(lemma) for lemma in lemmas}
         if not all(
             simple.can_state(one) for old in lemmas if old not in implied for one in back[old]
         ):
-            raise Unsayable("all integers")
+            raise Inexpressible("all integers")
         users: dict[Lemma, list[tuple[Lemma | str, str]]] = {}
         for lemma, uses in supports.items():
             for user, action in uses:
@@ -250,16 +249,16 @@ class Source(ABC):
         first = {lemma: uses[0] for lemma, uses in users.items()}
         implied = {one: name for lemma, name in implied.items() for one in back.get(lemma, ())}
         every = [*dict.fromkeys(chain(*back.values()))]
-        found = declarations(model, every, self.problem.taken, first, users, said, implied)
+        found = declarations(model, every, self.problem.taken, first, users, printed, implied)
         # The bounds stay apart and have no hints, so that every proof may use them.
         taken = self.problem.taken.union(declaration.name for declaration in found)
         return (*found, *declarations(model, simple.bounds(used), taken))
 
     def _nearly(
-        self, lemmas: Iterable[object], said: Collection[Declaration]
+        self, lemmas: Iterable[object], printed: Collection[Declaration]
     ) -> tuple[Declaration, ...]:
-        """Return the first few lemmas that compile with the spec and what is `said`."""
-        names = {declaration.name for declaration in said}
+        """Return the first few lemmas that compile with the spec and the `printed` declarations."""
+        names = {declaration.name for declaration in printed}
         derived = () if self.schema is None else self.schema.histories.bodies
         missing = {symbol for symbol in derived if symbol.name not in names}
         usable = (c for c in lemmas if isinstance(c, Lemma))

@@ -1,4 +1,4 @@
-"""Searches that take turns on one processor, by their counts of work.
+"""A deterministic scheduler that interleaves searches on one core, by their counts of work.
 
 Each search is a coroutine (a greenlet), which pauses where it spends work. No turn depends on a
 clock, so the same search wins on every machine and under every time limit that it meets.
@@ -16,7 +16,7 @@ from greenlet import getcurrent, greenlet
 from accordant.deadline import METER, Meter, detached, meter
 
 _SHARE = 3
-"""A search gets so many times the work of the next one that has not ended."""
+"""The ratio between the work of a search and that of the next one that has not ended."""
 
 _HEAD_START = 4.0
 """So the second search begins after 8 units of the first one's work, and the third after 32."""
@@ -38,7 +38,7 @@ class Search(Protocol):
 
     @property
     def is_wanted(self) -> bool:
-        """Whether it should begin, or go on."""
+        """Whether it should begin, or continue."""
 
     def run(self) -> None:
         """Search to the end."""

@@ -4,7 +4,7 @@ import pytest
 from accordant.inference.find import Options, find
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.numeric.windows import Use, windows
-from accordant.inference.printing.formulas import Phrases, Unsayable
+from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible
 from accordant.model.term import Quantified, Sort, Var, at_most
 from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.pipeline.lemmas import extended
@@ -36,12 +36,12 @@ def test_the_bundled_lease_is_proved_without_its_invariants():
 
 def test_windows_follow_assignments():
     model = variant("numbered").model
-    phrases, found = Phrases(model), windows(Templates(model))
+    phrases, found = FormulaPrinter(model), windows(Templates(model))
 
     def said(window):
         names = dict.fromkeys(window.variables, "c")
         inside = at_most(model.clocks.reading(window.node), window.end)
-        return [phrases.say(term, names) for term in (*window.source, *window.options, inside)]
+        return [phrases.render(term, names) for term in (*window.source, *window.options, inside)]
 
     claimed = [said(window) for window in found if window.use == Use.CLAIMED]
     assert ["c.holding", "c.now <= c.asked + 4900"] in claimed
@@ -63,11 +63,11 @@ def test_formulas_about_time_are_printed_as_they_are_written(formula):
     model = variant("timers", more=f"invariant i: forall c: Client: {formula}\n").model
     lowered = model.properties[-1].formula
     assert isinstance(lowered, Quantified)
-    assert Phrases(model).say(lowered.body, {lowered.variables[0]: "c"}) == formula
+    assert FormulaPrinter(model).render(lowered.body, {lowered.variables[0]: "c"}) == formula
 
 
 def test_two_rounded_clocks_cannot_be_compared():
     """As text, the inequality would compare their exact values."""
     model, a, b = variant("lease").model, Var("a", Sort("Client")), Var("b", Sort("Client"))
-    with pytest.raises(Unsayable):
-        Phrases(model).say(at_most(*map(model.clocks.reading, (a, b))), {a: "a", b: "b"})
+    with pytest.raises(Inexpressible):
+        FormulaPrinter(model).render(at_most(*map(model.clocks.reading, (a, b))), {a: "a", b: "b"})

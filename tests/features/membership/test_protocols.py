@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from accordant import infer
 from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.printing.formulas import Phrases, name_variables
+from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.quorum_facts import missing_facts
 from accordant.model.forms import numbered, rename
 from accordant.model.term import forall
@@ -96,13 +96,13 @@ role Node:
         reply Config(table[view])
 """
     model = model_of(text)
-    phrases, said = Phrases(model), []
+    phrases, said = FormulaPrinter(model), []
     for word in vocabulary(model):
         names = name_variables(word.formals, phrases.reserved)
         binders = f"forall {phrases.declared(word.formals, names)}: " * bool(
             forall(word.formals, word.term) != word.term
         )
-        said.append(binders + phrases.say(word.term, names))
+        said.append(binders + phrases.render(word.term, names))
     for part in ("home(v, Left)", "table[v]", "Majority of members(n.view)", "Majority of {"):
         assert any(part in one for one in said), part
     claims = "".join(f"invariant atom{number}: {one}\n" for number, one in enumerate(said))

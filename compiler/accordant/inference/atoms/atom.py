@@ -1,4 +1,4 @@
-"""A word: a formula over a few elements, with what it costs to say it in a lemma."""
+"""An atom: a formula over a few variables, with the cost of using it in a lemma."""
 
 from __future__ import annotations
 
@@ -34,56 +34,56 @@ Kind: TypeAlias = Literal[
     "equal", "order", "tie", "member", "rigid", "atom", "value", "below", "above", "whole",
     "conclusion", "task",
 ]  # fmt: skip
-"""`equal` and `order` compare elements with each other, or with the least one. A `tie` says one
-is the next, or the owner; `member` what is in a set that messages carry. An `atom` says something
-of a row. What a node has is a `value`, or `below` or `above` one. A `conclusion` is printed after
-`implies`, and all other parts of its lemma before. What a `task` is at, or has, is never denied."""
+"""`equal` and `order` compare elements with each other or with zero. A `tie` relates one to its
+successor or owner; `member` tests a set in a message. The kind `atom` tests a row of a relation. A
+node's variable equals a `value`, or is `below` or `above` one. A `conclusion` is printed after
+`implies`. A `task` atom is never negated. `rigid` reads no state; `whole` is any other formula."""
 
 NEVER: Final = 128
-"""What a fact costs that is in no explanation; the same number as in explain.c."""
+"""The cost that excludes a fact from all explanations; as in explain.c."""
 
 FORMALS = 8
-"""Elements that a word speaks of at most; the same number as in table.c."""
+"""The most free variables of an atom; as in table.c."""
 
 SLOTS = 64
-"""Variables of a word at most, free and bound; the same number as in table.c."""
+"""The most variables of an atom, free and bound; as in table.c."""
 
 PART = 7
-"""What it costs to say something of a state; each element that it is said of costs one more."""
+"""The base cost of an atom that reads the state. Each argument adds one."""
 
 SENDER = 3
-"""What it costs more if a lemma says that something was sent, but not by whom."""
+"""The extra cost of saying that a message was sent, but not by whom."""
 
 EXISTS = 8
-"""What it costs more if a lemma then says that something exists: that is hard for the prover, which
-does not look for a further element by itself."""
+"""The extra cost of an existential quantifier in a lemma, which is hard for the prover."""
 
 
-class Word(Struct, frozen=True, cache_hash=True):
-    """A formula over `formals`. `denied` is what it costs more to say the opposite."""
+class Atom(Struct, frozen=True, cache_hash=True):
+    """A formula over `formals`. `neg_cost` is the extra cost of its negation."""
 
     formals: tuple[Var, ...]
     term: Term
     cost: int
     kind: Kind = "whole"
-    denied: int = 1
+    neg_cost: int = 1
     loose: frozenset[Sort] = frozenset()
-    """Sorts of whose elements its opposite is true of nearly all, and so says nothing."""
+    """Sorts for which its negation holds of nearly all elements, and so is uninformative."""
     fading: bool = False
-    """Whether it is meant to say that something can still come about."""
+    """Whether it says that something is still possible, so that it should never become true
+    again."""
 
     @property
     def rigid(self) -> bool:
-        """Whether it says nothing that a step can change."""
+        """Whether no step can change its value."""
         return self.kind in ("equal", "order", "tie", "member", "rigid")
 
     @property
     def hides(self) -> bool:
-        """Whether it says that there is some row, with any of endlessly many elements in it."""
-        return self.kind == "atom" and self.denied >= SENDER
+        """Whether it says that a row exists, with a column of an unbounded sort quantified."""
+        return self.kind == "atom" and self.neg_cost >= SENDER
 
     def pins(self, truth: bool) -> Sequence[int]:
-        """Return the places of which it says more than how they lie, if it holds or does not."""
+        """Return the arguments that this truth value constrains by more than a comparison."""
         every = range(len(self.formals))
         if self.loose and not truth:
             return [place for place in every if self.formals[place].sort not in self.loose]
@@ -95,20 +95,20 @@ class Word(Struct, frozen=True, cache_hash=True):
 
     @property
     def ties(self) -> Sequence[int]:
-        """The places of elements that follow from another one where it holds."""
+        """The arguments that are related by successor or owner where it holds."""
         if self.kind != "tie":
             return ()
         return [place for place, v in enumerate(self.formals) if v.sort == self.formals[-1].sort]
 
     def at(self, elements: Sequence[Term]) -> Term:
-        """Return what it says of these elements."""
+        """Return the formula for these arguments."""
         return instantiate(self.term, dict(zip(self.formals, elements, strict=True)))
 
 
-def liars(model: Model, term: Term) -> frozenset[Term]:
-    """Return the nodes that may be faulty and of whose own state a formula speaks.
+def byzantine_nodes(model: Model, term: Term) -> frozenset[Term]:
+    """Return the possibly Byzantine nodes whose own state a formula reads.
 
-    That means something only of a correct one, and the language wants it said that it is.
+    That state is meaningful only at a correct node, so a lemma must say that the node is correct.
     """
     faulty = {byzantine.role for byzantine in model.byzantine}
     atoms = (atom for atom in subterms(term) if isinstance(atom, Apply))
@@ -116,8 +116,8 @@ def liars(model: Model, term: Term) -> frozenset[Term]:
     return frozenset(atom.arguments[0] for atom in own if atom.arguments[0].sort in faulty)
 
 
-def in_turn(formals: Collection[Var], term: Term) -> tuple[tuple[Var, ...], Term]:
-    """Return those of the `formals` that are in a formula, and it with names by their order."""
+def canonicalize(formals: Collection[Var], term: Term) -> tuple[tuple[Var, ...], Term]:
+    """Return the `formals` in order of occurrence, and the formula with them renamed x0, x1, …"""
     apart = rename(term, numbered("b"), {})
     order = tuple(dict.fromkeys(v for v in occurrences(apart) if v in formals))
     return order, instantiate(apart, {v: Var(f"x{i}", v.sort) for i, v in enumerate(order)})
@@ -129,10 +129,7 @@ def occurrences(term: Term) -> Iterator[Var]:
 
 
 def rows(model: Model, sorts: Iterable[Sort]) -> Iterator[tuple[Term, ...]]:
-    """Yield the rows of arguments: a variable, or where there are few elements, each of them.
-
-    The node of a single role is called that.
-    """
+    """Yield argument tuples: each value of a Boolean or enum, the only node, or else a variable."""
     enums, singles = model.enums, model.singles
 
     def options(number: int, sort: Sort) -> Sequence[Term]:
@@ -153,22 +150,22 @@ def variables(row: Iterable[Term]) -> tuple[Var, ...]:
     return tuple(argument for argument in row if isinstance(argument, Var))
 
 
-def asks_for(term: Term, holds: bool) -> bool:
-    """Whether a lemma that excludes the term (or its opposite) says that something exists."""
+def needs_witness(term: Term, holds: bool) -> bool:
+    """Whether a lemma that excludes this truth value of the term is existential."""
     match term:
         case Quantified(kind=kind, body=body):
-            return (kind == "forall") == holds or asks_for(body, holds)
+            return (kind == "forall") == holds or needs_witness(body, holds)
         case Not(operand=operand):
-            return asks_for(operand, not holds)
+            return needs_witness(operand, not holds)
         case Implies(left=left, right=right):
-            return asks_for(left, not holds) or asks_for(right, holds)
+            return needs_witness(left, not holds) or needs_witness(right, holds)
         case Iff() | Ite():
-            return any(asks_for(part, way) for part in children(term) for way in (True, False))
-    return any(asks_for(part, holds) for part in children(term))
+            return any(needs_witness(part, way) for part in children(term) for way in (True, False))
+    return any(needs_witness(part, holds) for part in children(term))
 
 
 def growing(model: Model) -> set[Symbol]:
-    """Return the relations that no step takes a row from: what was sent, what was decided."""
+    """Return the monotone relations, from which no step removes a row."""
     shrinking = {
         update.symbol
         for action in model.actions
@@ -179,3 +176,6 @@ def growing(model: Model) -> set[Symbol]:
         )
     }
     return {update.symbol for update in model.initial} - shrinking
+
+
+Word = Atom  # its former name

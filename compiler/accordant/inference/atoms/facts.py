@@ -1,8 +1,7 @@
-"""The facts of a state: every word at every row of elements of the small instance.
+"""Facts, or ground atoms: every atom applied to every tuple of elements of the small instance.
 
-A counterexample to induction is a state of that instance. What keeps it from being reached can be
-said in these facts, since lemmas are made of words, and an element of the instance stands for a
-variable of a lemma.
+A counterexample to induction is a state of that instance. A set of its facts becomes a lemma when
+each element is replaced by a variable.
 """
 
 from __future__ import annotations
@@ -13,7 +12,7 @@ from dataclasses import dataclass, field
 from itertools import product
 from typing import NamedTuple, TypeAlias
 
-from accordant.inference.atoms.atom import Word, liars
+from accordant.inference.atoms.atom import Atom, byzantine_nodes
 from accordant.model.system import Model
 from accordant.model.term import Apply, Not, Sort
 
@@ -21,9 +20,9 @@ Element: TypeAlias = "tuple[Sort, int]"
 
 
 class Fact(NamedTuple):
-    """A word at a row of elements, given by their numbers."""
+    """An atom applied to elements, all given by their numbers."""
 
-    word: int
+    atom: int
     row: tuple[int, ...]
 
 
@@ -31,70 +30,71 @@ class Fact(NamedTuple):
 class Facts:
     """All facts of an instance, in the order of the columns of a table of its states."""
 
-    words: tuple[Word, ...]
+    atoms: tuple[Atom, ...]
     elements: tuple[Element, ...]
     facts: tuple[Fact, ...] = field(repr=False)
     empty: tuple[int, ...] = field(repr=False)
-    """Facts that are the same as another one, or true whatever the state."""
+    """Facts that duplicate another, or whose value is the same in every state."""
     given: Mapping[int, tuple[int, ...]] = field(repr=False)
-    """Facts that have to hold for a fact to mean something: that a node is correct."""
+    """The side conditions of each fact: that the nodes whose state it reads are correct."""
 
     @staticmethod
-    def of(model: Model, words: Sequence[Word], sizes: Mapping[Sort, int]) -> Facts:
+    def of(model: Model, atoms: Sequence[Atom], sizes: Mapping[Sort, int]) -> Facts:
         """Return the facts of an instance with carriers of these sizes."""
-        sorts = sorted({formal.sort for word in words for formal in word.formals}, key=str)
+        sorts = sorted({formal.sort for atom in atoms for formal in atom.formals}, key=str)
         elements = tuple((sort, place) for sort in sorts for place in range(sizes[sort]))
         numbers = {s: [i for i, (sort, _) in enumerate(elements) if sort == s] for s in sorts}
         facts = tuple(
             Fact(index, row)
-            for index, word in enumerate(words)
-            for row in product(*(numbers[formal.sort] for formal in word.formals))
+            for index, atom in enumerate(atoms)
+            for row in product(*(numbers[formal.sort] for formal in atom.formals))
         )
         return Facts(
-            tuple(words),
+            tuple(atoms),
             elements,
             facts,
-            tuple(i for i, (word, row) in enumerate(facts) if _is_empty(words[word], row)),
-            _given(model, words, facts) if model.byzantine else {},
+            tuple(i for i, (atom, row) in enumerate(facts) if _is_empty(atoms[atom], row)),
+            _given(model, atoms, facts) if model.byzantine else {},
         )
 
 
 def _given(
-    model: Model, words: Sequence[Word], facts: Sequence[Fact]
+    model: Model, atoms: Sequence[Atom], facts: Sequence[Fact]
 ) -> dict[int, tuple[int, ...]]:
-    """Return for the facts about nodes that may be faulty those which say that they are not."""
+    """Map each fact about possibly Byzantine nodes to the facts that these are correct."""
     saying = {
         number
-        for number, word in enumerate(words)
-        if any(word.term == Not(Apply(b.faulty, word.formals)) for b in model.byzantine)
+        for number, atom in enumerate(atoms)
+        if any(atom.term == Not(Apply(b.faulty, atom.formals)) for b in model.byzantine)
     }
-    correct = {row[0]: i for i, (word, row) in enumerate(facts) if word in saying}
-    places = [[k for k, v in enumerate(w.formals) if v in liars(model, w.term)] for w in words]
+    correct = {row[0]: i for i, (atom, row) in enumerate(facts) if atom in saying}
+    places = [
+        [k for k, v in enumerate(w.formals) if v in byzantine_nodes(model, w.term)] for w in atoms
+    ]
     return {
-        i: tuple(correct[row[k]] for k in places[word])
-        for i, (word, row) in enumerate(facts)
-        if places[word]
+        i: tuple(correct[row[k]] for k in places[atom])
+        for i, (atom, row) in enumerate(facts)
+        if places[atom]
     }
 
 
-def _is_empty(word: Word, row: tuple[int, ...]) -> bool:
-    if word.kind == "equal":
+def _is_empty(atom: Atom, row: tuple[int, ...]) -> bool:
+    if atom.kind == "equal":
         return row[0] >= row[1]
-    return word.kind in ("order", "tie") and len(row) == 2 and row[0] == row[1]
+    return atom.kind in ("order", "tie") and len(row) == 2 and row[0] == row[1]
 
 
-def idle(said: Iterable[tuple[Word, Sequence[int], bool]]) -> int | None:
-    """Return an element that is only compared with others, if there is one.
+def idle(literals: Iterable[tuple[Atom, Sequence[int], bool]]) -> int | None:
+    """Return an element that the literals (atom, elements, truth) only compare with others.
 
-    `said`: words, their elements, and whether they hold. That there is such an element is true in
-    every instance that is large enough. It matters if it is tied to another one, and compared once
-    more: the owner of one ballot is that of a second.
+    Every large enough instance has such an element, so it explains nothing. An element does count
+    if it is in a tie and in one more literal, as when two ballots have the same owner.
     """
     times: Counter[int] = Counter()
     pinned: set[int] = set()
     tied: set[int] = set()
-    for word, row, truth in said:
+    for atom, row, truth in literals:
         times.update({*row})
-        pinned.update(row[place] for place in word.pins(truth))
-        tied.update(row[place] for place in word.ties if truth)
+        pinned.update(row[place] for place in atom.pins(truth))
+        tied.update(row[place] for place in atom.ties if truth)
     return next((e for e in times if e not in pinned and (e not in tied or times[e] < 2)), None)

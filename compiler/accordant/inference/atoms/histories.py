@@ -1,7 +1,7 @@
-"""Words for what was sent, requested and put out: `sent M(a, _) to n`, as a spec says it.
+"""Atoms for messages, requests and outputs, with wildcards: `sent M(a, _) to n`.
 
-The model has a relation for each pair of roles, and for each way in which optional fields are some
-or none. A word that leaves these open speaks of several relations, and saves as many lemmas.
+The model has one relation per pair of roles and per combination of present optional fields. An atom
+with wildcards there is a disjunction over several relations, and saves as many lemmas.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import TypeAlias
 
 from msgspec import structs
 
-from accordant.inference.atoms.atom import FORMALS, PART, SENDER, Word, rows, variables
+from accordant.inference.atoms.atom import FORMALS, PART, SENDER, Atom, rows, variables
 from accordant.inference.shapes import cases_of, has_variant
 from accordant.model.forms import instantiate
 from accordant.model.layout import FieldLayout, History, Product, SignatureLayout
@@ -20,42 +20,42 @@ from accordant.model.system import Model
 from accordant.model.term import BOOL, FALSE, TRUE, Apply, Sort, Term, Var, disjunction, exists
 
 _FEW, _WIDE = 3, 8
-"""Of so many places something is said, or of all but so many; fewer where there are so many."""
+"""An atom names at most `_FEW` positions, or omits fewer than that; one less from `_WIDE` on."""
 
-_CIRCLE = 12
-"""What it costs more to say that for each node there is another one: no proof comes to the last."""
+_CYCLE_COST = 12
+"""The extra cost of "for each node there is another", whose instantiation does not terminate."""
 
-_OUTPUT = 2
-"""What it costs more to speak of an output. No step depends on one, so that is mostly a detour."""
+_OUTPUT_COST = 2
+"""The extra cost of an atom about an output, on which no step depends."""
 
 _ROWS = 32
-"""Ways to choose members of enums in one word at most."""
+"""The most combinations of enum members for one atom."""
 
 _Kept: TypeAlias = tuple[tuple[Var, ...], ...]
 
 
-def of_records(model: Model) -> Iterator[Word]:
-    """Yield that something was recorded, whatever is at some of its places."""
+def of_records(model: Model) -> Iterator[Atom]:
+    """Yield the atoms for all messages, requests and outputs."""
     for signature in (*model.messages, *model.requests, *model.outputs):
         yield from of_signature(model, signature)
 
 
-def of_signature(model: Model, signature: SignatureLayout) -> Iterator[Word]:
+def of_signature(model: Model, signature: SignatureLayout) -> Iterator[Atom]:
     """Yield the atoms for one message, request or output."""
     signature = _flattened(signature)
     columns = {history: places(signature, history) for history in signature.histories}
     nested = {i for i, field in enumerate(signature.fields, 2) if has_variant(field.shape)}
-    for said in selections(2 + len(signature.fields)):
+    for positions in selections(2 + len(signature.fields)):
         alike: dict[tuple[_Kept, tuple[Term, ...]], list[Apply]] = {}
         for history, row in columns.items():
-            if row[1] or 1 not in said:
-                for case in cases(signature, row, said):
+            if row[1] or 1 not in positions:
+                for case in cases(signature, row, positions):
                     atom = Apply(history.symbol, sum(case, ()))
-                    tags = sum((case[place] for place in said if place in nested), ())
-                    for kept in _kept(case, said, nested):
+                    tags = sum((case[place] for place in positions if place in nested), ())
+                    for kept in _kept(case, positions, nested):
                         alike.setdefault((kept, tags), []).append(atom)
         for (kept, _), atoms in alike.items():
-            cost = PART + kept.count(()) + _OUTPUT * (signature in model.outputs)
+            cost = PART + kept.count(()) + _OUTPUT_COST * (signature in model.outputs)
             yield from projected(model, atoms, sum(kept, ()), cost)
 
 
@@ -73,11 +73,11 @@ def _flattened(signature: SignatureLayout) -> SignatureLayout:
 
 
 def _kept(
-    case: Sequence[tuple[Term, ...]], said: Sequence[int], nested: Collection[int]
+    case: Sequence[tuple[Term, ...]], positions: Sequence[int], nested: Collection[int]
 ) -> Iterator[_Kept]:
-    """Yield the variables to name at the places `said`: all, but of a `nested` one any few."""
+    """Yield the variables to name at some `positions`: all, but any few of a `nested` one."""
     options = []
-    for place in said:
+    for place in positions:
         own = variables(case[place])
         some = selections(len(own)) if place in nested else [range(len(own))]
         options.append([tuple(own[i] for i in chosen) for chosen in some][::-1])
@@ -101,21 +101,21 @@ def places(signature: SignatureLayout, history: History) -> tuple[tuple[Var, ...
 
 
 def cases(
-    signature: SignatureLayout, row: Sequence[tuple[Var, ...]], said: Sequence[int]
+    signature: SignatureLayout, row: Sequence[tuple[Var, ...]], positions: Sequence[int]
 ) -> Iterator[tuple[tuple[Term, ...], ...]]:
-    """Yield the row with each option and union among the places `said` in each of its cases."""
+    """Yield the row for each case of the options and unions at some `positions`."""
     found: list[list[tuple[Term, ...]]] = [[columns] for columns in row]
     for place, field in enumerate(signature.fields, 2):
-        if field.blanks and place in said:
+        if field.blanks and place in positions:
             some = cases_of(field.shape, row[place][1:])
             found[place] = [(FALSE, *field.blanks), *((TRUE, *case) for case in some)]
-        elif row[place] and place in said:
+        elif row[place] and place in positions:
             found[place] = cases_of(field.shape, row[place])
     return product(*found)
 
 
 def selections(count: int) -> Iterator[tuple[int, ...]]:
-    """Yield the places of a row of which something is said: few of them, or nearly all."""
+    """Yield the subsets of a row's positions that an atom may name: few, or nearly all."""
     few = _FEW - (count >= _WIDE)
     for size in range(count + 1):
         if size <= few or count - few < size <= FORMALS + few:
@@ -124,26 +124,29 @@ def selections(count: int) -> Iterator[tuple[int, ...]]:
 
 def projected(
     model: Model, atoms: Sequence[Apply], kept: Sequence[Var], cost: int
-) -> Iterator[Word]:
-    """Yield that one of some atoms holds, whatever its variables are that are not `kept`.
+) -> Iterator[Atom]:
+    """Yield the disjunction of some rows, with the variables that are not `kept` quantified.
 
-    The less that says, the less it costs. Its opposite says that something exists, and costs more.
+    It costs less the fewer variables it names. Its negation makes a lemma existential: see
+    `EXISTS`.
     """
     hidden = [[v for v in variables(atom.arguments) if v not in kept] for atom in atoms]
     term = disjunction(map(exists, hidden, atoms))
     ways = [*islice(rows(model, [v.sort for v in kept]), _ROWS + 1)]
-    unsaid = max((_many(model, some) for some in hidden), key=len)
-    denied = sum(_hiding(model, variable) for variable in unsaid)
-    denied += _CIRCLE * any(v.sort == w.sort for v in unsaid for w in kept)
-    loose = frozenset(model.orders if denied > 1 else ())
+    omitted = max((_many(model, some) for some in hidden), key=len)
+    neg_cost = sum(_wildcard_cost(model, variable) for variable in omitted)
+    neg_cost += _CYCLE_COST * any(v.sort == w.sort for v in omitted for w in kept)
+    loose = frozenset(model.orders if neg_cost > 1 else ())
     for row in ways if len(ways) <= _ROWS else ():
         given: dict[Var, Term] = dict(zip(kept, row, strict=True))
-        said = instantiate(term, given)
-        yield Word(variables(row), said, cost + len(_many(model, kept)), "atom", denied, loose)
+        positions = instantiate(term, given)
+        yield Atom(
+            variables(row), positions, cost + len(_many(model, kept)), "atom", neg_cost, loose
+        )
 
 
-def _hiding(model: Model, variable: Var) -> int:
-    """Return what it costs to say of a place no more than that something is there."""
+def _wildcard_cost(model: Model, variable: Var) -> int:
+    """Return the cost of a wildcard in a negated atom."""
     if variable.sort == BOOL or variable.sort in model.enums:
         return 2
     return SENDER if variable == _column(0, 0, variable.sort) else 5

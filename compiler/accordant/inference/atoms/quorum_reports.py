@@ -1,14 +1,10 @@
-"""Words for nodes that are asked how far they are: a reader takes the greatest of their answers.
-
-Messages are duplicated, so a node may answer one question several times, and it matters whether any
-of its answers was below some value. A read is stale if a quorum has answered so, or still can.
-"""
+"""Atoms for quorum reads, in which a reader takes the greatest value that nodes report."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from accordant.inference.atoms.atom import EXISTS, Word
+from accordant.inference.atoms.atom import EXISTS, Atom
 from accordant.inference.atoms.quorums import of_all_nodes, some_quorum
 from accordant.model.sorts import RoleSort
 from accordant.model.substitute import bound_variables
@@ -28,44 +24,48 @@ from accordant.model.term import (
 )
 
 _PLACES = 4
-"""Places of an answer at most, besides what it carries along."""
+"""The most variables of a reply's atom."""
 
 
-def of_reports(model: Model, words: Sequence[Word]) -> Iterator[Word]:
+def of_reports(model: Model, atoms: Sequence[Atom]) -> Iterator[Atom]:
     """Yield that a node has reported less than a value, and what a quorum has or can."""
     for message, place, variable in dict.fromkeys(_reported(model)):
         less = model.orders.get(variable.result)
         quorums = [q for q in of_all_nodes(model) if q.of == variable.arguments[0]]
-        answers = [w for w in words if message in symbols_of(w.term) and _is_bare(model, w)]
+        answers = [w for w in atoms if message in symbols_of(w.term) and _is_bare(model, w)]
         if less is None or not quorums or not answers:
             continue
-        answer = max(answers, key=lambda word: _cases(model, word))
-        atom = next(
+        answer = max(answers, key=lambda atom: _cases(model, atom))
+        applied = next(
             t for t in subterms(answer.term) if isinstance(t, Apply) and t.symbol == message
         )
-        node, value, bound = atom.arguments[0], atom.arguments[place], Var("bound", variable.result)
+        node, value, bound = (
+            applied.arguments[0],
+            applied.arguments[place],
+            Var("bound", variable.result),
+        )
         if not (isinstance(node, Var) and isinstance(value, Var)):
             continue
         rest = (*(formal for formal in answer.formals if formal not in (node, value)), bound)
         said = exists((value,), conjunction((answer.term, Apply(less, (value, bound)))))
         behind = Apply(less, (Apply(variable, (node,)), bound))
-        yield Word((node, *rest), said, answer.cost + 4, denied=0)
+        yield Atom((node, *rest), said, answer.cost + 4, neg_cost=0)
         for quorum in quorums:
             stale = some_quorum(quorum, node, disjunction((behind, said)))
-            yield Word(rest, stale, answer.cost + 4, denied=2 * EXISTS, fading=True)
-            yield Word((bound,), some_quorum(quorum, node, behind), 13, denied=2 * EXISTS)
+            yield Atom(rest, stale, answer.cost + 4, neg_cost=2 * EXISTS, fading=True)
+            yield Atom((bound,), some_quorum(quorum, node, behind), 13, neg_cost=2 * EXISTS)
 
 
-def _cases(model: Model, word: Word) -> int:
-    """Return how many channels, and combinations of some and none, a word covers."""
-    relations = {symbol for symbol in symbols_of(word.term) if symbol.mutable}
+def _cases(model: Model, atom: Atom) -> int:
+    """Return how many channels, and combinations of some and none, an atom covers."""
+    relations = {symbol for symbol in symbols_of(atom.term) if symbol.mutable}
     if relations.isdisjoint(symbol for symbol, _, _ in paddings(model)):
         return len(relations)
-    return len(relations) << sum(v.sort == BOOL for v in bound_variables(word.term))
+    return len(relations) << sum(v.sort == BOOL for v in bound_variables(atom.term))
 
 
 def _reported(model: Model) -> Iterator[tuple[Symbol, int, Symbol]]:
-    """Yield a message, a place of it, and a variable that is sent there, whatever its value."""
+    """Yield each message and column to which a step copies a variable that it does not test."""
     for action in model.actions:
         used = action.changed | symbols_of(action.guard)
         for update in (u for u in action.updates if u.symbol.kind == "sent"):
@@ -79,8 +79,8 @@ def _reported(model: Model) -> Iterator[tuple[Symbol, int, Symbol]]:
                         pass
 
 
-def _is_bare(model: Model, word: Word) -> bool:
-    """Whether a word names all nodes and ordered values of a row, and has few places."""
+def _is_bare(model: Model, atom: Atom) -> bool:
+    """Whether an atom has few variables, and no wildcard for a node or an ordered value."""
     named = {*model.orders, *(d.sort for d in model.sorts_of(RoleSort) if d.the is None)}
-    hidden = {v.sort for v in bound_variables(word.term)}
-    return word.kind == "atom" and len(word.formals) <= _PLACES and not hidden & named
+    hidden = {v.sort for v in bound_variables(atom.term)}
+    return atom.kind == "atom" and len(atom.formals) <= _PLACES and not hidden & named

@@ -1,11 +1,11 @@
-"""Words for what all members of some quorum have in common."""
+"""Atoms of the form "all members of some quorum satisfy P"."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import combinations, product
 
-from accordant.inference.atoms.atom import EXISTS, Word, growing
+from accordant.inference.atoms.atom import EXISTS, Atom, growing
 from accordant.model.forms import instantiate
 from accordant.model.membership import only_of_sets
 from accordant.model.substitute import bound_variables
@@ -25,34 +25,36 @@ from accordant.model.term import (
     symbols_of,
 )
 
-_OTHERS = 3
-"""Elements at most of which that is said, besides the member."""
+_MAX_VARIABLES = 3
+"""The most variables of P, besides the member."""
 
 
-def of_quorums(model: Model, words: Sequence[Word]) -> Iterator[Word]:
-    """Yield that there is a quorum of nodes whose members have something in common."""
+def of_quorums(model: Model, atoms: Sequence[Atom]) -> Iterator[Atom]:
+    """Yield the atoms about quorums of all nodes, with P built from the given atoms."""
     lasting = growing(model)
     for quorum in of_all_nodes(model):
         member = Var("m", quorum.of)
-        about = about_members(model, words, member)
-        for term, rest, word in about:
-            if len(rest) <= _OTHERS:
-                yield from _of_all_members(quorum, member, term, rest, word)
+        about = about_members(model, atoms, member)
+        for term, rest, atom in about:
+            if len(rest) <= _MAX_VARIABLES:
+                yield from _of_all_members(quorum, member, term, rest, atom)
         bounds = [(t, rest) for t, rest, w in about if w.kind == "above" and len(rest) == 1]
-        atoms = [one for one in about if one[2].kind == "atom" and len(one[1]) <= _OTHERS]
-        for (bound, (least,)), (term, rest, word) in product(bounds, atoms):
+        applications = [
+            one for one in about if one[2].kind == "atom" and len(one[1]) <= _MAX_VARIABLES
+        ]
+        for (bound, (least,)), (term, rest, atom) in product(bounds, applications):
             if not rest:  # who is closed has nothing above
                 for either in (bound, negation(bound)):
                     both = some_quorum(quorum, member, conjunction((term, either)))
-                    yield Word((least,), both, word.cost + 8, denied=EXISTS)
+                    yield Atom((least,), both, atom.cost + 8, neg_cost=EXISTS)
             for value in (v for v in rest if v.sort == least.sort):
                 passed = instantiate(bound, {least: value})
                 if symbols_of(term) <= lasting:  # each has voted so, or still can
                     both = some_quorum(quorum, member, disjunction((negation(passed), term)))
-                    yield Word(rest, both, word.cost + 4, denied=2 * EXISTS, fading=True)
-                elif len(rest) < _OTHERS:  # each has this, or something later
+                    yield Atom(rest, both, atom.cost + 4, neg_cost=2 * EXISTS, fading=True)
+                elif len(rest) < _MAX_VARIABLES:  # each has this, or something later
                     both = some_quorum(quorum, member, disjunction((passed, term)))
-                    yield Word(rest, both, word.cost + 8, denied=EXISTS)
+                    yield Atom(rest, both, atom.cost + 8, neg_cost=EXISTS)
 
 
 def of_all_nodes(model: Model) -> list[QuorumLayout]:
@@ -63,20 +65,20 @@ def of_all_nodes(model: Model) -> list[QuorumLayout]:
 
 
 def about_members(
-    model: Model, words: Sequence[Word], member: Var
-) -> list[tuple[Term, tuple[Var, ...], Word]]:
-    """Return what words say of a member of a quorum, with their other variables and the word."""
-    words = [w for w in words if w.kind in ("atom", "above") and _hides_little(model, w)]
-    return [(term, rest, word) for word in words for term, rest in _of_member(word, member)]
+    model: Model, atoms: Sequence[Atom], member: Var
+) -> list[tuple[Term, tuple[Var, ...], Atom]]:
+    """Return atoms applied to a quorum's member, each with its other variables and itself."""
+    atoms = [w for w in atoms if w.kind in ("atom", "above") and _hides_little(model, w)]
+    return [(term, rest, atom) for atom in atoms for term, rest in _of_member(atom, member)]
 
 
-def _hides_little(model: Model, word: Word) -> bool:
-    """Whether a word leaves open no more than what is in an option, or a field with few values."""
-    if isinstance(word.term, Quantified) and isinstance(atom := word.term.body, Apply):
-        content = atom.arguments[len(atom.arguments) - atom.symbol.unique :]
-        if {*word.term.variables} <= {*content}:
+def _hides_little(model: Model, atom: Atom) -> bool:
+    """Whether an atom's only wildcards are an option's content or fields with few values."""
+    if isinstance(atom.term, Quantified) and isinstance(applied := atom.term.body, Apply):
+        content = applied.arguments[len(applied.arguments) - applied.symbol.unique :]
+        if {*atom.term.variables} <= {*content}:
             return True
-    return {v.sort for v in bound_variables(word.term)} <= {BOOL, *model.enums, *model.singles}
+    return {v.sort for v in bound_variables(atom.term)} <= {BOOL, *model.enums, *model.singles}
 
 
 def some_quorum(quorum: QuorumLayout, member: Var, body: Term, others: Sequence[Var] = ()) -> Term:
@@ -88,42 +90,44 @@ def some_quorum(quorum: QuorumLayout, member: Var, body: Term, others: Sequence[
 
 
 def _of_all_members(
-    quorum: QuorumLayout, member: Var, term: Term, rest: tuple[Var, ...], word: Word
-) -> Iterator[Word]:
+    quorum: QuorumLayout, member: Var, term: Term, rest: tuple[Var, ...], atom: Atom
+) -> Iterator[Atom]:
     """Yield that a formula holds for all members of some quorum, and that it does for none."""
-    cost = word.cost + 5
-    chance = EXISTS * (not rest)  # a few nodes are often in one state
-    yield Word(rest, some_quorum(quorum, member, term), cost + chance, denied=2 - chance)
-    yield Word(rest, some_quorum(quorum, member, negation(term)), cost + 4 + EXISTS, denied=EXISTS)
-    if word.kind == "atom" and 0 < len(rest) <= 3:
+    cost = atom.cost + 5
+    accidental = EXISTS * (not rest)  # a few nodes are often in one state
+    yield Atom(rest, some_quorum(quorum, member, term), cost + accidental, neg_cost=2 - accidental)
+    yield Atom(
+        rest, some_quorum(quorum, member, negation(term)), cost + 4 + EXISTS, neg_cost=EXISTS
+    )
+    if atom.kind == "atom" and 0 < len(rest) <= 3:
         for count in sorted({0, len(rest) - 1}):
             for known in combinations(rest, count):
                 others = [v for v in rest if v not in known]
-                yield Word(
+                yield Atom(
                     known,
                     some_quorum(quorum, member, term, others),
                     cost + 1,
-                    denied=4 * len(others),
+                    neg_cost=4 * len(others),
                 )
 
 
-def _of_member(word: Word, member: Var) -> Iterator[tuple[Term, tuple[Var, ...]]]:
-    """Yield what a word says of `member`, with the other elements that it speaks of.
+def _of_member(atom: Atom, member: Var) -> Iterator[tuple[Term, tuple[Var, ...]]]:
+    """Yield an atom applied to `member`, with its other variables.
 
-    It is what a node has or did, or that it is in a set of nodes. That all members of a quorum were
-    told something, or know of one node, is hardly ever what matters.
+    The member is the node that holds the state or has acted, or an element of a set of nodes. Atoms
+    with the member as a receiver or a stored value are hardly ever needed.
     """
-    place, last = 0, len(word.formals) - 1
-    if isinstance(word.term, Apply) and _is_set(word.term.symbol) and last >= 0:
-        place = last if word.formals[last].sort == member.sort else 0
-    if last < 0 or word.formals[place].sort != member.sort:
+    place, last = 0, len(atom.formals) - 1
+    if isinstance(atom.term, Apply) and _is_set(atom.term.symbol) and last >= 0:
+        place = last if atom.formals[last].sort == member.sort else 0
+    if last < 0 or atom.formals[place].sort != member.sort:
         return
     rest = tuple(
         Var(f"y{number}", other.sort)
-        for number, other in enumerate(word.formals)
+        for number, other in enumerate(atom.formals)
         if number != place
     )
-    yield word.at([*rest[:place], member, *rest[place:]]), rest
+    yield atom.at([*rest[:place], member, *rest[place:]]), rest
 
 
 def _is_set(symbol: Symbol) -> bool:

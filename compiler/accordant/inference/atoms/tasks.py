@@ -13,8 +13,8 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from accordant.inference.atoms.atom import NEVER, PART, SENDER, Word, rows, variables
-from accordant.inference.printing.tasks import TaskWords, waits_at
+from accordant.inference.atoms.atom import NEVER, PART, SENDER, Atom, rows, variables
+from accordant.inference.printing.tasks import TaskNames, waits_at
 from accordant.model.layout import symbols_in
 from accordant.model.sorts import OpaqueSort
 from accordant.model.system import Model, Task
@@ -31,17 +31,17 @@ from accordant.model.term import (
 )
 
 _SITE, _IDLE = 6, 10
-"""What it costs to say where a task waits, and that it does not. Each flag costs one more."""
+"""The cost of saying where a task waits, and that it is idle. Each flag adds one."""
 
 _LESS = 3
-"""What it costs less to speak of a local than of another variable: it mostly comes with a site."""
+"""The discount for a local variable, whose atom usually comes with a site."""
 
 _DETOUR = 14
-"""What it costs more to speak of the next value, or of a node that is new or down. In the long
-executions of tasks, much is true of these by accident."""
+"""The extra cost of successors and of `new` or `down`, which often hold by accident in long
+samples."""
 
 _IDENTITY = 6
-"""What it costs more to say which of several equal calls is meant."""
+"""The extra cost of distinguishing equal calls."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,40 +60,42 @@ class _Task:
         return conjunction((waits_at(Apply(self.awaits, tuple(who)), labels, self.labels), *said))
 
 
-def with_tasks(model: Model, words: Iterable[Word]) -> Iterator[Word]:
+def with_tasks(model: Model, atoms: Iterable[Atom]) -> Iterator[Atom]:
     """Yield the atoms for tasks, and those of some others that do not mention any."""
     tasks = [one for task in model.tasks if (one := _symbols(model, task))]
     owners = {s: task for task in tasks for s in (task.awaits, *task.flags, *task.scopes)}
-    delayed = TaskWords(model).delayed
+    delayed = TaskNames(model).delayed
     opaque = frozenset(declaration.sort for declaration in model.sorts_of(OpaqueSort))
-    for word in words:
-        atoms = [a for a in subterms(word.term) if isinstance(a, Apply) and a.symbol.mutable]
-        if any(atom.symbol in owners for atom in atoms):
-            task = owners.get(atoms[0].symbol)
-            if task and atoms[0].symbol in task.scopes and word.kind in ("atom", "value"):
-                yield from _of_local(task, word, atoms[0])
-        elif calls := [atom for atom in atoms if atom.symbol in delayed]:
-            if word.kind == "atom":
-                more = _IDENTITY * (calls[0].arguments[0] in word.formals)
-                yield replace(word, cost=word.cost + more, denied=NEVER)
-        elif word.kind == "tie" or any(atom.symbol.kind == "phase" for atom in atoms):
-            yield replace(word, cost=word.cost + _DETOUR)
-        elif word.kind != "atom":
-            yield word
-        elif _is_entry(word):
-            yield replace(word, denied=min(word.denied, SENDER), loose=opaque)
+    for atom in atoms:
+        applications = [a for a in subterms(atom.term) if isinstance(a, Apply) and a.symbol.mutable]
+        if any(applied.symbol in owners for applied in applications):
+            task = owners.get(applications[0].symbol)
+            if task and applications[0].symbol in task.scopes and atom.kind in ("atom", "value"):
+                yield from _of_local(task, atom, applications[0])
+        elif calls := [applied for applied in applications if applied.symbol in delayed]:
+            if atom.kind == "atom":
+                more = _IDENTITY * (calls[0].arguments[0] in atom.formals)
+                yield replace(atom, cost=atom.cost + more, neg_cost=NEVER)
+        elif atom.kind == "tie" or any(applied.symbol.kind == "phase" for applied in applications):
+            yield replace(atom, cost=atom.cost + _DETOUR)
+        elif atom.kind != "atom":
+            yield atom
+        elif _is_entry(atom):
+            yield replace(atom, neg_cost=min(atom.neg_cost, SENDER), loose=opaque)
         else:  # only in a sample can all values of such a type be used
-            yield replace(word, loose=word.loose | opaque)
+            yield replace(atom, loose=atom.loose | opaque)
     for task in tasks:
         yield from _of_sites(model, task)
 
 
-def _is_entry(word: Word) -> bool:
+def _is_entry(atom: Atom) -> bool:
     """Whether an atom leaves only the content of an option open. That one exists costs little."""
-    term = word.term
-    if not isinstance(term, Quantified) or not isinstance(atom := term.body, Apply):
+    term = atom.term
+    if not isinstance(term, Quantified) or not isinstance(applied := term.body, Apply):
         return False
-    return {*term.variables}.isdisjoint(atom.arguments[: len(atom.arguments) - atom.symbol.unique])
+    return {*term.variables}.isdisjoint(
+        applied.arguments[: len(applied.arguments) - applied.symbol.unique]
+    )
 
 
 def _symbols(model: Model, task: Task) -> _Task | None:
@@ -106,28 +108,28 @@ def _symbols(model: Model, task: Task) -> _Task | None:
     return _Task(found[0], model.enums[found[0].result], tuple(flags), own) if found else None
 
 
-def _of_sites(model: Model, task: _Task) -> Iterator[Word]:
+def _of_sites(model: Model, task: _Task) -> Iterator[Atom]:
     """Yield that a task waits at a site; also that its call has an answer, has none, or is open."""
     idle, *sites = task.labels
     phases = [(), (True,), (False,), (False, False)][: 1 + 2 * len(task.flags)]
     for who in rows(model, task.awaits.arguments):
         formals = variables(who)
-        yield Word(formals, task.at(who, sites), _SITE, "task", NEVER)
+        yield Atom(formals, task.at(who, sites), _SITE, "task", NEVER)
         for label in task.labels:
             for flags in phases[: 2 if label == idle else None]:
                 cost = (_IDLE if label == idle else _SITE) + len(flags)
-                yield Word(formals, task.at(who, [label], *flags), cost, "task", NEVER)
+                yield Atom(formals, task.at(who, [label], *flags), cost, "task", NEVER)
 
 
-def _of_local(task: _Task, word: Word, atom: Apply) -> Iterator[Word]:
+def _of_local(task: _Task, atom: Atom, applied: Apply) -> Iterator[Atom]:
     """Yield an atom about a local or an answer, and its opposite, each where it has a value."""
-    who = atom.arguments[: len(task.awaits.arguments)]
-    if {column for column in who if isinstance(column, Var)} <= free_variables(word.term):
-        is_answer = not atom.symbol.holder
-        there = task.at(who, task.scopes[atom.symbol], *[True] * is_answer)
-        cost = word.cost - _LESS
-        yield Word(word.formals, conjunction((there, word.term)), cost, "task", NEVER)
-        if word.kind == "atom":
-            opposite = conjunction((there, negation(word.term)))
-            more = PART * (len(word.formals) > len(variables(who)))
-            yield Word(word.formals, opposite, cost + 1 + more, "task", NEVER)
+    who = applied.arguments[: len(task.awaits.arguments)]
+    if {column for column in who if isinstance(column, Var)} <= free_variables(atom.term):
+        is_answer = not applied.symbol.holder
+        there = task.at(who, task.scopes[applied.symbol], *[True] * is_answer)
+        cost = atom.cost - _LESS
+        yield Atom(atom.formals, conjunction((there, atom.term)), cost, "task", NEVER)
+        if atom.kind == "atom":
+            opposite = conjunction((there, negation(atom.term)))
+            more = PART * (len(atom.formals) > len(variables(who)))
+            yield Atom(atom.formals, opposite, cost + 1 + more, "task", NEVER)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from accordant.inference.atoms.atom import EXISTS, PART, Word, growing, rows, variables
+from accordant.inference.atoms.atom import EXISTS, PART, Atom, growing, rows, variables
 from accordant.inference.atoms.histories import projected, selections
 from accordant.inference.shapes import argument_shapes, cases_of, has_variant, stored_parts, unused
 from accordant.model.forms import instantiate
@@ -13,7 +13,7 @@ from accordant.model.system import Model
 from accordant.model.term import BOOL, Apply, Term, Var, conjunction, equal
 
 
-def of_variants(model: Model) -> Iterator[Word]:
+def of_variants(model: Model) -> Iterator[Atom]:
     """Yield the atoms of symbols with tag columns, and of variables that are unions."""
     lasting = growing(model)
     for symbol, shape in argument_shapes(model).items():
@@ -22,11 +22,11 @@ def of_variants(model: Model) -> Iterator[Word]:
             atom = Apply(symbol, case)
             if symbol.result != BOOL:
                 value = Var("value", symbol.result)
-                yield from _words(model, equal(atom, value), (*variables(case), value))
+                yield from _atoms(model, equal(atom, value), (*variables(case), value))
             elif symbol.kind == "member":
                 yield from (
-                    Word(w.formals, w.term, 6, "member")
-                    for w in _words(model, atom, variables(case))
+                    Atom(w.formals, w.term, 6, "member")
+                    for w in _atoms(model, atom, variables(case))
                 )
             else:
                 yield from _of_relation(model, atom, cost)
@@ -34,7 +34,7 @@ def of_variants(model: Model) -> Iterator[Word]:
         if isinstance(stored, StoredVariant):
             for row in cases_of(keys, _columns(keys, "y")):
                 for term, fields in _case_tests(stored, row):
-                    yield from _words(model, term, (*variables(row), *fields))
+                    yield from _atoms(model, term, (*variables(row), *fields))
 
 
 def _case_tests(
@@ -54,27 +54,29 @@ def _case_tests(
             yield conjunction((*tags, *(equal(columns[case.index(v)], v) for v in kept))), kept
 
 
-def _of_relation(model: Model, atom: Apply, cost: int) -> Iterator[Word]:
-    free = variables(atom.arguments)
-    keys = variables(atom.arguments[: len(atom.arguments) - atom.symbol.unique])
+def _of_relation(model: Model, applied: Apply, cost: int) -> Iterator[Atom]:
+    free = variables(applied.arguments)
+    keys = variables(applied.arguments[: len(applied.arguments) - applied.symbol.unique])
     for said in selections(len(free)):
         kept = [free[i] for i in said]
         whole = {*keys} <= {*kept}
-        for word in projected(model, [atom], kept, cost) if whole or atom.symbol.mutable else ():
-            denied = word.denied + EXISTS * (not whole)
-            yield Word(
-                word.formals,
-                word.term,
-                word.cost,
-                "atom" if atom.symbol.mutable else "rigid",
-                denied,
+        for atom in (
+            projected(model, [applied], kept, cost) if whole or applied.symbol.mutable else ()
+        ):
+            neg_cost = atom.neg_cost + EXISTS * (not whole)
+            yield Atom(
+                atom.formals,
+                atom.term,
+                atom.cost,
+                "atom" if applied.symbol.mutable else "rigid",
+                neg_cost,
             )
 
 
-def _words(model: Model, term: Term, formals: Sequence[Var]) -> Iterator[Word]:
+def _atoms(model: Model, term: Term, formals: Sequence[Var]) -> Iterator[Atom]:
     for row in rows(model, [formal.sort for formal in formals]):
         said = instantiate(term, dict(zip(formals, row, strict=True)))
-        yield Word(variables(row), said, PART + len(variables(row)), "atom", 1)
+        yield Atom(variables(row), said, PART + len(variables(row)), "atom", 1)
 
 
 def _columns(shape: Flat, prefix: str) -> list[Var]:

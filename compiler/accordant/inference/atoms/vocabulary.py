@@ -1,13 +1,10 @@
-"""The words in which lemmas are found: what can be said of a few elements in one state.
+"""The vocabulary: all atoms from which lemmas are built, each with a cost.
 
-They come from the spec. Every symbol of the model says something of the elements at its arguments.
-The conditions that the spec itself writes down, in guards, branches, properties and definitions,
-say what its author thinks in: whether a node's epoch for a shard is lower than another's, whether a
-set of votes includes a quorum. Of every kind of quorum one can say what all its members have in
-common.
+They come from the model's symbols, from the conditions in the spec's guards, branches, properties
+and definitions, and from quorums ("all members of some quorum satisfy P").
 
-A word has a cost. The cheapest explanation wins, so cheap words are what people find easy: what is,
-rather than what is not; what stays true once it is; what a single node or message says.
+The search prefers cheap lemmas, so atoms that are easy to read are cheap: positive ones, monotone
+ones, and those about a single node or message.
 """
 
 from __future__ import annotations
@@ -23,11 +20,11 @@ from accordant.inference.atoms.atom import (
     FORMALS,
     PART,
     SLOTS,
+    Atom,
     Kind,
-    Word,
-    asks_for,
+    canonicalize,
     growing,
-    in_turn,
+    needs_witness,
     rows,
     variables,
 )
@@ -38,10 +35,10 @@ from accordant.inference.atoms.quorums import of_quorums
 from accordant.inference.atoms.set_quorums import of_set_quorums
 from accordant.inference.atoms.tasks import with_tasks
 from accordant.inference.atoms.variants import of_variants
-from accordant.inference.atoms.witnesses import of_witnesses, unguarded_liars
+from accordant.inference.atoms.witnesses import of_witnesses, unguarded_byzantine
 from accordant.inference.keys import keys
 from accordant.inference.pending import has_position
-from accordant.inference.printing.formulas import Phrases, Unsayable, name_variables
+from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible, name_variables
 from accordant.model.forms import instantiate, rebuild, replace
 from accordant.model.sorts import (
     DeclaredSort,
@@ -85,38 +82,38 @@ from accordant.model.term import (
 )
 
 _VARIABLES = 5
-"""Elements that a condition of the spec may speak of to be a word."""
+"""The most free variables of a condition of the spec that becomes an atom."""
 
-_FAULTY = 30
-"""What it costs more to say something of a faulty node. It may do anything; and where there is one
-at most, as in a small instance, that would tell the others to be correct."""
+_FAULTY_COST = 30
+"""The extra cost of "is faulty". With at most one faulty node, as in a small instance, it would
+imply that all others are correct."""
 
 _COMPARED = 4
-"""Elements that two values may belong to that are compared."""
+"""The most arguments of two compared functions, together."""
 
 _ENTRY = 3
-"""Elements that may be spoken of to say what is in a map where a variable says."""
+"""The most variables of an atom that looks up a map at a stored key."""
 
-_LYING = 3
-"""Elements of which a condition may say how they lie to each other, whatever the state."""
+_RIGID_VARIABLES = 3
+"""The most free variables of a condition that reads no state."""
 
-_NEXT = 8
-"""What a condition costs more that speaks of the next value. An instance has a greatest one, of
-which that says nothing, so what is said in this way may not suffice where there is none."""
+_SUCCESSOR_COST = 8
+"""The extra cost of a successor. An instance's greatest value has none, so such a lemma may suffice
+only in the instance."""
 
 _SIZE, _DEPTH = 40, 12
-"""How large such a condition may be."""
+"""The greatest size and depth of a condition."""
 
 _MEMBERS = 16
-"""Ways to choose members of enums in it at most."""
+"""The most combinations of enum members in one condition."""
 
 
-def vocabulary(model: Model) -> tuple[Word, ...]:
-    """Return the words for a model, each once; those that can be said in the language."""
-    phrases, alone = Phrases(model), keys(model)
+def vocabulary(model: Model) -> tuple[Atom, ...]:
+    """Return the distinct atoms of a model that the language can express."""
+    printer, alone = FormulaPrinter(model), keys(model)
     simple = [*_of_sorts(model), *_of_symbols(model), *of_records(model), *of_variants(model)]
     singles = {sort: Apply(the, ()) for sort, the in model.singles.items()}
-    found: dict[Term, Word] = {}
+    found: dict[Term, Atom] = {}
     every = (
         *simple,
         *of_pending(model),
@@ -128,13 +125,15 @@ def vocabulary(model: Model) -> tuple[Word, ...]:
         *of_reports(model, simple),
         *of_witnesses(model),
     )
-    for word in with_tasks(model, every) if model.tasks else every:
-        if has_position(model, word.formals) or unguarded_liars(model, word.term) - {*word.formals}:
+    for atom in with_tasks(model, every) if model.tasks else every:
+        if has_position(model, atom.formals) or unguarded_byzantine(model, atom.term) - {
+            *atom.formals
+        }:
             continue
-        if any(variable.sort in alone for variable in bound_variables(word.term)):
+        if any(variable.sort in alone for variable in bound_variables(atom.term)):
             continue
-        canonical = _named_in_turn(word, singles)
-        if len(canonical.formals) > FORMALS or not _is_sayable(phrases, canonical):
+        canonical = _canonical(atom, singles)
+        if len(canonical.formals) > FORMALS or not _is_expressible(printer, canonical):
             continue
         if len(canonical.formals) + len(bound_variables(canonical.term)) > SLOTS:
             continue
@@ -144,54 +143,54 @@ def vocabulary(model: Model) -> tuple[Word, ...]:
     return tuple(found.values())
 
 
-def _is_sayable(phrases: Phrases, word: Word) -> bool:
-    """Whether the language has words for it."""
+def _is_expressible(printer: FormulaPrinter, atom: Atom) -> bool:
+    """Whether the language can express an atom."""
     try:
-        phrases.say(word.term, name_variables(word.formals, ()))
-    except Unsayable:
+        printer.render(atom.term, name_variables(atom.formals, ()))
+    except Inexpressible:
         return False
     return True
 
 
-def _at_the_only(singles: Mapping[Sort, Term], term: Term) -> Term:
-    """Say of the node of a single role what is said of some node or all nodes of it."""
+def _at_singletons(singles: Mapping[Sort, Term], term: Term) -> Term:
+    """Replace each quantifier over a role with one node by that node."""
     if isinstance(term, Quantified):
         named = {v: singles[v.sort] for v in term.variables if v.sort in singles}
         others = tuple(v for v in term.variables if v not in named)
-        body = _at_the_only(singles, instantiate(term.body, named))
+        body = _at_singletons(singles, instantiate(term.body, named))
         return Quantified(term.kind, others, body) if others else body
-    return rebuild(term, lambda child: _at_the_only(singles, child))
+    return rebuild(term, lambda child: _at_singletons(singles, child))
 
 
-def _named_in_turn(word: Word, singles: Mapping[Sort, Term]) -> Word:
-    """Name the variables by their order in the formula, so that equal words are equal."""
-    order, term = in_turn(word.formals, _at_the_only(singles, word.term))
+def _canonical(atom: Atom, singles: Mapping[Sort, Term]) -> Atom:
+    """Rename the variables by order of occurrence, so that duplicates compare equal."""
+    order, term = canonicalize(atom.formals, _at_singletons(singles, atom.term))
     renamed = tuple(Var(f"x{i}", v.sort) for i, v in enumerate(order))
-    return structs.replace(word, formals=renamed, term=term)
+    return structs.replace(atom, formals=renamed, term=term)
 
 
 # --- sorts and symbols --------------------------------------------------------------------------
 
 
-def _of_sorts(model: Model) -> Iterator[Word]:
-    """Yield what can be said of elements whatever the state."""
+def _of_sorts(model: Model) -> Iterator[Atom]:
+    """Yield the atoms that read no state: equality, order, successor, owner and membership."""
     for declaration in model.sorts:
         x, y = Var("x", declaration.sort), Var("y", declaration.sort)
         if declaration.atomic and declaration.sort not in model.singles:
-            yield Word((x, y), Equal(x, y), 4, "equal", 0)
+            yield Atom((x, y), Equal(x, y), 4, "equal", 0)
         match declaration:
             case OrderedSort():
-                yield Word((x, y), Apply(declaration.less, (x, y)), 5, "order", -1)
+                yield Atom((x, y), Apply(declaration.less, (x, y)), 5, "order", -1)
                 if declaration.next is not None:
-                    yield Word((x, y), Apply(declaration.next, (x, y)), 9, "tie", 20)
-                yield Word((x,), Equal(x, Apply(declaration.zero, ())), 6, "order", 0)
+                    yield Atom((x, y), Apply(declaration.next, (x, y)), 9, "tie", 20)
+                yield Atom((x,), Equal(x, Apply(declaration.zero, ())), 6, "order", 0)
                 if declaration.owner is not None:
                     node = Var("n", declaration.owner.result)
-                    yield Word((x, node), Equal(Apply(declaration.owner, (x,)), node), 5, "tie")
+                    yield Atom((x, node), Equal(Apply(declaration.owner, (x,)), node), 5, "tie")
             case SetSort():
                 for row in rows(model, declaration.member.arguments):
                     formals = tuple(argument for argument in row if isinstance(argument, Var))
-                    yield Word(formals, Apply(declaration.member, row), 6, "member")
+                    yield Atom(formals, Apply(declaration.member, row), 6, "member")
             case RoleSort() | OpaqueSort() | EnumSort() | QuorumSort():
                 pass
             case IntegerSort() | ListSort() | MapSort():
@@ -205,13 +204,13 @@ def _structural(model: Model) -> set[Symbol]:
     return {symbol for d in model.sorts for symbol in d.symbols}
 
 
-def _of_symbols(model: Model) -> Iterator[Word]:
-    """Yield what each symbol says of the elements at its arguments."""
+def _of_symbols(model: Model) -> Iterator[Atom]:
+    """Yield the atoms for each relation and function."""
     structural, lasting = _structural(model), growing(model)
     for byzantine in model.byzantine:
         node = Var("n", byzantine.role)
         correct = negation(Apply(byzantine.faulty, (node,)))
-        yield Word((node,), correct, 4, "rigid", denied=_FAULTY)
+        yield Atom((node,), correct, 4, "rigid", neg_cost=_FAULTY_COST)
         structural.add(byzantine.faulty)
     for symbol in model.symbols:
         if symbol in structural or symbol.kind == "pending":
@@ -226,21 +225,21 @@ def _of_symbols(model: Model) -> Iterator[Word]:
                 yield from _of_function(model.sort(symbol.result.name), Apply(symbol, row))
 
 
-def _of_relation(model: Model, symbol: Symbol, cost: int) -> Iterator[Word]:
-    """Yield that a row is in a relation, whatever is at some of its places."""
+def _of_relation(model: Model, symbol: Symbol, cost: int) -> Iterator[Atom]:
+    """Yield the atoms for a relation, with wildcards in some columns."""
     row = tuple(Var(f"y{i}", sort) for i, sort in enumerate(symbol.arguments))
     key = len(row) - symbol.unique
     for said in selections(len(row)):
         whole = said[:key] == tuple(range(key))
         if whole or symbol.mutable:
-            for word in projected(model, [Apply(symbol, row)], [row[i] for i in said], cost):
+            for atom in projected(model, [Apply(symbol, row)], [row[i] for i in said], cost):
                 kind: Kind = "atom" if symbol.mutable else "rigid"
-                yield Word(
-                    word.formals, word.term, word.cost, kind, word.denied + EXISTS * (not whole)
+                yield Atom(
+                    atom.formals, atom.term, atom.cost, kind, atom.neg_cost + EXISTS * (not whole)
                 )
 
 
-def _of_correct(model: Model, symbol: Symbol) -> Iterator[Word]:
+def _of_correct(model: Model, symbol: Symbol) -> Iterator[Atom]:
     """Yield that something was sent by a node that is correct."""
     for byzantine in model.byzantine:
         for sender, *rest in (
@@ -248,38 +247,38 @@ def _of_correct(model: Model, symbol: Symbol) -> Iterator[Word]:
         ):
             correct = negation(Apply(byzantine.faulty, (sender,)))
             both = conjunction((correct, Apply(symbol, (sender, *rest))))
-            yield Word(variables(rest), exists(variables([sender]), both), PART + len(rest) + 2)
+            yield Atom(variables(rest), exists(variables([sender]), both), PART + len(rest) + 2)
 
 
-def _of_function(declaration: DeclaredSort, atom: Apply) -> Iterator[Word]:
-    """Yield what the value of a function is, or how it lies to another one."""
-    formals, value = variables(atom.arguments), Var("value", atom.sort)
+def _of_function(declaration: DeclaredSort, applied: Apply) -> Iterator[Atom]:
+    """Yield the comparisons of a function's value with a variable, zero or an enum's member."""
+    formals, value = variables(applied.arguments), Var("value", applied.sort)
     cost = PART + len(formals)
 
-    def word(term: Term, more: int, kind: Kind, denied: int) -> Word:
-        kind = kind if atom.symbol.mutable else "rigid"
+    def atom(term: Term, more: int, kind: Kind, neg_cost: int) -> Atom:
+        kind = kind if applied.symbol.mutable else "rigid"
         named = (*formals, value) if value in free_variables(term) else formals
-        return Word(named, term, cost + more, kind, denied)
+        return Atom(named, term, cost + more, kind, neg_cost)
 
     match declaration:
         case EnumSort():
             for name in declaration.elements:
-                yield word(Equal(atom, Element(name, atom.sort)), 0, "atom", 0)
+                yield atom(Equal(applied, Element(name, applied.sort)), 0, "atom", 0)
         case OrderedSort():
-            yield word(Equal(atom, value), 0, "value", 1)
-            yield word(Apply(declaration.less, (atom, value)), 1, "below", 0)
-            yield word(Apply(declaration.less, (value, atom)), 1, "above", 0)
-            yield word(Equal(atom, Apply(declaration.zero, ())), 2, "whole", 0)
+            yield atom(Equal(applied, value), 0, "value", 1)
+            yield atom(Apply(declaration.less, (applied, value)), 1, "below", 0)
+            yield atom(Apply(declaration.less, (value, applied)), 1, "above", 0)
+            yield atom(Equal(applied, Apply(declaration.zero, ())), 2, "whole", 0)
         case RoleSort() | OpaqueSort() | QuorumSort() | SetSort():
-            yield word(Equal(atom, value), 0, "value", 1)
+            yield atom(Equal(applied, value), 0, "value", 1)
         case IntegerSort() | ListSort() | MapSort():
             pass  # see `numeric`
         case _:
             assert_never(declaration)
 
 
-def _of_values(model: Model) -> Iterator[Word]:
-    """Yield how two values lie to each other that nodes have, or that one has for two keys."""
+def _of_values(model: Model) -> Iterator[Atom]:
+    """Yield the comparisons of two stored ordered values."""
     structural = _structural(model)
     found = [s for s in model.symbols if s.mutable and s not in structural]
     for first, second in combinations_with_replacement(found, 2):
@@ -291,14 +290,14 @@ def _of_values(model: Model) -> Iterator[Word]:
         for row in rows(model, (*first.arguments, *second.arguments)):
             one = Apply(first, row[: len(first.arguments)])
             other = Apply(second, row[len(first.arguments) :])
-            yield Word(variables(row), Apply(less, (one, other)), 14)
+            yield Atom(variables(row), Apply(less, (one, other)), 14)
             if first != second:
-                yield Word(variables(row), Apply(less, (other, one)), 14)
-            yield Word(variables(row), Equal(one, other), 14)
+                yield Atom(variables(row), Apply(less, (other, one)), 14)
+            yield Atom(variables(row), Equal(one, other), 14)
 
 
-def _of_entries(model: Model) -> Iterator[Word]:
-    """Yield what is in a map where a variable says: `x in ring_of[n.view]`."""
+def _of_entries(model: Model) -> Iterator[Atom]:
+    """Yield the lookups of a map at a stored key: `x in ring_of[n.view]`."""
     structural = _structural(model)
     changing = [s for s in model.symbols if s.mutable and s not in structural]
     places = [s for s in changing if s.result in model.orders]
@@ -312,14 +311,14 @@ def _of_entries(model: Model) -> Iterator[Word]:
             for row in rows(model, (*others, *place.arguments)):
                 value = Apply(place, row[len(others) :])
                 atom = Apply(entry, (*row[:at], value, *row[at : len(others)]))
-                yield Word(variables(row), atom, 14 + len(row))
+                yield Atom(variables(row), atom, 14 + len(row))
 
 
 # --- what the spec itself says ------------------------------------------------------------------
 
 
-def _of_the_spec(model: Model) -> Iterator[Word]:
-    """Yield the conditions that the spec writes down, but those that are plain atoms."""
+def _of_the_spec(model: Model) -> Iterator[Atom]:
+    """Yield the spec's own conditions, except plain applications of a symbol."""
     formulas = [property_.formula for property_ in model.properties]
     for action in model.actions:
         formulas += [*conjuncts(action.enabling), *(a.formula for a in action.assertions)]
@@ -332,7 +331,7 @@ def _of_the_spec(model: Model) -> Iterator[Word]:
             if part in seen:
                 continue
             seen.add(part)
-            yield from _as_words(model, part)
+            yield from _as_atoms(model, part)
 
 
 def _conditions(term: Term) -> Iterator[Term]:
@@ -340,7 +339,7 @@ def _conditions(term: Term) -> Iterator[Term]:
 
 
 def _parts(formula: Term) -> Iterator[Term]:
-    """Yield the atoms that have functions inside, and what is said with a quantifier."""
+    """Yield the subformulas that have nested functions or a quantifier, or are rigid."""
     match formula:
         case Apply(arguments=arguments) if formula.sort == BOOL:
             if any(isinstance(argument, Apply) for argument in arguments):
@@ -352,24 +351,21 @@ def _parts(formula: Term) -> Iterator[Term]:
         case Quantified():
             yield formula
         case And() | Or() | Implies() if not any(s.mutable for s in symbols_of(formula)):
-            yield _apart(formula)
+            yield _abstracted(formula)
     for child in children(formula):
         if child.sort == BOOL:
             yield from _parts(child)
 
 
 def _is_nested(term: Term) -> bool:
-    """Whether it is a value of a value, as the owner of an epoch that a node knows."""
+    """Whether it nests functions, as in the owner of a node's epoch."""
     return isinstance(term, Apply) and any(
         isinstance(argument, Apply) and argument.arguments for argument in term.arguments
     )
 
 
-def _apart(formula: Term) -> Term:
-    """Speak of any node where a formula has a constant of one, inside of what is said of it.
-
-    `m.next.place < n.place` says of two nodes how they lie, whoever is next to `m`.
-    """
+def _abstracted(formula: Term) -> Term:
+    """Replace nested applications by variables: `m.next.place` becomes `x.place`."""
     inner: dict[Term, Var] = {}
 
     def visit(term: Term, inside: bool) -> None:
@@ -385,7 +381,7 @@ def _apart(formula: Term) -> Term:
     return replace(formula, dict(inner))
 
 
-def _as_words(model: Model, part: Term) -> Iterator[Word]:
+def _as_atoms(model: Model, part: Term) -> Iterator[Atom]:
     free = sorted(free_variables(part), key=lambda v: v.name)
     if not free or len(free) > _VARIABLES or is_larger(part, _SIZE, _DEPTH):
         return
@@ -395,13 +391,13 @@ def _as_words(model: Model, part: Term) -> Iterator[Word]:
         return
     used = symbols_of(part)
     rigid = not any(symbol.mutable for symbol in used)
-    if rigid and (len(free) + isinstance(part, Quantified) < 2 or len(free) > _LYING):
+    if rigid and (len(free) + isinstance(part, Quantified) < 2 or len(free) > _RIGID_VARIABLES):
         return
     if isinstance(part, Not):
         part = part.operand
     cost = PART + len(free) + 3 * sum(symbol.mutable for symbol in used)
     if any(successor in used for successor in model.counters.values()):
-        cost += _NEXT
+        cost += _SUCCESSOR_COST
     orders = {symbol for d in model.sorts_of(OrderedSort) for symbol in (d.less, d.zero)}
     ways = list(rows(model, [v.sort for v in free]))
     if len(ways) > _MEMBERS:
@@ -409,10 +405,12 @@ def _as_words(model: Model, part: Term) -> Iterator[Word]:
     for row in ways:
         term = instantiate(part, dict(zip(free, row, strict=True)))
         if not isinstance(term, Truth):
-            said, denied = (EXISTS if asks_for(term, known) else 0 for known in (True, False))
-            opposite = (4 if said or denied else 1) + denied - said
+            said, neg_cost = (
+                EXISTS if needs_witness(term, known) else 0 for known in (True, False)
+            )
+            opposite = (4 if said or neg_cost else 1) + neg_cost - said
             kind: Kind = "order" if used <= orders else "rigid" if rigid else "whole"
-            yield Word(variables(row), term, cost + said, kind, denied=max(1, opposite))
+            yield Atom(variables(row), term, cost + said, kind, neg_cost=max(1, opposite))
 
 
 def _counts_one_more(model: Model, term: Term) -> bool:

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from accordant.inference.atoms.atom import EXISTS, PART, Word, liars, rows, variables
+from accordant.inference.atoms.atom import EXISTS, PART, Atom, byzantine_nodes, rows, variables
 from accordant.model.forms import (
     instantiate,
     lift_conditionals,
@@ -50,7 +50,7 @@ _VARIABLES, _CASES = 4, 16
 """The most free variables of an atom, and the most ways to choose those of enum types."""
 
 
-def of_witnesses(model: Model) -> Iterator[Word]:
+def of_witnesses(model: Model) -> Iterator[Atom]:
     """Yield an atom for each existential conclusion of a property or assertion."""
     claims = [p.formula for p in model.properties]
     claims += (assertion.formula for action in model.actions for assertion in action.assertions)
@@ -66,8 +66,8 @@ def of_witnesses(model: Model) -> Iterator[Word]:
                 yield from _atoms(model, _abstracted(part))
 
 
-def unguarded_liars(model: Model, term: Term) -> frozenset[Term]:
-    """Return the `liars` of a formula, except witnesses that it requires to be correct."""
+def unguarded_byzantine(model: Model, term: Term) -> frozenset[Term]:
+    """Return a formula's `byzantine_nodes`, except witnesses that it requires to be correct."""
     correct = {
         variable
         for part in subterms(term)
@@ -77,7 +77,7 @@ def unguarded_liars(model: Model, term: Term) -> frozenset[Term]:
         if variable.sort == byzantine.role
         and Not(Apply(byzantine.faulty, (variable,))) in conjuncts(part.body)
     }
-    return liars(model, term) - correct
+    return byzantine_nodes(model, term) - correct
 
 
 def _abstracted(formula: Quantified) -> Term:
@@ -95,7 +95,7 @@ def _abstracted(formula: Quantified) -> Term:
     return visit(formula)
 
 
-def _atoms(model: Model, formula: Term) -> Iterator[Word]:
+def _atoms(model: Model, formula: Term) -> Iterator[Atom]:
     free = sorted(free_variables(formula), key=lambda variable: variable.name)
     if len(free) > _VARIABLES or is_larger(formula, *_ATOM):
         return
@@ -105,4 +105,4 @@ def _atoms(model: Model, formula: Term) -> Iterator[Word]:
     for row in cases if len(cases) <= _CASES else ():
         term = instantiate(formula, dict(zip(free, row, strict=True)))
         if not isinstance(term, Truth):
-            yield Word(variables(row), term, cost, "whole" if mutable else "rigid", 4 + EXISTS)
+            yield Atom(variables(row), term, cost, "whole" if mutable else "rigid", 4 + EXISTS)

@@ -43,11 +43,11 @@ COSTS = range(1, 22)
 """The costs of clauses."""
 
 _ASIDE, _ASIDE_OF_STATE = 7, 2
-"""What a record or literal costs more if it is no part of the CTI's cause. Without a step it is
-less: a property alone says little about the lemmas that imply it."""
+"""The extra cost of a record or literal outside the CTI's cause. Without a step it is less: a
+property alone says little about the lemmas that imply it."""
 
 _ALONE = 2
-"""What a comparison costs less if it is the only literal. Such clauses are few, and strong."""
+"""The discount for a comparison that is the only literal. Such clauses are few, and strong."""
 
 _LITERALS, _COMPARISONS = 5, 2
 """The most literals of a clause, besides its records, and the most that compare numbers. With more
@@ -79,9 +79,9 @@ class Separation:
         self, templates: Templates, states: Iterable[Structure], seed: int, deadline: Deadline
     ) -> None:
         self.templates, self.gave_up = templates, False
-        self._deadline, self._chance = deadline, random.Random(seed)
+        self._deadline, self._rng = deadline, random.Random(seed)
         self.states = [*{state.fingerprint(): state for state in states}.values()]
-        self._chance.shuffle(self.states)
+        self._rng.shuffle(self.states)
         self.seeds = self.states[:_SEEDS]
         self._language = Language(templates)
         records = self._language.records
@@ -138,7 +138,7 @@ class Separation:
 
     def some(self, rows: Collection[Row], most: int) -> list[Row]:
         """Return some rows at random, but the same ones in every process."""
-        return self._chance.sample(sorted(rows, key=row_rank), min(most, len(rows)))
+        return self._rng.sample(sorted(rows, key=row_rank), min(most, len(rows)))
 
 
 class _Search:

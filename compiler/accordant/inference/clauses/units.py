@@ -1,4 +1,4 @@
-"""Units: which integers of a model are alike, so that comparing them means something.
+"""Units of integers, by union-find: only integers of the same unit are worth comparing.
 
 Two integers have the same unit if the spec copies one to the other, or compares or adds them.
 Unlike `classes`, this follows integers through arithmetic and into lists and maps.

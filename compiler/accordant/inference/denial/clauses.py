@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from accordant.inference.atoms.atom import Kind, Word, in_turn, occurrences
+from accordant.inference.atoms.atom import Atom, Kind, canonicalize, occurrences
 from accordant.inference.lemma import Lemma, Part
 from accordant.model.forms import instantiate
 from accordant.model.term import (
@@ -59,14 +59,14 @@ def positive(literal: Term) -> Term:
 
 
 def _part(variables: Sequence[Var], literal: Term, kind: Kind) -> Part:
-    row, term = in_turn(variables, positive(literal))
+    row, term = canonicalize(variables, positive(literal))
     symbols = symbols_of(term)
     if kind != "conclusion" and not any(symbol.mutable for symbol in symbols):
         kind = "tie" if isinstance(term, Apply) and term.symbol.unique else "order"
     formals = tuple(Var(f"x{i}", variable.sort) for i, variable in enumerate(row))
     cost = 4 + 3 * sum(symbol.mutable for symbol in symbols)
-    word = Word(formals, term, cost, kind)
-    return Part(word, tuple(map(variables.index, row)), not isinstance(literal, Not))
+    atom = Atom(formals, term, cost, kind)
+    return Part(atom, tuple(map(variables.index, row)), not isinstance(literal, Not))
 
 
 def _is_variable(*terms: Term) -> bool:

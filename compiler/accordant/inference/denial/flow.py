@@ -1,8 +1,4 @@
-"""Which places of the state a handler or a property brings together.
-
-Two places are *near* if one step compares them, copies one to the other, or does so with both and a
-third value. Most lemmas of a proof compare near places, and most coincidences in samples do not.
-"""
+"""A data-flow analysis: which columns of the state a handler or a property relates."""
 
 from __future__ import annotations
 

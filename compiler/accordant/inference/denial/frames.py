@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from itertools import chain, combinations, islice, product
 from math import prod
 
-from accordant.inference.atoms.atom import in_turn, occurrences
+from accordant.inference.atoms.atom import canonicalize, occurrences
 from accordant.inference.denial.acknowledgements import terms_of
 from accordant.inference.denial.clauses import denial, positive
 from accordant.inference.denial.flow import Place
@@ -43,21 +43,21 @@ from accordant.model.term import (
 )
 
 _LITERALS = 64 * 32
-"""Literals of a frame at most; as in hitting.c."""
+"""The most literals of a frame; as in hitting.c."""
 
 _CONTENT = 8
-"""What it costs more to conclude that an option has some content. A direct origin spares the prover
-one witness in a chain of them."""
+"""The extra cost of concluding that an option is not none. A direct origin saves the prover a
+witness."""
 
 _STORED = 5
-"""What it costs more to relate a quorum to an entry that a node stores, or only to its epoch."""
+"""The extra cost of relating a quorum to a stored entry, or only to its epoch."""
 
 _WAYS = 16
-"""Ways at most to apply one symbol to the terms of a frame."""
+"""The most applications of one symbol to the terms of a frame."""
 
 LIGHT, PLAIN, ODD, FAR = 1, 2, 3, 4
-"""What a literal counts towards the limit on the length of lemmas: a state, or that two nodes are
-the same; a comparison; one that is rarely to the point; one of unrelated variables of a node."""
+"""A literal's weight towards a lemma's length: a state or an equation of nodes; a comparison; a
+rarely useful comparison; a comparison of unrelated variables of a node."""
 
 SAME_NODE, SAME_VALUE, QUORUM = 5, 6, 7
 """How a literal may join two records, as the weight that the lemma's other literals may have."""
@@ -157,7 +157,7 @@ class Frame:
                 yield Apply(owner, (term,))
 
     def _extra(self, *terms: Term) -> int:
-        """Return what it costs more to speak of an extension, or of one record's key in another."""
+        """Return the extra cost of using an extension, or one record's key in another."""
         bases = {variable for part in self._parts for variable in part.variables}
         return sum(
             (not free_variables(term) <= bases) + 3 * all(term not in own for own in self._own)
@@ -200,7 +200,7 @@ class Frame:
         return [self._names[v] for v in dict.fromkeys(occurrences(formula)) if v in self._names]
 
     def _shape(self, formula: Term) -> Term:
-        return in_turn(self.columns, formula)[1]
+        return canonicalize(self.columns, formula)[1]
 
     def _add(
         self, formula: Term, price: int, weight: int = PLAIN, guard: bool = False, joins: int = 0
@@ -362,7 +362,7 @@ class Frame:
                 yield pair, run(state, *pair[0], *pair[1])[0], ()
 
     def learn(self, masks: Iterable[int]) -> None:
-        """Take some masks for those of reachable states."""
+        """Record some masks as reachable."""
         for mask in masks:
             if mask not in self.masks:
                 self.masks.add(mask)
@@ -377,9 +377,9 @@ class Frame:
         return prices
 
     def cheapest(self, mask: int, prices: array[int], below: int, level: int) -> list[int] | None:
-        """Return the cheapest literals of a mask that no known mask includes, if there are any.
+        """Return the cheapest subset of a mask that no known mask includes: a hitting set.
 
-        Their price is `below` some number. Each `level` allows one literal more.
+        Its price is less than `below`. Each `level` allows one more literal. None if there is none.
         """
         compiled, out, best = library(), array("i", bytes(64)), None
         assert compiled is not None
@@ -408,9 +408,11 @@ class Frame:
 
     def lemma(self, numbers: Iterable[int], conclusion: Term | None = None) -> Lemma:
         """Return that no binding has all of some literals, unless a `conclusion` holds."""
-        said = [self.literals[number].formula for number in numbers]
-        used = set[Var]().union(*map(free_variables, (*said, conclusion or TRUE)))
-        return denial([term for part in self._parts for term in part.parts(used)], said, conclusion)
+        formulas = [self.literals[number].formula for number in numbers]
+        used = set[Var]().union(*map(free_variables, (*formulas, conclusion or TRUE)))
+        return denial(
+            [term for part in self._parts for term in part.parts(used)], formulas, conclusion
+        )
 
 
 def constants(model: Model, sort: Sort) -> list[Term]:

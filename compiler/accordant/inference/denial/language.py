@@ -1,4 +1,4 @@
-"""The bounded language of lemmas, and the cheapest lemma in it that excludes a state.
+"""The bounded language of lemmas, and the cheapest one that excludes a state (a hitting set).
 
 A lemma denies that one or two records have a few literals together, or says that a record has an
 origin. Since the language is finite, "no lemma excludes this state" is an answer too. Such a state
@@ -21,28 +21,28 @@ from accordant.inference.denial.origins import Origins
 from accordant.inference.denial.records import WHOLE, Record, Records, Slice
 from accordant.inference.denial.states import Row, State, numbering, state_of
 from accordant.inference.lemma import Lemma
-from accordant.inference.printing.formulas import Phrases, Unsayable, name_variables
+from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible, name_variables
 from accordant.inference.sampling.evidence import Evidence
-from accordant.inference.search.cti import Break
+from accordant.inference.search.cti import CTI
 from accordant.model.term import Symbol
 
 _STATES = 150
-"""Sampled states that frames start from. Others are looked at when they refute a guess."""
+"""The sampled states that frames start from. Others are added when they refute a guess."""
 
 _REFUTING = 4
-"""States that are looked at of those that refute a guess."""
+"""The most states that are added for one refuted guess."""
 
 _PAIR, _KEYS, _ORIGIN = 4, 1, 10
 """The price of a second record, of each key of a stored one, and of saying that a row exists."""
 
 _BESIDE, _UNREAD = 4, 2
-"""What a record costs more, and a variable, on which the step does not depend."""
+"""The extra cost of a record, and of a variable, on which the step does not depend."""
 
 _INDIRECT = 5
-"""What it costs more to relate places that no step brings together."""
+"""The extra cost of relating columns that no step relates."""
 
 _OFFERS, _SLACK = 4, 3
-"""So many lemmas are offered, which cost so much more than the cheapest at most."""
+"""The most lemmas that are offered, and how much more than the cheapest they may cost."""
 
 _NO_LIMIT = 1 << 20
 
@@ -68,7 +68,7 @@ class Language:
         self._level = level
         self._states = [State(*one) for one in evidence.some_states(_STATES)]
         self._records = Records(self._model, self._states, part)
-        self._phrases = Phrases(self._model)
+        self._printer = FormulaPrinter(self._model)
         subjects = self._records.subjects
         paired = combinations_with_replacement(
             [s for s in subjects if part.joins and not s.alone], 2
@@ -86,7 +86,7 @@ class Language:
         self._avoided.add(lemma)
 
     def suppose(self, states: Collection[Structure], lemmas: Collection[Lemma]) -> list[Lemma]:
-        """Take some states for reachable ones; return those of the `lemmas` that they refute."""
+        """Assume that some states are reachable; return the `lemmas` that they refute."""
         new = [state_of(self._model, state) for state in states]
         self._states += new
         masks = {f: {m for s in new for m in self._learn(f, s)} for f in self._frames.values()}
@@ -98,7 +98,7 @@ class Language:
 
         return [one for one in lemmas if one in self._sources and is_refuted(self._sources[one])]
 
-    def against(self, found: Break, known: Collection[object] = ()) -> Iterator[Lemma]:
+    def against(self, found: CTI, known: Collection[object] = ()) -> Iterator[Lemma]:
         """Yield lemmas that exclude the state before a step, the cheapest first.
 
         None of them is `known`. Raises `OutOfTime`.
@@ -235,8 +235,8 @@ class Language:
             return None
         try:
             for part in lemma.parts:
-                self._phrases.say(part.word.term, name_variables(part.word.formals, ()))
-        except Unsayable:
+                self._printer.render(part.atom.term, name_variables(part.atom.formals, ()))
+        except Inexpressible:
             return None
         self._sources[lemma] = source
         return lemma
@@ -257,10 +257,10 @@ class Language:
 
 
 def _price(shape: tuple[Record, ...]) -> int:
-    """Return the price of speaking of some records together.
+    """Return the cost of joining some records.
 
-    What relates an output to anything else, or one node's state to another's, is often short and
-    true, but for reasons that lie in the messages.
+    A lemma that joins an output with anything, or two nodes' states, is often short and true, but
+    not inductive without lemmas about the messages.
     """
     if len(shape) == 1:
         return 0

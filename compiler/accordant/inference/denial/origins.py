@@ -1,4 +1,4 @@
-"""Lemmas that say what exists wherever a record does: a message, or a certificate.
+"""Provenance lemmas: wherever a record exists, so does its *origin*, a message or certificate.
 
 A *match* of a binding with a row of an origin is the set of (column, term) pairs with equal values.
 What holds of all bindings is described by the maximal sets that each has a match including. These
@@ -20,7 +20,7 @@ from accordant.model.term import Equal, Not, Sort, Term, Var
 Matches = frozenset[int]
 
 _GUARDS = 3
-"""Literals at most under which a record has an origin. All but one are states, or compare nodes."""
+"""The most premises of such a lemma. All but one test a state or compare nodes."""
 
 
 class Origins:
@@ -41,7 +41,7 @@ class Origins:
         self._match = records.compiler.function(("rows", "t"), [body])
         roles = {declaration.sort for declaration in records.model.sorts_of(RoleSort)}
         fields = any(variable.sort not in roles for variable in origin.columns)
-        self._telling = sum(
+        self._informative = sum(
             1 << i
             for i, (variable, term) in enumerate(self._pairs)
             if not (
@@ -56,7 +56,7 @@ class Origins:
                     product(records.places(origin, variable), frame.places(term))
                 )
             )
-            & self._telling
+            & self._informative
         )
         self._light = sum(
             (one.weight == LIGHT or _differ(one.formula, roles)) << i
@@ -68,20 +68,20 @@ class Origins:
     @property
     def is_useful(self) -> bool:
         """Whether the record and the origin can have a field in common."""
-        return bool(self._telling)
+        return bool(self._informative)
 
     def matches(self, state: State, terms: Row) -> Matches:
         """Return the maximal matches of a binding."""
         found = self._match(state, self.origin.rows(state), terms)
-        return _maximal(frozenset(match for match in found if match & self._telling))
+        return _maximal(frozenset(match for match in found if match & self._informative))
 
     def learn(self, state: State, mask: int, terms: Row) -> None:
-        """Take a binding for one of a reachable state."""
+        """Record a binding as reachable."""
         guards = mask & self.frame.guards
         old = self._by_guards.get(guards)
         if old is None or old:
             new = self.matches(state, terms)
-            new = new if old is None else _meet(old, new, self._telling)
+            new = new if old is None else _meet(old, new, self._informative)
             if new != old:
                 self._by_guards[guards] = new
                 self._common.clear()
@@ -113,8 +113,8 @@ class Origins:
                 return
 
     def _lacking(self, common: Iterable[int], present: int, here: Matches) -> Iterator[int]:
-        telling = (match for match in sorted(common) if match & present & self._telling)
-        chosen = (self._one_each(match & present) for match in telling)
+        informative = (match for match in sorted(common) if match & present & self._informative)
+        chosen = (self._one_each(match & present) for match in informative)
         return (m for m in chosen if all(m & ~other for other in here) and self._is_worth(m))
 
     def _is_worth(self, match: int) -> bool:
@@ -132,7 +132,7 @@ class Origins:
         if guards not in self._common:
             found = {one for known, one in self._by_guards.items() if known & guards == guards}
             self._common[guards] = (
-                reduce(lambda a, b: _meet(a, b, self._telling), found) if found else None
+                reduce(lambda a, b: _meet(a, b, self._informative), found) if found else None
             )
         return self._common[guards]
 
@@ -166,5 +166,5 @@ def _maximal(matches: Matches) -> Matches:
 
 
 @lru_cache(1 << 16)
-def _meet(one: Matches, other: Matches, telling: int) -> Matches:
-    return _maximal(frozenset(a & b for a in one for b in other if a & b & telling))
+def _meet(one: Matches, other: Matches, informative: int) -> Matches:
+    return _maximal(frozenset(a & b for a in one for b in other if a & b & informative))

@@ -58,7 +58,7 @@ class Record:
     held: bool = False
     alone: bool = False
     required: tuple[frozenset[Var], ...] = ()
-    """To say that such a record exists is worth it only with one column of each of these sets."""
+    """A lemma that says such a record exists must name a column from each of these sets."""
 
     @cached_property
     def columns(self) -> tuple[Var, ...]:

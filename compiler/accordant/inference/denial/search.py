@@ -27,8 +27,8 @@ from accordant.inference.sampling import sizes
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.sampling.table import library
 from accordant.inference.search.argument import is_existential, weight
-from accordant.inference.search.cti import Break, Claim
-from accordant.inference.search.cti_solver import Steps
+from accordant.inference.search.cti import CTI, Claim
+from accordant.inference.search.cti_solver import StepSolver
 from accordant.inference.search.induction import Proofs
 from accordant.inference.search.loop import Search, Stuck
 from accordant.inference.search.sparse import SparseTransition
@@ -38,22 +38,22 @@ from accordant.modelcheck.scope import Scope
 from accordant.prove.instantiation import WORK
 
 LEVELS = 3
-"""Sizes of the language that are tried, each with one literal more."""
+"""The sizes of the language that are tried, each with one more literal."""
 
 _UNDECIDED = 6
 """How often the prover may leave a claim undecided before it is given up."""
 
 _SPARED = 2
-"""How often a lemma is dropped because the others can do without it, and is then found again."""
+"""How often a lemma may be dropped as redundant and then found again."""
 
 _SHORTCUTS = 16
-"""Lemmas at most that are found to shorten the proof of one obligation."""
+"""The most lemmas that are added to shorten the proof of one obligation."""
 
 _GIVEN = 40
-"""Hypotheses from which on no more are added one at a time."""
+"""The number of hypotheses at which no more are added one at a time."""
 
 _HUNT = 4
-"""The most effort to refute a lemma before another one is found for its sake."""
+"""The most effort spent on refuting a lemma before it is supported with another."""
 
 
 def is_applicable(model: Model) -> bool:
@@ -91,7 +91,7 @@ class DenialSearch(Search):
 
     def __init__(
         self,
-        steps: Steps,
+        steps: StepSolver,
         proofs: Proofs,
         evidence: Evidence,
         seed: int,
@@ -103,7 +103,7 @@ class DenialSearch(Search):
         self._level, self._schema = 0, schema
         self._guesses = self._language = self._tiers()
         self._is_real = False  # whether the prover's last counterexample satisfies all hypotheses
-        self._hard: defaultdict[Claim, dict[Action, Steps]] = defaultdict(dict)
+        self._hard: defaultdict[Claim, dict[Action, StepSolver]] = defaultdict(dict)
         self._kept: list[Claim] = []  # what was needed when the argument was last made smaller
         self._showing = steps  # the instance that has just shown a step
 
@@ -119,13 +119,13 @@ class DenialSearch(Search):
                 return Stuck(claim.name, found)
         return None
 
-    def begin_again(self, seed: int) -> None:
-        """Keep no more than what holds by itself, and go on with longer lemmas."""
+    def restart(self, seed: int) -> None:
+        """Keep only the lemmas that are inductive by themselves, and allow longer ones."""
         kept = {*self.argument.closed()}
         self._drop([lemma for lemma in self.argument.lemmas if lemma not in kept])
         self._level += 1
         self._language = self._tiers()
-        self._guesses, self._tidy = self._language, False
+        self._guesses, self._prepared = self._language, False
         self._records.clear()
         self._attempts.undecided.clear()
 
@@ -133,21 +133,21 @@ class DenialSearch(Search):
         language, schema = partial(Language, self._evidence, self.steps.deadline), self._schema
         if schema is None:
             return Tiers([language(self._level)])
-        schema.begin_again()
+        schema.restart()
         return Tiers([schema, *(language(0, part) for part in schema.slices[: 2 + self._level])])
 
     # --- instances ----------------------------------------------------------------------------
 
     @cached_property
-    def _large(self) -> Steps:
+    def _large(self) -> StepSolver:
         transition = self.steps.transition
         return self._instance(sizes.large(transition.model, transition.scope))
 
-    def _instance(self, scope: Scope) -> Steps:
-        return Steps(self.steps.model, scope, self.steps.deadline, SparseTransition)
+    def _instance(self, scope: Scope) -> StepSolver:
+        return StepSolver(self.steps.model, scope, self.steps.deadline, SparseTransition)
 
     def _pools(self) -> list[list[Claim]]:
-        """Return ever more claims for a proof to choose from: the fewer in use, the better."""
+        """Return growing sets of hypotheses, so that a proof prefers those already in use."""
         argument = self.argument
         kept = (other for other in self._kept if other in argument.lemmas)
         known = [*dict.fromkeys((*argument.needed(), *kept))]
@@ -200,19 +200,19 @@ class DenialSearch(Search):
         self.argument.proved.add(claim)
         return True
 
-    def _breaking(self, claim: Claim) -> Break:
+    def _breaking(self, claim: Claim) -> CTI:
         return self._showing.breaking(claim, others=False)
 
     @cached_property
-    def _longer(self) -> Steps:
+    def _longer(self) -> StepSolver:
         first = self._instances.first
         scope = sizes.longer(first.transition.model, first.transition.scope)
         return first if scope == first.transition.scope else self._instance(scope)
 
-    def _tidy_up(self) -> None:
-        """Go on with longer orders: among three values much is inductive by accident."""
+    def _prepare_proofs(self) -> None:
+        """Continue with longer orders: among three values much is inductive by accident."""
         argument, first = self.argument, self._instances.first
-        self._tidy, self._kept = True, argument.needed()
+        self._prepared, self._kept = True, argument.needed()
         if self.steps is not self._longer:
             self.steps = self._longer
             self._log(f"continuing with {self.steps.transition.scope.describe(first.model)}")
@@ -225,13 +225,13 @@ class DenialSearch(Search):
 
     # --- the prover ---------------------------------------------------------------------------
 
-    def _proves_step(self, claim: Claim, action: Action, steps: Steps, work: int) -> bool:
-        """Try one action with a minimal core of an instance: more hypotheses are a distraction."""
+    def _proves_step(self, claim: Claim, action: Action, steps: StepSolver, work: int) -> bool:
+        """Try one action with a minimal core from an instance: more hypotheses slow the prover."""
         ask = partial(steps.needed, claim, soon=True, by=action)
         core = ask(self._attempts.given(claim))
         return core is not None and self.proofs.prove_step(claim, action, _fewest(ask, core), work)
 
-    def _gets_on(self, claim: Claim) -> bool:
+    def _progresses(self, claim: Claim) -> bool:
         """Prove a claim, or one more of its obligations; False if a step seems to break it."""
         argument, attempts, proofs = self.argument, self._attempts, self.proofs
         self._log(f"{len(argument.lemmas)} invariants found, {len(argument.proved)} proved")
@@ -307,14 +307,14 @@ class DenialSearch(Search):
         return False
 
     def _keep_core(self, claim: Claim) -> bool:
-        """Go on giving a claim the lemmas with which an obligation was just proved."""
+        """Add the last unsat core to the lemmas and to the claim's hints."""
         used = [other for other in self.proofs.last_core if isinstance(other, Lemma)]
         self.argument.lemmas |= dict.fromkeys(x for x in used if x != claim)
         self._attempts.hints[claim] += used
         return True
 
-    def _least(self, claim: Claim, action: Action, steps: Steps) -> list[Claim]:
-        """Return few claims with which an action keeps a claim, and fewest that have witnesses."""
+    def _least(self, claim: Claim, action: Action, steps: StepSolver) -> list[Claim]:
+        """Return a small core for an action and a claim, with few existential lemmas."""
         needs = self._attempts.given(claim)
         plain = [other for other in self.argument.plain if other in self.argument.needs]
         for other in sorted(filter(is_existential, needs), key=weight, reverse=True):
@@ -327,8 +327,8 @@ class DenialSearch(Search):
                 needs = steps.needed(claim, rest, soon=True, by=action) or needs
         return needs
 
-    def _shortcut(self, claim: Claim, action: Action, steps: Steps) -> list[Claim] | None:
-        """Return claims with which an action keeps a claim, and follows no message to its origin.
+    def _shortcut(self, claim: Claim, action: Action, steps: StepSolver) -> list[Claim] | None:
+        """Return hypotheses for an action and a claim that include no message's provenance.
 
         The prover gives up on long chains of witnesses. The new lemmas say directly what is at the
         end of one, and are themselves proved at the steps where the chain is short.
@@ -353,13 +353,13 @@ class DenialSearch(Search):
                 given.append(lemma)
         return None
 
-    def _failure(self, claim: Claim) -> Break | None:
+    def _failure(self, claim: Claim) -> CTI | None:
         self._attempts.undecided[claim] += not self._is_real
         return self.proofs.breaking() if self._attempts.undecided[claim] <= _UNDECIDED else None
 
     # --- finding lemmas -----------------------------------------------------------------------
 
-    def _support(self, lemma: Lemma, found: Break | None) -> None:
+    def _support(self, lemma: Lemma, found: CTI | None) -> None:
         asked = len(self._records[lemma].asked)
         # That an instance can do without a lemma says little once the prover needs it.
         doubtful = found is None or (asked > 0 if found.whole else not self._is_real)
@@ -383,14 +383,14 @@ class DenialSearch(Search):
         return self._schema is not None and self._schema.is_basic(lemma)
 
     def _spare(self, lemma: Lemma) -> bool:
-        """Drop a lemma and all that cannot do without it, unless a wanted claim is among these."""
+        """Drop a lemma and all that need it, unless that would drop a wanted claim."""
         argument, record = self.argument, self._records[lemma]
         if record.spared >= _SPARED or self._is_basic(lemma):
             return False
         gone, needs = {lemma: None}, dict(argument.needs)
         order = [claim for claim in argument.needed()[::-1] if claim in needs]
-        while leaning := [c for c in order if c not in gone and gone.keys() & needs[c]]:
-            claim = leaning[0]
+        while dependents := [c for c in order if c not in gone and gone.keys() & needs[c]]:
+            claim = dependents[0]
             others = [other for other in argument.claims if other not in gone]
             if (found := self.steps.needed(claim, others, soon=True)) is not None:
                 needs[claim] = tuple(found)

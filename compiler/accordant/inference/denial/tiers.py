@@ -13,26 +13,26 @@ from typing import Protocol
 
 from accordant.finite.structure import Structure
 from accordant.inference.lemma import Lemma
-from accordant.inference.search.cti import Break
+from accordant.inference.search.cti import CTI
 
 _OFFERS = 4
-"""Lemmas that a language is asked for at a time."""
+"""The lemmas requested from a language at a time."""
 
 _ROUNDS = 3
-"""How often it is asked for further ones, as long as none is to the point."""
+"""How often more are requested, while none blocks the step."""
 
 
 class Tier(Protocol):
     """A finite language of lemmas."""
 
-    def against(self, found: Break, known: Collection[object]) -> Iterator[Lemma]:
+    def against(self, found: CTI, known: Collection[object]) -> Iterator[Lemma]:
         """Yield lemmas that exclude the state before a step, but for `known` ones."""
 
     def avoid(self, lemma: Lemma) -> None:
         """Never offer a lemma again."""
 
     def suppose(self, states: Collection[Structure], lemmas: Collection[Lemma]) -> list[Lemma]:
-        """Take some states for reachable ones; return those of the `lemmas` that they refute."""
+        """Assume that some states are reachable; return the `lemmas` that they refute."""
 
 
 class Tiers:
@@ -43,7 +43,7 @@ class Tiers:
     def __init__(self, tiers: Sequence[Tier]) -> None:
         self._tiers = tiers
 
-    def against(self, found: Break, known: Collection[object] = ()) -> Iterator[Lemma]:
+    def against(self, found: CTI, known: Collection[object] = ()) -> Iterator[Lemma]:
         """See `Tier`. Raises `OutOfTime`."""
         first: list[Lemma] = []
         seen = {*known}
@@ -52,8 +52,8 @@ class Tiers:
                 offers = [*islice(tier.against(found, seen), _OFFERS)]
                 if not offers:
                     break
-                if apt := [x for x in offers if found.blocks is None or found.blocks(x)]:
-                    return iter(apt)
+                if blocking := [x for x in offers if found.blocks is None or found.blocks(x)]:
+                    return iter(blocking)
                 first = first or offers
                 seen.update(offers)
         return iter(first)

@@ -9,9 +9,9 @@ from accordant.inference.printing.formulas import (
     ANY,
     COMPARISON,
     NOT,
+    FormulaPrinter,
+    Inexpressible,
     Names,
-    Phrases,
-    Unsayable,
     name_variables,
 )
 from accordant.inference.printing.values import some
@@ -44,7 +44,7 @@ class Atoms:
 
     def __init__(self, model: Model, fairness: Fairness, constants: Mapping[Term, str]) -> None:
         self._model, self._events, self._constants = model, fairness.symbols, constants
-        self._phrases = _Phrases(model, constants)
+        self._printer = _ProofPrinter(model, constants)
         self._channels = {pending_symbol(h): 2 for m in model.messages for h in m.histories}
         for history in (h for message in model.messages for h in message.histories):
             self._channels[history.symbol] = 1 + (history.receiver is not None)
@@ -70,7 +70,7 @@ class Atoms:
         singles = filter(None, map(self.single, self._model.singles))
         base = [*dict.fromkeys((*variables, *self._constants, *singles))]
         found = (a for a in dict.fromkeys(self._atoms(base)) if symbols_of(a).isdisjoint(without))
-        return sorted(filter(self.can_say, found), key=cost)
+        return sorted(filter(self.can_express, found), key=cost)
 
     def values(self, base: Sequence[Term]) -> list[Term]:
         """Return what is stored at some terms, except for enums."""
@@ -130,19 +130,19 @@ class Atoms:
                     has = implication(member, Apply(symbol, (*row, node)))
                     yield exists((one,), forall((node,), has))
 
-    def can_say(self, formula: Term) -> bool:
+    def can_express(self, formula: Term) -> bool:
         """Whether the language can express a formula."""
         try:
             return bool(self.text("", sorted(free_variables(formula), key=str), formula))
-        except Unsayable:
+        except Inexpressible:
             return False
 
     def text(self, kind: str, variables: Sequence[Var], formula: Term) -> str:
         """Return a step of a proof."""
-        phrases = self._phrases
-        names = name_variables(variables, phrases.reserved)
-        binders = f" {phrases.declared(variables, names)} where" if variables else ""
-        return f"{kind}{binders} {phrases.say(formula, names)}"
+        printer = self._printer
+        names = name_variables(variables, printer.reserved)
+        binders = f" {printer.declared(variables, names)} where" if variables else ""
+        return f"{kind}{binders} {printer.render(formula, names)}"
 
 
 def cost(atom: Term) -> int:
@@ -152,7 +152,7 @@ def cost(atom: Term) -> int:
     return len([*subterms(atom)]) + sum(extra)
 
 
-class _Phrases(Phrases):
+class _ProofPrinter(FormulaPrinter):
     """Also says `armed`, `pending` on unordered links, and the constants of a proof."""
 
     def __init__(self, model: Model, constants: Mapping[Term, str]) -> None:
@@ -201,7 +201,7 @@ class _Phrases(Phrases):
         (message, history), fields = self._messages[symbol], []
         for field, tag, part in message.split(history, row[history.receiver is None :]):
             if not isinstance(tag, bool):
-                raise Unsayable("a tag")
+                raise Inexpressible("a tag")
             text = self._whole.text(field.shape, part) if tag else "none"
             fields.append(some(text) if tag and field.optional else text)
         plain = {ANY} if self._has_several_channels(message) else {ANY, *self._singles}

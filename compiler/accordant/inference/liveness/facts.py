@@ -1,4 +1,4 @@
-"""The steps of a proof in the making, and the lemmas that are conjectured for them.
+"""The steps of an unfinished liveness proof, and the lemmas that are conjectured for them.
 
 A counterexample to an obligation is first taken to be unreachable: the shortest clause that all
 samples satisfy and that excludes it becomes a lemma. Only the lemmas that the finished argument

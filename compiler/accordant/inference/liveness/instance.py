@@ -254,7 +254,7 @@ class Instance:
 
     # --- random executions ---
 
-    def beginnings(self) -> Values:
+    def initial_states(self) -> Values:
         """Return initial states, with random values of the constants."""
         found, share = dict.fromkeys(self.inputs, 0), 8
         for number in range(RUNS // share):

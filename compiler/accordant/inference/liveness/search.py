@@ -166,7 +166,7 @@ class Search:
                 one.frames.append(Frame(instance, row, self._atoms.over(row, without), samples))
             return one
 
-        states = instance.run(instance.beginnings(), False, TRUE_LITERAL)
+        states = instance.run(instance.initial_states(), False, TRUE_LITERAL)
         first = instance.initial, -tail
         yield layer(Layer("inductive", (-tail,), first), states, fairness.lossy | tops)
         first = due, before(self._premise)
@@ -204,7 +204,7 @@ class Search:
                 lines.append((ALWAYS, text(f"choose {top.symbol}: {top.sort} where", (), formula)))
         shown = (fact for fact in found if fact is not premise or len(waiting) > 1)
         lines += ((fact.rank, text(fact.kind, fact.variables, fact.formula)) for fact in shown)
-        if witnesses := [one for one in self._witnesses(used) if self._atoms.can_say(one[1])]:
+        if witnesses := [one for one in self._witnesses(used) if self._atoms.can_express(one[1])]:
             rows, parts = zip(*witnesses, strict=True)
             lines.append((facts.rank + 1, text("choose", [*chain(*rows)], conjunction(parts))))
         return [line for _, line in sorted(lines, key=lambda line: line[0])]
@@ -250,7 +250,7 @@ class Search:
         return _Event([w.symbol for w in row], variables, atom, pending, ends, parts, cone)
 
     def _goals(self) -> list[Term]:
-        return [self._goal] * (self._claim.always and self._atoms.can_say(self._goal))
+        return [self._goal] * (self._claim.always and self._atoms.can_express(self._goal))
 
     def _pending(self, state: Values) -> Iterator[tuple[Symbol, tuple[Literal, ...]]]:
         """Yield the events of a state, each with the literals that are true of it."""
@@ -286,7 +286,7 @@ class Search:
     def _lasting(
         self, event: _Event, cube: Sequence[Literal], learn: bool, obstacles: list[Values]
     ) -> Sequence[Literal] | None:
-        """Return a few of the literals under which an event would wait for ever.
+        """Return a few of the literals under which an event would wait forever (by Houdini).
 
         If there are none, the states of a step that ends the wait are added to the `obstacles`.
         """

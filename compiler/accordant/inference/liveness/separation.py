@@ -1,4 +1,4 @@
-"""Excluding a state: the fewest literals that are together in it, and in no sample.
+"""Separation by implicit hitting sets: the fewest literals of a state that no sample satisfies.
 
 A *row* has the truth of each atom for one value of the variables. The literals must differ from
 every sampled row somewhere, so they are a hitting set. Rows join that problem as they are missed.

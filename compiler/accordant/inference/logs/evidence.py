@@ -53,6 +53,6 @@ class DefiningEvidence(Evidence):
 
     def _without_definitions(self, lemma: Lemma) -> Lemma:
         plain = partial(expanded, self._definitions)
-        words = (replace(part.word, term=plain(part.word.term)) for part in lemma.parts)
-        parts = (replace(part, word=word) for part, word in zip(lemma.parts, words, strict=True))
+        atoms = (replace(part.atom, term=plain(part.atom.term)) for part in lemma.parts)
+        parts = (replace(part, atom=atom) for part, atom in zip(lemma.parts, atoms, strict=True))
         return Lemma(lemma.sorts, tuple(parts))

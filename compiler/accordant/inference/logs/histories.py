@@ -16,7 +16,7 @@ from accordant.inference.atoms.quorums import some_quorum
 from accordant.inference.declaration import Declaration
 from accordant.inference.logs.log import Log, read
 from accordant.inference.logs.maps import Content, MapLog
-from accordant.inference.printing.formulas import Phrases, Unsayable
+from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible
 from accordant.inference.printing.histories import history_declaration
 from accordant.inference.printing.spec_names import spec_words
 from accordant.model.forms import numbered, rename, transform
@@ -188,10 +188,10 @@ class Histories:
 
     @property
     def can_be_declared(self) -> bool:
-        """Whether the language has words for all of them: it has none for the tag of an option."""
+        """Whether the language can express them all; it cannot express the tag of an option."""
         try:
             return bool([*self.declarations(self.bodies)])
-        except Unsayable:
+        except Inexpressible:
             return False
 
     def needed(self, used: Collection[Symbol]) -> list[Symbol]:
@@ -202,13 +202,13 @@ class Histories:
         return [symbol for symbol in self.bodies if symbol in needed]
 
     def declarations(
-        self, used: Collection[Symbol], phrases: Phrases | None = None
+        self, used: Collection[Symbol], printer: FormulaPrinter | None = None
     ) -> Iterator[Declaration]:
         """Yield the declarations of some of them, and of those that these depend on."""
-        phrases = phrases or Phrases(self.model)
+        printer = printer or FormulaPrinter(self.model)
         for symbol in self.needed(used):
             own = symbol.name, *self.bodies[symbol], self.comments[symbol], self._shapes[symbol]
-            yield history_declaration(phrases, *own, "history" if symbol.mutable else "definition")
+            yield history_declaration(printer, *own, "history" if symbol.mutable else "definition")
 
 
 def expanded(definitions: Bodies, formula: Term) -> Term:

@@ -1,4 +1,4 @@
-"""What a proof needs to know of a replicated log, however it is stored.
+"""The interface to a replicated log, whether it is stored in a list or in maps.
 
 A leader appends entries during its epoch, and a quorum stores them. An entry is a row of columns.
 """
@@ -17,7 +17,7 @@ from accordant.model.system import Action, Model, QuorumLayout
 from accordant.model.term import Apply, Sort, Symbol, Term, Var, conjunction, equal, exists
 
 OPEN = "open"
-"""How the names of those columns begin of which `some` says that they have a value."""
+"""The prefix of the names of the columns that `some` quantifies existentially."""
 
 
 @dataclass(frozen=True)

@@ -1,4 +1,4 @@
-"""Candidate lemmas that say what a message, an output or a variable means for a log.
+"""Candidate lemmas that relate a message, an output or a variable to a replicated log.
 
 It may name an entry of a leader's log, acknowledge a prefix, say that a prefix is committed, or be
 a vote. Samples decide which it does. A weaker meaning is tried only where a stronger one fails.
@@ -217,7 +217,7 @@ class Meanings:
             for entry in self._entries(stamp):
                 contents = [[*ways, TRUE] for ways in self._contents(stamp, index)]
                 ways = product(
-                    [say(by, index, entry) for say in (f.committed, f.covered)], *contents
+                    [render(by, index, entry) for render in (f.committed, f.covered)], *contents
                 )
                 if by not in done and any(
                     self._offer(some(conjunction(way), entry), guards=real) for way in ways

@@ -1,4 +1,4 @@
-"""The places of a state that may say something about a log: messages, outputs and variables."""
+"""The messages, outputs and variables that a lemma may relate to a replicated log."""
 
 from __future__ import annotations
 

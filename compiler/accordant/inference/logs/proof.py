@@ -1,4 +1,4 @@
-"""The proof about a replicated log, as far as it depends neither on messages nor on storage.
+"""The standard lemmas about a replicated log: election safety, log matching, leader completeness.
 
 These are candidates, since samples decide which of them hold of a protocol.
 """

@@ -25,9 +25,9 @@ from accordant.inference.logs.maps import MapLog
 from accordant.inference.logs.meanings import Meanings
 from accordant.inference.logs.places import Place, places
 from accordant.inference.logs.slices import slices
-from accordant.inference.printing.formulas import Phrases, Unsayable, name_variables
+from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible, name_variables
 from accordant.inference.sampling.evidence import Evidence
-from accordant.inference.search.cti import Break
+from accordant.inference.search.cti import CTI
 from accordant.model.term import Equal, Not, Term
 
 _GUARDS = 2
@@ -42,7 +42,7 @@ class Schema:
     ) -> None:
         self._evidence, self._model, self._deadline = evidence, histories.model, deadline
         self.histories = histories
-        self._phrases = Phrases(self._model)
+        self._printer = FormulaPrinter(self._model)
         self._formulas = Formulas(log, histories)
         self.slices = slices(self._model, log, histories)
         self._compiled = cache(_compiled)
@@ -50,7 +50,7 @@ class Schema:
         self._avoided: set[Lemma] = set()
         self._offered: dict[Lemma, tuple[Place | None, Family]] = {}
 
-    def begin_again(self) -> None:
+    def restart(self) -> None:
         """Offer all lemmas that the evidence allows, also those that have failed before."""
         for known in (self._found, self._avoided, self._offered):
             known.clear()
@@ -93,7 +93,7 @@ class Schema:
             self.avoid(lemma)
         return refuted
 
-    def against(self, found: Break, known: Collection[object]) -> Iterator[Lemma]:
+    def against(self, found: CTI, known: Collection[object]) -> Iterator[Lemma]:
         """Yield the lemmas that exclude the state before a step, but for `known` ones."""
         seen, state = {*known}, found.state
         while waiting := [lemma for lemma in self._offered if lemma not in seen]:
@@ -131,14 +131,14 @@ class Schema:
                 if self._evidence.allows(lemma):
                     enough.append(guards)
                     is_vacuous = bool(guards) and self._evidence.allows(clause(premises))
-                    found += [lemma] * (not is_vacuous and self._is_sayable(lemma))
+                    found += [lemma] * (not is_vacuous and self._is_expressible(lemma))
         return found
 
-    def _is_sayable(self, lemma: Lemma) -> bool:
+    def _is_expressible(self, lemma: Lemma) -> bool:
         try:
             for part in lemma.parts:
-                self._phrases.say(part.word.term, name_variables(part.word.formals, ()))
-        except Unsayable:
+                self._printer.render(part.atom.term, name_variables(part.atom.formals, ()))
+        except Inexpressible:
             return False
         return True
 

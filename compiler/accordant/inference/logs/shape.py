@@ -1,4 +1,4 @@
-"""Which variables are the log and the epoch, and when a node is the leader.
+"""Recognition of a replicated log: its variables, its epoch, and the condition for a leader.
 
 The handlers suggest some readings. The first one that some executions bear out is taken: in each
 epoch the leader's log only grows, and every log is a prefix of a leader's.

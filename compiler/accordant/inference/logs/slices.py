@@ -1,4 +1,4 @@
-"""What is left to the bounded language in a proof about a log: the election, and simple facts."""
+"""The parts of the bounded language that a proof about a log still needs, such as the election."""
 
 from __future__ import annotations
 

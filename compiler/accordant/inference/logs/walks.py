@@ -24,7 +24,7 @@ _EPOCHS = 7
 """The values of each ordered sort."""
 
 _CALM = 12
-"""For about so many steps the same node is cut off, or none."""
+"""The mean number of steps for which the same node, or none, is partitioned away."""
 
 
 class Executions(Walks):
@@ -44,7 +44,7 @@ class Executions(Walks):
         """Return the states of one execution; none if the instance has no initial state."""
         if not self._starts:
             return []
-        start = self._chance.choice(self._chance.choice(self._starts))
+        start = self._rng.choice(self._rng.choice(self._starts))
         return [start, *self._steps(start)]
 
     def explore(self, cell: Callable[[Structure], Hashable], deadline: Deadline) -> list[Structure]:
@@ -52,12 +52,12 @@ class Executions(Walks):
 
         Short executions start from the states found so far, so rare situations are combined.
         """
-        chance, seen = self._chance, set[Hashable]()
+        rng, seen = self._rng, set[Hashable]()
         found = [some[:_BURST] for some in self._starts]
         for number in range(_BURSTS if found else 0):
             deadline.check()
             own = found[number % len(found)]
-            start = own[max(chance.randrange(len(own)) for _ in range(chance.choice((1, 2))))]
+            start = own[max(rng.randrange(len(own)) for _ in range(rng.choice((1, 2))))]
             for state in islice(self._steps(start), _BURST):
                 if (key := cell(state)) is None:
                     break
@@ -67,20 +67,20 @@ class Executions(Walks):
         return [state for own in found for state in own]
 
     def _weight(self, action: Action) -> float:
-        chance = self._chance
+        rng = self._rng
         if isinstance(action.trigger, Crashed):
-            return chance.choice((0.0, 0.02, 0.1))
+            return rng.choice((0.0, 0.02, 0.1))
         if isinstance(action.trigger, Received):
-            return chance.choice((1.0, 2.0, 3.0))
+            return rng.choice((1.0, 2.0, 3.0))
         if not action.changed.isdisjoint(self._epochs):
-            return chance.choice((0.1, 0.2, 0.4))
-        return chance.choice((0.3, 0.6, 1.2))
+            return rng.choice((0.1, 0.2, 0.4))
+        return rng.choice((0.3, 0.6, 1.2))
 
     def _steps(self, state: Structure) -> Iterator[Structure]:
-        chance, actions = self._chance, self.model.actions
+        rng, actions = self._rng, self.model.actions
         taken: set[tuple[Value, ...]] = set()
-        left, away = chance.choice(_STEPS), None
-        for action in chance.choices(actions, [*map(self._weight, actions)], k=8 * left):
+        left, away = rng.choice(_STEPS), None
+        for action in rng.choices(actions, [*map(self._weight, actions)], k=8 * left):
             arguments = self._arguments(action, state, taken)
             if arguments is None:
                 continue
@@ -94,7 +94,7 @@ class Executions(Walks):
             before, state = state, self._machine.apply(action, state, arguments)
             if state is not before:
                 yield state
-                if not chance.randrange(_CALM):
-                    away = chance.choice((None, arguments[action.node]))
+                if not rng.randrange(_CALM):
+                    away = rng.choice((None, arguments[action.node]))
                 if not (left := left - 1):
                     return

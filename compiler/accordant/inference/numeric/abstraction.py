@@ -17,7 +17,7 @@ from typing import Any, TypeVar, assert_never
 
 from msgspec import Struct, structs
 
-from accordant.inference.atoms.atom import Word, in_turn
+from accordant.inference.atoms.atom import Atom, canonicalize
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.numeric.classes import (
     RESULT,
@@ -28,7 +28,7 @@ from accordant.inference.numeric.classes import (
     offset,
 )
 from accordant.inference.numeric.guards import taken_from_state
-from accordant.inference.printing.values import Unsayable
+from accordant.inference.printing.values import Inexpressible
 from accordant.inference.shapes import argument_shapes, cases_of
 from accordant.model.forms import Names, lift_conditionals, numbered, quantified, rebuild, rename
 from accordant.model.layout import (
@@ -108,7 +108,7 @@ _ERASED = Element("erased value", Sort("erased integer"))
 _Node = TypeVar("_Node")
 
 
-class _Inexact(Unsayable):
+class _Inexact(Inexpressible):
     """A formula depends on arithmetic."""
 
 
@@ -363,7 +363,7 @@ class Abstraction:
     def concrete(self, lemma: Lemma) -> Lemma | None:
         """Return a lemma about the model with integers; None if there is no counterpart."""
         try:
-            parts = [Part(self._word(part.word), part.row, part.truth) for part in lemma.parts]
+            parts = [Part(self._atom(part.atom), part.row, part.truth) for part in lemma.parts]
         except _Inexact:
             return None
         return Lemma(tuple(map(self._concrete_sort, lemma.sorts)), tuple(parts))
@@ -374,7 +374,7 @@ class Abstraction:
         for number, sort in enumerate(lemma.sorts):
             if self._is_bounded(sort):
                 x = Var("x0", sort)
-                bounds.append(Part(Word((x,), self._outside(x), 0, "order"), (number,), False))
+                bounds.append(Part(Atom((x,), self._outside(x), 0, "order"), (number,), False))
         return Lemma(lemma.sorts, (*lemma.parts, *bounds))
 
     def lower_bounds(self) -> Iterator[Lemma]:
@@ -383,12 +383,12 @@ class Abstraction:
             if symbol.kind == "variable" and self._is_bounded(symbol.result):
                 row = _formals(symbol.arguments)
                 part = Part(
-                    Word(row, self._outside(Apply(symbol, row)), 0), (*range(len(row)),), True
+                    Atom(row, self._outside(Apply(symbol, row)), 0), (*range(len(row)),), True
                 )
                 yield Lemma(symbol.arguments, (part,))
 
     def back(self, formula: Term) -> Term:
-        """Return a formula over integers. Raises `Unsayable`."""
+        """Return a formula over integers. Raises `Inexpressible`."""
         return self._back(formula, Names(v.name for v in subterms(formula) if isinstance(v, Var)))
 
     def carried(self, lemma: Lemma) -> Lemma:
@@ -399,7 +399,7 @@ class Abstraction:
         needed = (part for part in bounds if lemma.variables[part.row[0]] in loose)
         found = self.concrete(Lemma(lemma.sorts, (*lemma.parts, *needed)))
         if found is None:
-            raise Unsayable("an erased integer")
+            raise Inexpressible("an erased integer")
         return found
 
     def carried_relation(self, formals: Sequence[Var], body: Term) -> tuple[list[Var], Term]:
@@ -419,14 +419,16 @@ class Abstraction:
             every = _formals(symbol.arguments)
             rows = cases_of(shapes[symbol], every) if symbol in shapes else (every,)
             for row in rows if symbol.mutable and symbol.result == BOOL else ():
-                own, atom = in_turn(every, Apply(symbol, tuple(row)))
+                own, applied = canonicalize(every, Apply(symbol, tuple(row)))
                 sorts = tuple(v.sort for v in own)
-                there = Part(Word(_formals(sorts), atom, 0, "atom"), tuple(range(len(own))), True)
+                there = Part(
+                    Atom(_formals(sorts), applied, 0, "atom"), tuple(range(len(own))), True
+                )
                 yield from self._within(sorts, 0, there)
                 for place, member in ((i, members[s]) for i, s in enumerate(sorts) if s in members):
                     more, inner = (*sorts, *member.arguments[:-1]), _formals(member.arguments)
-                    word = Word(inner, Apply(member, inner), 0, "member")
-                    inside = Part(word, (*range(len(sorts), len(more)), place), True)
+                    atom = Atom(inner, Apply(member, inner), 0, "member")
+                    inside = Part(atom, (*range(len(sorts), len(more)), place), True)
                     yield from self._within(more, len(sorts), there, inside)
 
     def _within(self, sorts: tuple[Sort, ...], first: int, *premises: Part) -> Iterator[Lemma]:
@@ -434,7 +436,7 @@ class Abstraction:
         for number, sort in enumerate(sorts):
             if number >= first and self._is_bounded(sort):
                 x = Var("x0", sort)
-                bound = Part(Word((x,), self._outside(x), 0, "conclusion"), (number,), True)
+                bound = Part(Atom((x,), self._outside(x), 0, "conclusion"), (number,), True)
                 yield Lemma(sorts, (*premises, bound))
 
     def _unbounded(self, variables: Iterable[Var], premise: Term) -> Iterator[Var]:
@@ -445,10 +447,10 @@ class Abstraction:
     def _bounds(self, variables: Iterable[Var], premise: Term) -> Iterator[Term]:
         return (negation(self._outside(v)) for v in self._unbounded(variables, premise))
 
-    def _word(self, word: Word) -> Word:
-        names = Names(v.name for v in (*word.formals, *bound_variables(word.term)))
-        formals = tuple(Var(v.name, self._concrete_sort(v.sort)) for v in word.formals)
-        return structs.replace(word, formals=formals, term=self._back(word.term, names))
+    def _atom(self, atom: Atom) -> Atom:
+        names = Names(v.name for v in (*atom.formals, *bound_variables(atom.term)))
+        formals = tuple(Var(v.name, self._concrete_sort(v.sort)) for v in atom.formals)
+        return structs.replace(atom, formals=formals, term=self._back(atom.term, names))
 
     def _concrete_sort(self, sort: Sort) -> Sort:
         return INT if sort in (*self._sorts.values(), _ERASED.sort) else sort

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from functools import cached_property
 
-from accordant.inference.atoms.atom import Kind, Word, in_turn
+from accordant.inference.atoms.atom import Atom, Kind, canonicalize
 from accordant.inference.lemma import Lemma, Part
 from accordant.model.term import Not, Term, Var, free_variables, subterms
 
@@ -34,10 +34,10 @@ class Candidate:
         def part(term: Term, kind: Kind, truth: bool) -> Part:
             if isinstance(term, Not):
                 term, truth = term.operand, not truth
-            row, said = in_turn(variables, term)
+            row, said = canonicalize(variables, term)
             formals = tuple(Var(f"x{i}", v.sort) for i, v in enumerate(row))
             cost = sum(1 for _ in subterms(said))
-            return Part(Word(formals, said, cost, kind), tuple(map(variables.index, row)), truth)
+            return Part(Atom(formals, said, cost, kind), tuple(map(variables.index, row)), truth)
 
         parts = [part(term, "atom", True) for term in self.given]
         parts.append(part(self.conclusion, "conclusion", False))

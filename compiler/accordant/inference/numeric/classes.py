@@ -1,4 +1,4 @@
-"""Classes of the places that hold integers: columns of symbols, and variables of actions.
+"""Union-find classes of the places that hold integers: columns, and variables of actions.
 
 Two places are in one class if a value is copied from one to the other, or compared with it.
 """

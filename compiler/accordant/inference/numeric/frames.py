@@ -148,7 +148,7 @@ def sources(templates: Templates, *, every: bool = False) -> Iterator[Apply]:
         found = Apply(source.symbol, tuple(arguments))
         finite = templates.computed.isdisjoint(source.symbol.arguments)
         listed = finite or source.symbol in templates.supported
-        if listed and templates.is_sayable(Frame((), found).guard[0]):
+        if listed and templates.is_expressible(Frame((), found).guard[0]):
             yield found
 
 
@@ -190,7 +190,7 @@ class Samples:
     """Reachable states, in which templates are evaluated."""
 
     def __init__(self, templates: Templates, states: Sequence[Structure], seed: int) -> None:
-        self.templates, self.states, self.chance = templates, states, random.Random(seed)
+        self.templates, self.states, self.rng = templates, states, random.Random(seed)
         self._machine = machine(templates.model)
         self._compiled: dict[Template, Compiled] = {}
         self._functions: dict[tuple[Term, tuple[Var, ...]], Compiled] = {}
@@ -276,12 +276,12 @@ class Sheet:
         return self.frame.is_plain and {*column.row} == {*self.frame.variables}
 
     def _drawn(self) -> list[tuple[Structure, Row]]:
-        states, chance = self._samples.states, self._samples.chance
+        states, rng = self._samples.states, self._samples.rng
         if self.frame.inner is None:
             found = [(state, row) for state in states for row in self._assignments(state)]
         else:
             found = [*self._extended(self.frame.inner)]
-        chosen = sorted(chance.sample(range(len(found)), min(_ROWS, len(found))))
+        chosen = sorted(rng.sample(range(len(found)), min(_ROWS, len(found))))
         return [
             (state, row)
             for state, row in map(found.__getitem__, chosen)

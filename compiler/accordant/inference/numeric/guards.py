@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator, Mapping
 
 from msgspec.structs import replace
 
-from accordant.inference.atoms.atom import Word
+from accordant.inference.atoms.atom import Atom
 from accordant.inference.lemma import Lemma, Part
 from accordant.model.forms import rebuild
 from accordant.model.sorts import OrderedSort
@@ -83,20 +83,20 @@ def _with_upper_bound(lemma: Lemma, number: int, counter: OrderedSort) -> Lemma:
     variable, parts = lemma.variables[number], [*lemma.parts]
     said = dict(zip(lemma.parts, lemma.literals, strict=True))
     for place, part in enumerate(lemma.parts):
-        atom, literal = part.word.term, said[part]
-        if not isinstance(atom, Apply) or atom.symbol not in (counter.less, counter.next):
+        applied, literal = part.atom.term, said[part]
+        if not isinstance(applied, Apply) or applied.symbol not in (counter.less, counter.next):
             continue
         others = [said[p] for p in said if p != part and variable in free_variables(said[p])]
-        step, formals = 1 if part.truth else -1, part.word.formals
+        step, formals = 1 if part.truth else -1, part.atom.formals
         low, high = children(literal.operand if isinstance(literal, Not) else literal)[::step]
-        if atom.symbol == counter.next and part.truth and low == variable:
-            word = Word(formals, Apply(counter.less, atom.arguments), 0, "order")
-            parts.append(Part(word, part.row, True))
+        if applied.symbol == counter.next and part.truth and low == variable:
+            atom = Atom(formals, Apply(counter.less, applied.arguments), 0, "order")
+            parts.append(Part(atom, part.row, True))
         falls = others and all(_falls(one, variable) and not _is_order(one) for one in others)
-        if atom.symbol == counter.less and high == variable and falls:
-            pair = atom.arguments[::step]
+        if applied.symbol == counter.less and high == variable and falls:
+            pair = applied.arguments[::step]
             least = Apply(counter.next, pair) if part.truth else Equal(*pair)
-            parts[place] = Part(Word(formals, least, 0, "value"), part.row, True)
+            parts[place] = Part(Atom(formals, least, 0, "value"), part.row, True)
     return Lemma(lemma.sorts, tuple(parts))
 
 
@@ -109,7 +109,7 @@ def _is_order(literal: Term) -> bool:
 
 
 def _falls(formula: Term, variable: Var, positive: bool = True) -> bool:
-    """Whether a formula that holds for some value of a variable holds for all lower ones."""
+    """Whether a formula is downward closed in a variable."""
     match formula:
         case Apply(symbol=Symbol(kind="less"), arguments=(low, high)) if variable in (low, high):
             own, other = (low, high) if positive else (high, low)
@@ -146,16 +146,16 @@ def _known_or_new(lemma: Lemma, number: int, zeros: Mapping[Symbol, Term]) -> It
             there = there if term.sort == BOOL else negation(Equal(there, zeros[term.symbol]))
             rows[exists(hidden.values(), there)] = None
     if rows:
-        known = Part(Word(lemma.variables, disjunction(rows), 0, "atom"), (*range(len(own)),), True)
+        known = Part(Atom(lemma.variables, disjunction(rows), 0, "atom"), (*range(len(own)),), True)
         yield Lemma(lemma.sorts, (*lemma.parts, known))
     parts = [_for_new(part, number, zeros) for part in lemma.parts]
     if any(symbol.mutable for symbol in symbols_of(Lemma(lemma.sorts, tuple(parts)).formula)):
-        yield Lemma(lemma.sorts, tuple(p for p in parts if p.word.term not in (TRUE, FALSE)))
+        yield Lemma(lemma.sorts, tuple(p for p in parts if p.atom.term not in (TRUE, FALSE)))
 
 
 def _for_new(part: Part, number: int, zeros: Mapping[Symbol, Term]) -> Part:
     """Return what a part says if a variable has a value that occurs nowhere in the state."""
-    formals = {formal for formal, i in zip(part.word.formals, part.row, strict=True) if i == number}
+    formals = {formal for formal, i in zip(part.atom.formals, part.row, strict=True) if i == number}
 
     def visit(term: Term) -> Term:
         if not formals.isdisjoint(children(term)):
@@ -163,4 +163,4 @@ def _for_new(part: Part, number: int, zeros: Mapping[Symbol, Term]) -> Part:
         found = rebuild(term, visit)
         return FALSE if _is_less(found) and children(found)[1] in zeros.values() else found
 
-    return replace(part, word=replace(part.word, term=visit(part.word.term)))
+    return replace(part, atom=replace(part.atom, term=visit(part.atom.term)))

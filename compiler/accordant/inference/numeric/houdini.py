@@ -1,4 +1,4 @@
-"""Selecting candidates about integers, lists and clocks: which hypotheses to try, and how."""
+"""Houdini for candidates about integers, lists and clocks: its hypotheses and solver attempts."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _FOR_LISTS = (
     MATCHING._replace(laws=Strength.EXTENSIONAL, budget=2 * MATCHING.budget),
     _PAIRS,
 )
-"""What is thorough with lists. The solver's own instantiation runs away with their laws."""
+"""The thorough attempts with lists, on whose axioms the solver's own instantiation diverges."""
 
 _RELATIONS = 16
 """The guarded candidates about the contents of lists in one of several batches."""
@@ -213,4 +213,4 @@ class Houdini(Selection[Lemma]):
 
 
 def _is_equality(claim: Claim) -> bool:
-    return isinstance(claim, Lemma) and isinstance(claim.parts[-1].word.term, Equal)
+    return isinstance(claim, Lemma) and isinstance(claim.parts[-1].atom.term, Equal)

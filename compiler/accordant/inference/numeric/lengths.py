@@ -129,10 +129,10 @@ class Lengths:
         """Return a lemma about the model with lists."""
         parts = []
         for part in lemma.parts:
-            word = part.word
-            names = Names(v.name for v in (*word.formals, *bound_variables(word.term)))
-            word = structs.replace(word, term=self._back(word.term, names))
-            parts.append(Part(word, part.row, part.truth))
+            atom = part.atom
+            names = Names(v.name for v in (*atom.formals, *bound_variables(atom.term)))
+            atom = structs.replace(atom, term=self._back(atom.term, names))
+            parts.append(Part(atom, part.row, part.truth))
         return Lemma(lemma.sorts, tuple(parts)) if self.collections else lemma
 
     def _back(self, term: Term, names: Names, hidden: tuple[Var, ...] = ()) -> Term:

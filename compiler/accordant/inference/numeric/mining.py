@@ -1,4 +1,4 @@
-"""Candidate lemmas from samples: the equalities, bounds and implications that hold in all rows.
+"""Dynamic invariant detection: the equalities, bounds and implications that hold in all samples.
 
 Equalities are a basis of the null space of a frame's table. Bounds are on one quantity, on the sum
 or difference of two, on three, and on the linear forms that the spec itself compares; the constant
@@ -52,7 +52,7 @@ from accordant.model.term import (
 )
 
 _EVIDENCE = 4
-"""A guard counts only if so many rows would break the conclusion if the two were independent."""
+"""A guard counts only if this many rows would violate the conclusion, were the two independent."""
 
 _TRIPLES = 20
 """The most quantities of a frame that are combined in threes."""
@@ -61,7 +61,7 @@ _NEAR = 3
 """A sample comes near a bound if it is less than this below it."""
 
 _FALLBACKS = 2
-"""Looser bounds that stand by for one that no sample attains."""
+"""The looser bounds kept in reserve for a bound that no sample attains."""
 
 _Parts: TypeAlias = Sequence[tuple[Column, int]]
 """Quantities with their coefficients, and conditions with their truth values."""
@@ -139,11 +139,11 @@ class Miner:
                     if sheet.rows:
                         _FrameMiner(self, sheet).plain()
             self._relate_further()
-        sayable = templates.are_flat and templates.model.clocks is None
+        expressible = templates.are_flat and templates.model.clocks is None
         self.candidates[old:] = [
             one
             for one in self.candidates[old:]
-            if one.conclusion != TRUE and (sayable or self._is_useful(one))
+            if one.conclusion != TRUE and (expressible or self._is_useful(one))
         ]
 
     def _is_useful(self, candidate: Candidate) -> bool:

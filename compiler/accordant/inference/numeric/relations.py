@@ -13,7 +13,7 @@ from itertools import chain, combinations, islice, permutations, product
 from typing import NamedTuple
 
 from accordant.finite.structure import Row, Structure, Value
-from accordant.inference.atoms.atom import in_turn
+from accordant.inference.atoms.atom import canonicalize
 from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
 from accordant.inference.numeric.frames import Samples, Sheet
 from accordant.inference.numeric.inner import element_at, in_range
@@ -56,7 +56,7 @@ _OFFSETS, _ELEMENTS = 6, 8
 """The most integers of a frame that serve as offsets, and the most values of one case."""
 
 _EVIDENCE = 6
-"""A guard counts only if so many rows would break a relation if the two were independent."""
+"""A guard counts only if this many rows would violate a relation, were the two independent."""
 
 _SINGLES, _PAIRS = 3, 2
 """The most guards of one relation with one condition, and with two."""
@@ -97,7 +97,7 @@ class Relations:
         """Yield the relations that hold in all rows."""
         found: dict[Term, Candidate] = {}
         for relation in self._relations():
-            key = in_turn(self._frame.variables, relation.term)[1]
+            key = canonicalize(self._frame.variables, relation.term)[1]
             if key in self._known:
                 continue
             if not self._holds(relation.term, self.sheet.rows):
@@ -178,7 +178,7 @@ class Relations:
             for value, index in product((v for v in self._values if v.sort == sort), indexes):
                 field = equal(at(whole, index, position, sort), value)
                 term = conjunction((in_range(whole, index), field))
-                if self._samples.templates.is_sayable(term):
+                if self._samples.templates.is_expressible(term):
                     yield _Relation(
                         term, (whole,), tuple(t for t in wholes if field in conjuncts(t))
                     )
@@ -234,21 +234,21 @@ class Relations:
         return all(isinstance(term, Var) and term.sort in self._roles for term in terms)
 
     def _guards_of(self, relation: _Relation) -> Iterator[tuple[Term, ...]]:
-        broken, telling = self._every & ~self._mask(relation.term), self._every
+        broken, informative = self._every & ~self._mask(relation.term), self._every
         for whole in relation.lists:
-            telling &= self._mask(_has_elements(whole))
-        least = _EVIDENCE * len(self._some) / max(1, (broken & telling).bit_count())
-        least *= telling.bit_count() / len(self._some)
+            informative &= self._mask(_has_elements(whole))
+        least = _EVIDENCE * len(self._some) / max(1, (broken & informative).bit_count())
+        least *= informative.bit_count() / len(self._some)
         conditions = {
             rows: term
             for rows, term in self._conditions.items()
-            if (rows & telling & ~broken).bit_count() >= least
+            if (rows & informative & ~broken).bit_count() >= least
         }
         singles = {rows: (term,) for rows, term in conditions.items() if not rows & broken}
         pairs = {
             one & other: (conditions[one], conditions[other])
             for one, other in combinations((r for r in conditions if r not in singles), 2)
-            if not one & other & broken and (one & other & telling).bit_count() >= least
+            if not one & other & broken and (one & other & informative).bit_count() >= least
         }
         covered: list[int] = []
         for guards, most in ((singles, _SINGLES), (pairs, _PAIRS)):

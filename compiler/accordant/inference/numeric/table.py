@@ -74,7 +74,7 @@ class Table:
         return lanes & self.everywhere
 
     def equalities(self, columns: Sequence[int], rows: int) -> list[tuple[Form, int]]:
-        """Return a basis of the equations `form = constant` that hold in some rows.
+        """Return a basis of the equations `form = constant` of some rows, by Gaussian elimination.
 
         Each expresses its last column by earlier ones that no equation expresses.
         """

@@ -13,13 +13,18 @@ from typing import Literal, TypeAlias
 from msgspec import Struct
 
 from accordant.finite.ranges import collection_sorts, computed_sorts
-from accordant.inference.atoms.atom import in_turn, liars
+from accordant.inference.atoms.atom import byzantine_nodes, canonicalize
 from accordant.inference.lemma import Lemma
 from accordant.inference.numeric.linear import coefficients, difference
 from accordant.inference.numeric.support import enumerable, finitely_supported, is_guarded
 from accordant.inference.pending import Links
-from accordant.inference.printing.formulas import Phrases, Unsayable, name_variables, summed
-from accordant.inference.printing.implications import plainly
+from accordant.inference.printing.formulas import (
+    FormulaPrinter,
+    Inexpressible,
+    name_variables,
+    summed,
+)
+from accordant.inference.printing.implications import as_implication
 from accordant.inference.shapes import tag_sorts
 from accordant.model.forms import instantiate, rebuild
 from accordant.model.layout import leaves
@@ -95,7 +100,7 @@ class Templates:
         self.computed = computed_sorts(model)
         self.are_flat = not (self.collections or tag_sorts(model))
         """Whether the model has no lists, unions, or maps as values."""
-        self._phrases, self._few = Phrases(model), enumerable(model)
+        self._printer, self._few = FormulaPrinter(model), enumerable(model)
         self._singles = {sort: Apply(the, ()) for sort, the in model.singles.items()}
         self._faulty = {byzantine.role: byzantine.faulty for byzantine in model.byzantine}
         self._known: set[Term] = set()
@@ -154,25 +159,25 @@ class Templates:
         suspects = (node for node in nodes if node.sort in self._faulty)
         return tuple(negation(Apply(self._faulty[node.sort], (node,))) for node in suspects)
 
-    def is_sayable(self, term: Term) -> bool:
+    def is_expressible(self, term: Term) -> bool:
         """Whether the language can state a formula or a value."""
         names = name_variables([*free_variables(term)], ())
         try:
-            self._phrases.say(term if term.sort == BOOL else Equal(term, term), names)
-        except Unsayable:
+            self._printer.render(term if term.sort == BOOL else Equal(term, term), names)
+        except Inexpressible:
             return False
         return True
 
     def can_state(self, lemma: Lemma) -> bool:
         """Whether a lemma can be printed as an invariant that the checker accepts."""
-        plain = plainly(lemma)
+        plain = as_implication(lemma)
         guarded = is_guarded(plain.formula, self.supported, self.computed)
-        return guarded and all(map(self.is_sayable, (*plain.given, *plain.then)))
+        return guarded and all(map(self.is_expressible, (*plain.given, *plain.then)))
 
     def can_use(self, term: Term) -> bool:
         """Whether a lemma can contain a formula or a value."""
         guarded = is_guarded(term, self.supported, self.computed)
-        return guarded and self._reads_correct_nodes(term) and self.is_sayable(term)
+        return guarded and self._reads_correct_nodes(term) and self.is_expressible(term)
 
     def _made(self, terms: Iterable[Term], origin: Origin) -> list[Template]:
         found = []
@@ -180,9 +185,9 @@ class Templates:
             if is_larger(original, _SIZE, _DEPTH) or any(map(_is_positional, subterms(original))):
                 continue
             term = self._at_singles(original.operand if isinstance(original, Not) else original)
-            row, term = in_turn(free_variables(term), term)
+            row, term = canonicalize(free_variables(term), term)
             trivial = term in self._known or not (row or symbols_of(term))
-            if trivial or len(row) > _FORMALS or not self.is_sayable(term):
+            if trivial or len(row) > _FORMALS or not self.is_expressible(term):
                 continue
             self._known.add(term)
             if is_guarded(term, self.supported, self.computed) and self._reads_correct_nodes(term):
@@ -193,7 +198,7 @@ class Templates:
     def _reads_correct_nodes(self, term: Term) -> bool:
         """Whether a lemma can say of each node whose state a term reads that it is correct."""
         stated, free = {*subterms(term)}, free_variables(term)
-        others = (node for node in liars(self.model, term) if node not in free)
+        others = (node for node in byzantine_nodes(self.model, term) if node not in free)
         return stated.issuperset(self.correct(others))
 
     def _at_singles(self, term: Term) -> Term:

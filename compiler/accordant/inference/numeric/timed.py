@@ -60,7 +60,7 @@ _CONDITIONS: Final = 48
 """The most conditions of one window."""
 
 _EVIDENCE: Final = 3
-"""A clause counts only if so many rows would break it, were one literal independent."""
+"""A clause counts only if this many rows would violate it, were one literal independent."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -250,7 +250,7 @@ class _Frame:
             for row in self._assignments(state):
                 if given(state, *row):
                     found[not inside(state, *row)].append((state, row))
-        sample = self._samples.chance.sample
+        sample = self._samples.rng.sample
         return [
             [rows[i] for i in sorted(sample(range(len(rows)), min(_ROWS, len(rows))))]
             for rows in found

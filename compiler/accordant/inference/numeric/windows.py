@@ -238,11 +238,13 @@ class _Finder:
             and not has_clock(literal)
             and free_variables(literal) <= {*variables}
             and symbols_of(literal)
-            and self._templates.is_sayable(literal)
+            and self._templates.is_expressible(literal)
         ]
         key = tuple(instantiate(term, names) for term in (node, end, *source))
         if key not in self._found:
-            if len(self._found) >= _WINDOWS or not all(map(self._templates.is_sayable, key[1:])):
+            if len(self._found) >= _WINDOWS or not all(
+                map(self._templates.is_expressible, key[1:])
+            ):
                 return None
             atoms = tuple(atom for atom in key[2:] if isinstance(atom, Apply))
             self._found[key] = Window(key[0], key[1], atoms, (), Use.AWAITED)
@@ -260,7 +262,7 @@ class _Finder:
             atom
             for atom in dict.fromkeys(literals)
             if isinstance(atom, Apply) and atom.symbol in templates.supported
-            if atom.symbol.mutable and not has_clock(atom) and templates.is_sayable(atom)
+            if atom.symbol.mutable and not has_clock(atom) and templates.is_expressible(atom)
         ]
         own = free_variables(node) | free_variables(end)
         source = [atom for atom in atoms if atom in required]

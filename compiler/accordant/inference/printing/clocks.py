@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 
-from accordant.inference.printing.values import Unsayable, Values, some
+from accordant.inference.printing.values import Inexpressible, Values, some
 from accordant.model.clocks import ClockLayout, is_clock, rounded
 from accordant.model.layout import Product
 from accordant.model.system import Model, TimerLayout
@@ -22,10 +22,10 @@ def written_sides(layout: ClockLayout | None, atom: AtMost) -> tuple[Term, Term]
         return atom.left, atom.right
     clocks = [clock for side in (atom.left, atom.right) for clock in _clocks(side)]
     if any(isinstance(clock, Apply) and clock.symbol == layout.real for clock in clocks):
-        raise Unsayable("real time")
+        raise Inexpressible("real time")
     exact = any(map(is_clock, clocks))
     if exact != (len(set(clocks)) > 1):
-        raise Unsayable("a comparison of clocks")
+        raise Inexpressible("a comparison of clocks")
     if not exact:
         return atom.left, atom.right
     return _unscaled(layout, atom.left), _unscaled(layout, atom.right)
@@ -56,7 +56,7 @@ def _unscaled(layout: ClockLayout, term: Term) -> Term:
             return Arithmetic(term.operator, _unscaled(layout, left), _unscaled(layout, right))
         case _:
             pass
-    raise Unsayable("a fraction of a millisecond")
+    raise Inexpressible("a fraction of a millisecond")
 
 
 def deadline_atoms(
@@ -64,10 +64,10 @@ def deadline_atoms(
 ) -> dict[Symbol, Callable[[Sequence[str], bool], str]]:
     """Return for each timer how to state, or deny, a row of its deadline relation."""
 
-    def say(timer: TimerLayout, row: Sequence[str], yes: bool) -> str:
+    def render(timer: TimerLayout, row: Sequence[str], yes: bool) -> str:
         node, *columns, deadline = row
         fields = values.text(Product(timer.fields), columns) if timer.fields else ""
         return f"deadline({node}.{timer.name}{fields}) {'=' if yes else '!='} {some(deadline)}"
 
     layout = model.clocks
-    return {layout.deadline_of(t): partial(say, t) for t in model.timers} if layout else {}
+    return {layout.deadline_of(t): partial(render, t) for t in model.timers} if layout else {}

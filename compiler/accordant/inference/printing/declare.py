@@ -1,7 +1,7 @@
-"""Lemmas as readable declarations of the language.
+"""Lemmas as readable `invariant` declarations.
 
-Lemmas that say more of one thing are one invariant, and so are those that say the same of several.
-Each has a name by what it says, and those that say most have a line on what they are for.
+Lemmas that share their first premise, or differ in only one premise, are merged. Each invariant is
+named after its content, and the costliest get a comment on what needs them.
 """
 
 from __future__ import annotations
@@ -14,10 +14,10 @@ from functools import partial
 from itertools import chain, count
 from typing import TypeAlias
 
-from accordant.inference.atoms.atom import liars, occurrences
+from accordant.inference.atoms.atom import byzantine_nodes, occurrences
 from accordant.inference.declaration import Declaration
 from accordant.inference.lemma import Lemma
-from accordant.inference.printing.formulas import AND, ANY, Names, Phrases, name_variables
+from accordant.inference.printing.formulas import AND, ANY, FormulaPrinter, Names, name_variables
 from accordant.inference.printing.grouping import Meaning, meanings
 from accordant.inference.printing.implications import Implication
 from accordant.inference.printing.names import titles
@@ -39,22 +39,22 @@ from accordant.model.term import (
 _WIDTH = 100
 
 _QUANTIFIER = re.compile(r": \w+:(?= )")
-"""How the list of its variables ends."""
+"""Matches the end of a quantifier's list of variables."""
 
 _PREMISES = 2
 """In a proof about histories a lemma with more premises is an invariant of its own. The prover can
 fail on the conjunction of such lemmas where it proves each."""
 
-_CARRYING = 4
-"""Of so many invariants one has a comment."""
+_COMMENT_RATIO = 4
+"""One in this many invariants gets a comment."""
 
 Uses: TypeAlias = Mapping[Lemma, tuple[Lemma | str, str]]
-"""For a lemma, a claim or its name that leans on it, and the action in which it does."""
+"""For a lemma, a claim (or its name) whose proof uses it, and the action."""
 
 
 @dataclass(frozen=True, slots=True)
-class _Said:
-    """`forall variables: given implies then`, in words. Of each that is given one case holds."""
+class _Text:
+    """The text of `forall variables: given implies then`. Each of `given` is a disjunction."""
 
     head: str
     given: tuple[tuple[str, ...], ...]
@@ -76,14 +76,14 @@ def declarations(
 
     `uses` has one use of a lemma for a comment, and `supports` all of them for the prover.
     The `histories` come first. Lemmas that are `implied` by one of these, by name, are left out.
-    Raises `Unsayable` if the language has no words for one of them.
+    Raises `Inexpressible` if the language cannot express one of them.
     """
-    phrases = Phrases(model)
-    taken, implied = phrases.reserved.union(taken, (one.name for one in histories)), implied or {}
+    printer = FormulaPrinter(model)
+    taken, implied = printer.reserved.union(taken, (one.name for one in histories)), implied or {}
     lemmas = [lemma for lemma in lemmas if lemma not in implied]
-    named: dict[str, _Said] = {}
+    named: dict[str, _Text] = {}
     groups = meanings(lemmas, _PREMISES) if histories else meanings(lemmas)
-    for one in _with_cases(_said(phrases, meaning) for meaning in groups):
+    for one in _with_cases(_text(printer, meaning) for meaning in groups):
         names = chain(one.names, (f"{one.names[0]}_{number}" for number in count(2)))
         named[next(name for name in names if name not in taken and name not in named)] = one
     called: dict[Lemma | str, str] = {x: name for name, one in named.items() for x in one.lemmas}
@@ -110,19 +110,19 @@ def declarations(
 
 
 def _comments(names: Mapping[Lemma | str, str], uses: Uses) -> dict[str, str]:
-    """Return what the invariants that say most are for, by their names."""
+    """Return comments for the costliest invariants, by name."""
     longest = sorted(uses, key=lambda lemma: lemma.price, reverse=True)
     return {
         names[lemma]: f"# Needed to show that {action} preserves {names.get(claim, claim)}.\n"
-        for lemma in longest[: len({*names.values()}) // _CARRYING]
+        for lemma in longest[: len({*names.values()}) // _COMMENT_RATIO]
         for claim, action in [uses[lemma]]
         if action and names.get(claim) != names[lemma]
     }
 
 
-def _with_cases(every: Iterable[_Said]) -> list[_Said]:
-    """Join with `or` what differs in one thing that is given, and in nothing else."""
-    found: list[_Said] = []
+def _with_cases(every: Iterable[_Text]) -> list[_Text]:
+    """Merge with `or` the invariants that differ only in one premise."""
+    found: list[_Text] = []
     for one in every:
         for number, other in enumerate(found):
             if (one.head, one.then, len(one.given)) != (other.head, other.then, len(other.given)):
@@ -137,7 +137,7 @@ def _with_cases(every: Iterable[_Said]) -> list[_Said]:
     return found
 
 
-def _body(said: _Said) -> str:
+def _body(said: _Text) -> str:
     """Lay out a declaration's body."""
     lines = [f"    {said.head}"] if said.head else []
     indent = "        " if said.head else "    "
@@ -173,23 +173,23 @@ def _either(cases: Sequence[str], *, bare: bool) -> str:
     return " or ".join(cases) if bare or len(cases) == 1 else f"({' or '.join(cases)})"
 
 
-def _said(phrases: Phrases, meaning: Meaning) -> _Said:
-    meaning = _with_calls_open(phrases, _with_faults_stated(phrases.model, meaning))
+def _text(printer: FormulaPrinter, meaning: Meaning) -> _Text:
+    meaning = _with_calls_open(printer, _with_faults_stated(printer.model, meaning))
     times = Counter(v for t in meaning.terms for v in occurrences(t) if v in free_variables(t))
-    left_out = {v for term in meaning.given for v in phrases.replaceable(term) if times[v] == 1}
+    left_out = {v for term in meaning.given for v in printer.replaceable(term) if times[v] == 1}
     variables = [variable for variable in times if variable not in left_out]
-    names = {**name_variables(variables, phrases.reserved), **dict.fromkeys(left_out, ANY)}
-    meaning = _changed(meaning, partial(_positive, phrases.model))
-    return _Said(
-        f"forall {phrases.declared(variables, names)}:" if variables else "",
-        tuple((phrases.say(term, names, AND),) for term in meaning.given),
-        tuple(_clause(phrases, names, c, bare=len(meaning.clauses) == 1) for c in meaning.clauses),
-        tuple(titles(_changed(meaning, phrases.tasks.for_titles))),
+    names = {**name_variables(variables, printer.reserved), **dict.fromkeys(left_out, ANY)}
+    meaning = _changed(meaning, partial(_positive, printer.model))
+    return _Text(
+        f"forall {printer.declared(variables, names)}:" if variables else "",
+        tuple((printer.render(term, names, AND),) for term in meaning.given),
+        tuple(_clause(printer, names, c, bare=len(meaning.clauses) == 1) for c in meaning.clauses),
+        tuple(titles(_changed(meaning, printer.tasks.for_titles))),
         meaning.lemmas,
     )
 
 
-def _with_calls_open(phrases: Phrases, meaning: Meaning) -> Meaning:
+def _with_calls_open(printer: FormulaPrinter, meaning: Meaning) -> Meaning:
     """Write `_` in the delayed calls that a clause rules out, where it says no more of a value."""
 
     def opened(clause: Implication) -> Implication:
@@ -199,8 +199,8 @@ def _with_calls_open(phrases: Phrases, meaning: Meaning) -> Meaning:
         def some(term: Term) -> Term:
             whole = term if isinstance(term, Quantified) and term.kind == "exists" else None
             bound, atom = (whole.variables, whole.body) if whole else ((), term)
-            if isinstance(atom, Apply) and atom.symbol in phrases.tasks.delayed:
-                loose = {v for v in phrases.replaceable(term) if times[v] == 1}.union(bound)
+            if isinstance(atom, Apply) and atom.symbol in printer.tasks.delayed:
+                loose = {v for v in printer.replaceable(term) if times[v] == 1}.union(bound)
                 return exists([v for v in occurrences(atom) if v in loose], atom)
             return term
 
@@ -216,15 +216,15 @@ def _with_faults_stated(model: Model, meaning: Meaning) -> Meaning:
     The language lets no property read a Byzantine role's state without saying which it means.
     """
     faulty = {byzantine.role: byzantine.faulty for byzantine in model.byzantine}
-    nodes = {node for term in meaning.terms for node in liars(model, term)}
+    nodes = {node for term in meaning.terms for node in byzantine_nodes(model, term)}
     atoms = (Apply(faulty[node.sort], (node,)) for node in sorted(nodes, key=repr))
     missing = (atom for atom in atoms if not any(atom in subterms(term) for term in meaning.terms))
     return replace(meaning, given=(*meaning.given, *(Or((Not(atom), atom)) for atom in missing)))
 
 
-def _clause(phrases: Phrases, names: Names, clause: Implication, *, bare: bool) -> str:
-    given = " and ".join(phrases.say(term, names, AND) for term in clause.given)
-    then = [phrases.say(term, names, AND) for term in clause.then]
+def _clause(printer: FormulaPrinter, names: Names, clause: Implication, *, bare: bool) -> str:
+    given = " and ".join(printer.render(term, names, AND) for term in clause.given)
+    then = [printer.render(term, names, AND) for term in clause.then]
     return f"({given} implies {' or '.join(then)})" if given else _either(then, bare=bare)
 
 
@@ -237,7 +237,7 @@ def _changed(meaning: Meaning, change: Callable[[Term], Term]) -> Meaning:
 
 
 def _positive(model: Model, term: Term) -> Term:
-    """Say what a value is, and not what it is not, where its enum has two members."""
+    """Write `x != a` as `x = b` where the enum has two members."""
     match term:
         case Not(operand=Equal(left=value, right=Element(name=name, sort=sort))):
             others = [other for other in model.enums[sort] if other != name]

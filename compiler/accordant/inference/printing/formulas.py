@@ -1,8 +1,7 @@
-"""Formulas of the model in the words of the spec: the way back from lowering.
+"""Formulas of the model as text of the spec's language: the inverse of lowering.
 
-A symbol of the model is a variable of a role, a message that was sent, an order; the layouts say
-which. Not everything that the model can say has words in the language: `Unsayable` is raised where
-there are none, and such a formula is no good for a lemma that people are to read.
+The layouts say which variable, message or order a symbol stands for. `Inexpressible` is raised for
+a formula that the language cannot express, and which therefore cannot be a lemma.
 """
 
 from __future__ import annotations
@@ -18,10 +17,10 @@ from accordant.inference.pending import Links, has_position
 from accordant.inference.printing.channels import has_other_receivers, meant
 from accordant.inference.printing.clocks import deadline_atoms, written_sides
 from accordant.inference.printing.membership import Binders, call
-from accordant.inference.printing.pending import PendingPhrases
+from accordant.inference.printing.pending import PendingPrinter
 from accordant.inference.printing.spec_names import declared_names
 from accordant.inference.printing.stages import stage_atoms
-from accordant.inference.printing.tasks import TaskWords
+from accordant.inference.printing.tasks import TaskNames
 from accordant.inference.printing.values import ANY as ANY
 from accordant.inference.printing.values import (
     UNWRITTEN,
@@ -30,7 +29,7 @@ from accordant.inference.printing.values import (
     column_text,
     parts_of,
 )
-from accordant.inference.printing.values import Unsayable as Unsayable
+from accordant.inference.printing.values import Inexpressible as Inexpressible
 from accordant.inference.printing.values import some as _some
 from accordant.inference.printing.variables import Names as Names
 from accordant.inference.printing.variables import declared as declared
@@ -99,10 +98,10 @@ from accordant.model.term import (
 )
 
 _Atom: TypeAlias = "Callable[[Sequence[str], bool], str]"
-"""Makes text of the texts of the arguments, or of the opposite."""
+"""Prints an atom, or its negation, from the texts of its arguments."""
 
 QUANTIFIER, IFF, IMPLIES, OR, AND, NOT, COMPARISON, VALUE = range(8)
-"""How tightly what is said holds together."""
+"""Precedence levels, lowest first."""
 
 _LITERALS = 10**18
 """The language has no literal of this size."""
@@ -111,13 +110,13 @@ _COMPONENT = re.compile("\1(?P<whole>[^\1]*?)\2(?P<pattern>.*?)\3")
 """Stands for a part of a tuple, until the formula around it has given that a name."""
 
 
-class Phrases:
-    """Says formulas of one model."""
+class FormulaPrinter:
+    """Prints the formulas of one model."""
 
     def __init__(self, model: Model) -> None:
         self.model = model
         self.reserved = declared_names(model)
-        self.tasks = TaskWords(model)
+        self.tasks = TaskNames(model)
         self._parts = (name for i in count(1) if (name := f"part{i}") not in self.reserved)
         self._whole = Values(model, lambda term: self._value(term, {}))
         self._tags, self._collections = tag_sorts(model), collection_sorts(model)
@@ -130,7 +129,9 @@ class Phrases:
             for variable in role.variables:
                 self._variable(variable, role.sort is not None)
         links = self._links = Links(model)
-        self._pending = PendingPhrases(links, self.reserved, self._records, self.say, self._value)
+        self._pending = PendingPrinter(
+            links, self.reserved, self._records, self.render, self._value
+        )
         self._stages = stage_atoms(model, self._whole.text)
         self._atoms |= self._stages
         calls = {s: partial(self.tasks.call, s, self._whole) for s in self.tasks.delayed}
@@ -218,7 +219,7 @@ class Phrases:
             self._stored(stored, place, int(owned))
 
     def _stored(self, stored: Stored, place: Callable[[Sequence[str]], str], columns: int) -> None:
-        """Say what the symbols of a variable mean; `place` reads the first `columns`."""
+        """Register printers for the symbols of a variable; `place` prints the first `columns`."""
         match stored:
             case StoredLeaf(symbol=symbol):
                 self._values[symbol] = place
@@ -260,17 +261,17 @@ class Phrases:
 
     # --- formulas ---------------------------------------------------------------------------
 
-    def say(self, term: Term, names: Names, least: int = QUANTIFIER) -> str:
-        """Return a formula as text, in brackets if it holds together less than `least`."""
+    def render(self, term: Term, names: Names, least: int = QUANTIFIER) -> str:
+        """Return a formula as text, in parentheses if its precedence is below `least`."""
         text, strength = self._formula(term, names, True)
         if UNWRITTEN in text:
-            raise Unsayable("a part of an option or union")
+            raise Inexpressible("a part of an option or union")
         return text if strength >= least else f"({text})"
 
     def declared(self, variables: Sequence[Var], names: Names) -> str:
         """Return variables with their types, as a quantifier has them."""
         if any(variable.sort in self.tasks.sites for variable in variables):
-            raise Unsayable("any value of `awaits`")
+            raise Inexpressible("any value of `awaits`")
         return declared(variables, names, self._whole.sort_text)
 
     def _formula(self, term: Term, names: Names, yes: bool) -> tuple[str, int]:
@@ -283,7 +284,7 @@ class Phrases:
             tests.append(f"{part['whole']} is ({pattern})")
             text = text.replace(part[0], name)
         if tests and isinstance(term, Quantified) and self._records(term, names) is None:
-            raise Unsayable("a part of a tuple")  # it may depend on the bound variables
+            raise Inexpressible("a part of a tuple")  # it may depend on the bound variables
         return (
             (" and ".join((*tests, text if held >= AND else f"({text})")), AND)
             if tests
@@ -292,7 +293,9 @@ class Phrases:
 
     def _unnamed(self, term: Term, names: Names, yes: bool) -> tuple[str, int]:
         query = self._links.query(term)
-        recorded = self._records(term, names) if query is None else self._pending.say(query, names)
+        recorded = (
+            self._records(term, names) if query is None else self._pending.render(query, names)
+        )
         if recorded is not None:
             return (recorded, COMPARISON) if yes else (f"not {recorded}", NOT)
         if (matched := self._matched(term, names, yes)) is not None:
@@ -316,7 +319,7 @@ class Phrases:
                 return self._record(term, names, frozenset(), yes)
             case Apply(symbol=symbol, arguments=arguments):
                 if symbol not in self._atoms:
-                    raise Unsayable(symbol.name)
+                    raise Inexpressible(symbol.name)
                 text = self._atoms[symbol]([self._value(a, names) for a in arguments], yes)
                 return text, NOT if text.startswith("not ") else COMPARISON
             case And(operands=operands) | Or(operands=operands):
@@ -324,17 +327,23 @@ class Phrases:
             case Implies(left=left, right=right):
                 if not yes:
                     return self._joined((left, Not(right)), names, True, True)
-                return f"{self.say(left, names, OR)} implies {self.say(right, names, IMPLIES)}", 2
+                return (
+                    f"{self.render(left, names, OR)} implies {self.render(right, names, IMPLIES)}",
+                    2,
+                )
             case Iff(left=left, right=right) if yes:
-                return f"{self.say(left, names, IMPLIES)} iff {self.say(right, names, IMPLIES)}", 1
+                return (
+                    f"{self.render(left, names, IMPLIES)} iff {self.render(right, names, IMPLIES)}",
+                    1,
+                )
             case Quantified():
                 return self._quantified(term, names, yes)
             case Iff():
-                return f"not ({self.say(term, names)})", NOT
+                return f"not ({self.render(term, names)})", NOT
             case Operation():
                 return self._test(term, names, yes)
             case Ite() | Element() | Number() | Arithmetic() | Sum() | Join():
-                raise Unsayable("a choice")
+                raise Inexpressible("a choice")
         assert_never(term)
 
     def _matched(self, term: Term, names: Names, yes: bool) -> tuple[str, int] | None:
@@ -351,9 +360,9 @@ class Phrases:
                 column, value = equation
                 columns = known.setdefault((column.whole, column.shape), {})
                 if columns.setdefault(column.position, value) != value:
-                    raise Unsayable("two values of one column")
+                    raise Inexpressible("two values of one column")
             else:
-                texts.append(self.say(part, names, AND))
+                texts.append(self.render(part, names, AND))
         found = [
             self._pattern(whole, shape, given, names) for (whole, shape), given in known.items()
         ]
@@ -442,7 +451,7 @@ class Phrases:
             ):
                 return column_text(f"{first}[{self._key(key, texts[1:-1])}]", value, term.position)
             case _:
-                raise Unsayable(term.operator)
+                raise Inexpressible(term.operator)
 
     def _joined(
         self, operands: Sequence[Term], names: Names, both: bool, yes: bool
@@ -455,11 +464,11 @@ class Phrases:
     def _equal(self, left: Term, right: Term, names: Names, yes: bool) -> str:
         if isinstance(left, Apply) and left.symbol in self._states:
             if not isinstance(right, Element):
-                raise Unsayable("a state")
+                raise Inexpressible("a state")
             node = self._value(left.arguments[0], names)
             if left.symbol.kind == "phase":
                 if right.name not in self._phases.get(left.arguments[0].sort, ()):
-                    raise Unsayable("a phase")
+                    raise Inexpressible("a phase")
                 if right.name == "Down":
                     return f"{node} is {'down' if yes else 'up'}"
                 return f"{node} is new" if yes else f"not {node} is new"
@@ -470,7 +479,7 @@ class Phrases:
     def _value(self, term: Term, names: Names) -> str:
         match term:
             case Sum() | Arithmetic() if (query := self._links.query(term)) is not None:
-                return self._pending.say(query, names)
+                return self._pending.render(query, names)
             case Var():
                 return UNWRITTEN if term.sort in self._tags else names[term]
             case Element(name=name):
@@ -490,10 +499,10 @@ class Phrases:
             case Ite(condition=AtMost(left=low, right=high), then=then, otherwise=otherwise):
                 function = {(low, high): "min", (high, low): "max"}.get((then, otherwise))
                 if function is None or function in self.reserved:
-                    raise Unsayable("a choice")
+                    raise Inexpressible("a choice")
                 return f"{function}({self._value(low, names)}, {self._value(high, names)})"
             case _:
-                raise Unsayable("a value")
+                raise Inexpressible("a value")
 
     def _arithmetic(self, term: Arithmetic, names: Names) -> str:
         if (clock := rounded(term)) is not None:
@@ -519,17 +528,17 @@ class Phrases:
             if element == variables and not any(free_variables(k) & {*variables} for k in keys):
                 return f"size({place([self._value(key, names) for key in keys])})"
         inner = self._binding(variables, names)
-        where = "" if condition == TRUE else f" where {self.say(condition, inner)}"
+        where = "" if condition == TRUE else f" where {self.render(condition, inner)}"
         if counts and len(variables) == 1:
             return f"size({{{self.declared(variables, inner)}{where}}})"
         if _COMPONENT.search(value := self._value(summand, inner)):
-            raise Unsayable("a part of a tuple")
+            raise Inexpressible("a part of a tuple")
         return f"sum({value} for {self.declared(variables, inner)}{where})"
 
     def _binding(self, variables: Sequence[Var], names: Names) -> Names:
         """Return `names` with unused names for further variables."""
         if has_position(self.model, variables):
-            raise Unsayable("a position")
+            raise Inexpressible("a position")
         return {**names, **name_variables(variables, self.reserved.union(names.values()))}
 
     def _quantified(self, term: Quantified, names: Names, yes: bool) -> tuple[str, int]:
@@ -547,7 +556,7 @@ class Phrases:
                 return some, COMPARISON
         inner = self._binding(term.variables, names)
         binders = Binders(
-            self.model, self.reserved, self._sets, self.declared, self.say, self._value
+            self.model, self.reserved, self._sets, self.declared, self.render, self._value
         )
         listed, body = binders.of(term, inner)
         kind = term.kind if yes else ("exists" if term.kind == "forall" else "forall")
@@ -625,7 +634,7 @@ class Phrases:
             elif all(a in bound and atom.arguments.count(a) == 1 for a in (tag, *payload)):
                 yield field.shape, False, payload
             else:
-                raise Unsayable("a tag")
+                raise Inexpressible("a tag")
 
     def _field_text(self, shape: Flat, some: bool, columns: Sequence[Term], names: Names) -> str:
         if not columns:
@@ -638,9 +647,9 @@ class Phrases:
     def _record(
         self, atom: Apply, names: Names, bound: frozenset[Var], yes: bool
     ) -> tuple[str, int]:
-        """Return that a message was sent, a request taken or an output made.
+        """Return the text of a sent message, a request or an output.
 
-        Of what is `bound` only is said that there is some; it is left out where that can be.
+        The `bound` variables are existential, and become `_` where that is possible.
         """
         kind, signature, history = self._histories[atom.symbol]
         several = self._has_several_channels(signature)
@@ -684,7 +693,7 @@ class Phrases:
         return len({(h.sender, h.receiver, h.broadcast_to) for h in signature.histories}) > 1
 
     def replaceable(self, term: Term) -> frozenset[Var]:
-        """Return the variables that may be left out where nothing else is said of them.
+        """Return the variables that can be printed as `_` if they occur nowhere else.
 
         `sent M(t) to p implies e`, whoever `p` is, says no more than `sent M(t) implies e`.
         """

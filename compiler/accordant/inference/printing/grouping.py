@@ -1,4 +1,4 @@
-"""Lemmas that begin with the same row, as one formula: all that a message or a variable means.
+"""Merging lemmas with the same first premise, such as one message, into one formula.
 
 Of `sent M(a, _) implies p` and `sent M(_, b) from n implies q` this makes
 `sent M(a, b) from n implies p and q`. Each place of the row gets one variable for all of them.
@@ -10,9 +10,9 @@ from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass
 from math import inf
 
-from accordant.inference.atoms.atom import asks_for, occurrences
+from accordant.inference.atoms.atom import needs_witness, occurrences
 from accordant.inference.lemma import Lemma
-from accordant.inference.printing.implications import Implication, plainly
+from accordant.inference.printing.implications import Implication, as_implication
 from accordant.inference.search.transition import counted
 from accordant.model.forms import instantiate
 from accordant.model.term import (
@@ -31,12 +31,12 @@ from accordant.model.term import (
 )
 
 _MOST = 6
-"""Lemmas in one formula at most."""
+"""The most lemmas in one formula."""
 
 
 @dataclass(frozen=True, slots=True)
 class Meaning:
-    """Where all is so that is `given`, the `clauses` hold; one for each of the `lemmas`."""
+    """`given` implies all `clauses`, which come from the `lemmas`."""
 
     given: tuple[Term, ...]
     clauses: tuple[Implication, ...]
@@ -49,14 +49,11 @@ class Meaning:
 
 
 def meanings(lemmas: Iterable[Lemma], premises: float = inf) -> list[Meaning]:
-    """Return formulas that say together what some lemmas say, in their order.
-
-    A lemma with more `premises` stays alone.
-    """
+    """Return formulas equivalent to some lemmas. One with more `premises` stays alone."""
     groups: list[dict[Lemma, Implication]] = []
     last: dict[Hashable, dict[Lemma, Implication]] = {}
     for lemma in lemmas:
-        plain = _by_places(plainly(lemma))
+        plain = _by_places(as_implication(lemma))
         subject = lemma if len(plain.given) > premises else _subject(plain)
         if subject not in last or len(last[subject]) == _MOST:
             last[subject] = {}
@@ -66,13 +63,12 @@ def meanings(lemmas: Iterable[Lemma], premises: float = inf) -> list[Meaning]:
 
 
 def _subject(plain: Implication) -> Hashable:
-    """Return what those implications have in common that are said together with one.
+    """Return the key by which implications are merged.
 
-    The prover takes all of an invariant or nothing, and is slowed down by witnesses. So lemmas
-    that say where a row comes from are apart from the universal ones, and others with a witness,
-    such as a quorum, stay alone.
+    The prover uses all of an invariant or none, and witnesses slow it down. So provenance lemmas
+    are kept apart from universal ones, and other existential lemmas stay alone.
     """
-    origin = asks_for(plain.formula, False)
+    origin = needs_witness(plain.formula, False)
     if not plain.given or (origin and not _is_origin(plain)):
         return plain
     first, *rest = plain.given
@@ -100,8 +96,8 @@ def _is_origin(plain: Implication) -> bool:
             return term.kind == "exists" and is_row(term.body)
         return all(map(is_row, term.operands)) if isinstance(term, Or) else type(term) is Apply
 
-    return not any(asks_for(term, True) for term in plain.given) and all(
-        is_row(term) or not asks_for(term, False) for term in plain.then
+    return not any(needs_witness(term, True) for term in plain.given) and all(
+        is_row(term) or not needs_witness(term, False) for term in plain.then
     )
 
 

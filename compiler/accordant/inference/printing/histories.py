@@ -6,14 +6,14 @@ from collections.abc import Sequence
 
 from accordant.inference.declaration import Declaration
 from accordant.inference.printing.declare import folded
-from accordant.inference.printing.formulas import Phrases, name_variables
+from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.printing.values import Projection, Values
 from accordant.model.layout import Flat, Leaf, leaves
 from accordant.model.term import Sort, Term, Var
 
 
 def history_declaration(
-    phrases: Phrases,
+    printer: FormulaPrinter,
     name: str,
     formals: Sequence[Var],
     body: Term,
@@ -23,17 +23,17 @@ def history_declaration(
 ) -> Declaration:
     """Return a declaration whose parameters have some `shapes`, or one formal each.
 
-    Raises `Unsayable`.
+    Raises `Inexpressible`.
     """
     shapes = shapes or [Leaf(formal.sort) for formal in formals]
-    types = map(Values(phrases.model, str).type_text, shapes)
+    types = map(Values(printer.model, str).type_text, shapes)
     wholes = [Var(str(number), Sort(text)) for number, text in enumerate(types)]
-    called = name_variables(wholes, phrases.reserved)
+    called = name_variables(wholes, printer.reserved)
     columns = (
         called[whole] if isinstance(shape, Leaf) else Projection(called[whole], shape, position)
         for whole, shape in zip(wholes, shapes, strict=True)
         for position in range(len(leaves(shape)))
     )
     parameters = ", ".join(f"{called[whole]}: {whole.sort}" for whole in wholes)
-    formula = folded(f"    {phrases.say(body, dict(zip(formals, columns, strict=True)))}")
+    formula = folded(f"    {printer.render(body, dict(zip(formals, columns, strict=True)))}")
     return Declaration(name, f"# {comment}\n{keyword} {name}({parameters}):\n{formula}\n")

@@ -1,7 +1,6 @@
-"""A lemma as people think it: what is given, and what follows from that.
+"""A lemma as a readable implication, from an effect to its cause.
 
-"These are never together" becomes an implication: from what was done or seen to what had to be so
-before. A variable that only names what a node has is replaced by that.
+A variable that only names a stored value is replaced by that value.
 """
 
 from __future__ import annotations
@@ -9,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from accordant.inference.atoms.atom import NEVER, Word, asks_for, occurrences
+from accordant.inference.atoms.atom import NEVER, Atom, needs_witness, occurrences
 from accordant.inference.lemma import Lemma, Part
 from accordant.model.forms import instantiate
 from accordant.model.term import (
@@ -35,7 +34,7 @@ from accordant.model.term import (
 
 @dataclass(frozen=True, slots=True)
 class Implication:
-    """For all `variables`: if all is so that is `given`, `then` one of these holds."""
+    """`forall variables: (all of given) implies (any of then)`."""
 
     variables: tuple[Var, ...]
     given: tuple[Term, ...]
@@ -43,20 +42,20 @@ class Implication:
 
     @property
     def formula(self) -> Term:
-        """It as a closed formula."""
+        """The closed formula."""
         return forall(self.variables, implication(conjunction(self.given), disjunction(self.then)))
 
 
-def plainly(lemma: Lemma) -> Implication:
-    """Return an implication that says the same as a lemma."""
+def as_implication(lemma: Lemma) -> Implication:
+    """Return an implication that is equivalent to a lemma."""
     said = dict(_in_pieces(lemma))
     for part in [*said]:
         match said[part]:
-            case Equal(left=value, right=Var() as name) if part.word.kind == "value":
+            case Equal(left=value, right=Var() as name) if part.atom.kind == "value":
                 rest = {other: term for other, term in said.items() if other != part}
                 if rest and name not in free_variables(value):
                     said = {other: instantiate(term, {name: value}) for other, term in rest.items()}
-            case Equal(left=Var() as name, right=Apply(arguments=()) as zero) if part.word.rigid:
+            case Equal(left=Var() as name, right=Apply(arguments=()) as zero) if part.atom.rigid:
                 rest = {other: term for other, term in said.items() if other != part}
                 if rest and all(_only_in_rows(name, term) for term in rest.values()):
                     said = {other: instantiate(term, {name: zero}) for other, term in rest.items()}
@@ -64,11 +63,11 @@ def plainly(lemma: Lemma) -> Implication:
                 pass
     best = max(said, key=_as_conclusion)
     then = [part for part in said if part == best or _as_conclusion(part)[0] == _CAUSE]
-    then = [part for part in said if part.word.kind == "conclusion"] or then
+    then = [part for part in said if part.atom.kind == "conclusion"] or then
     given = sorted((part for part in said if part not in then), key=_as_premise)
     variables = [*lemma.variables]
     terms = {
-        part: said[part] if part.word.denied >= NEVER else _opened(said[part], variables)
+        part: said[part] if part.atom.neg_cost >= NEVER else _opened(said[part], variables)
         for part in (*given, *then)
     }
     order = dict.fromkeys(v for term in terms.values() for v in occurrences(term) if v in variables)
@@ -80,13 +79,13 @@ def plainly(lemma: Lemma) -> Implication:
 def _in_pieces(lemma: Lemma) -> Iterator[tuple[Part, Term]]:
     """Yield the parts with their formulas; of tasks each conjunct that no other one implies."""
     said = dict(zip(lemma.parts, lemma.literals, strict=True))
-    tasks = (term for part, term in said.items() if part.word.kind == "task")
+    tasks = (term for part, term in said.items() if part.atom.kind == "task")
     pieces = [*dict.fromkeys(piece for term in tasks for piece in conjuncts(term))]
     for piece in pieces:
         if not any(other != piece and _is_narrower(other, piece) for other in pieces):
             named = isinstance(piece, Equal) and isinstance(piece.right, Var)
-            yield Part(Word((), piece, 0, "value" if named else "task"), (), True), piece
-    yield from ((part, term) for part, term in said.items() if part.word.kind != "task")
+            yield Part(Atom((), piece, 0, "value" if named else "task"), (), True), piece
+    yield from ((part, term) for part, term in said.items() if part.atom.kind != "task")
 
 
 def _is_narrower(one: Term, other: Term) -> bool:
@@ -109,17 +108,17 @@ _CAUSE = 6
 
 
 def _as_conclusion(part: Part) -> tuple[int, int]:
-    """How well the opposite of a part says what follows: a cause, not that nothing was sent."""
-    word = part.word
-    if word.kind == "task":
-        rank = -1 if _is_site(word.term) else int(isinstance(word.term, Not))
-    elif isinstance(word.term, Equal) and word.kind in ("atom", "whole", "order"):
+    """Rank the negation of a literal as a conclusion: a cause is better than an absence."""
+    atom = part.atom
+    if atom.kind == "task":
+        rank = -1 if _is_site(atom.term) else int(isinstance(atom.term, Not))
+    elif isinstance(atom.term, Equal) and atom.kind in ("atom", "whole", "order"):
         rank = 1 if part.truth else 2  # a state, or zero: mostly a condition
-    elif word.kind in ("atom", "member", "rigid", "whole") and not _is_order(word.term):
-        rank = 5 * asks_for(word.term, True) if part.truth else _CAUSE
+    elif atom.kind in ("atom", "member", "rigid", "whole") and not _is_order(atom.term):
+        rank = 5 * needs_witness(atom.term, True) if part.truth else _CAUSE
     else:
-        rank = 3 if part.truth or _is_order(word.term) else 4
-    return rank, word.cost
+        rank = 3 if part.truth or _is_order(atom.term) else 4
+    return rank, atom.cost
 
 
 def _is_site(piece: Term) -> bool:
@@ -134,16 +133,16 @@ def _is_order(term: Term) -> bool:
 
 
 def _as_premise(part: Part) -> int:
-    """Where a part stands: who is meant, what was done, what is so, how these lie to each other."""
-    if part.word.rigid:
-        return 0 if part.word.kind == "rigid" else 3
-    if part.word.kind == "task":
-        return -_is_site(part.word.term)
-    return 1 if part.word.kind == "atom" and part.truth else 2
+    """Order premises: rigid conditions, then events, then state, then comparisons."""
+    if part.atom.rigid:
+        return 0 if part.atom.kind == "rigid" else 3
+    if part.atom.kind == "task":
+        return -_is_site(part.atom.term)
+    return 1 if part.atom.kind == "atom" and part.truth else 2
 
 
 def _opened(term: Term, variables: list[Var]) -> Term:
-    """Speak of a row where it is given that there is one, unless the language has `_` for it."""
+    """Make the existential variables of a premise universal, unless `_` can stand for them."""
     match term:
         case Quantified(kind="exists", variables=bound, body=Apply(symbol=symbol) as atom):
             content = atom.arguments[len(atom.arguments) - symbol.unique :]

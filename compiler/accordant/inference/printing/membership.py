@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice
 
-from accordant.inference.printing.values import Unsayable
+from accordant.inference.printing.values import Inexpressible
 from accordant.inference.printing.variables import Names, name_variables
 from accordant.model.layout import Flat, Product, leaves
 from accordant.model.membership import base_given
@@ -49,7 +49,7 @@ class Binders:
     reserved: frozenset[str]
     sets: Mapping[Symbol, tuple[Place, int]]
     declared: Callable[[Sequence[Var], Names], str]
-    say: Callable[[Term, Names], str]
+    render: Callable[[Term, Names], str]
     value: Callable[[Term, Names], str]
 
     def of(self, term: Quantified, names: Names) -> tuple[str, Term]:
@@ -65,7 +65,7 @@ class Binders:
         elif isinstance(body, Implies):
             premises, rest = [*conjuncts(body.left)], body.right
         else:
-            raise Unsayable("a quorum of no particular set")
+            raise Inexpressible("a quorum of no particular set")
         later = [variable for variable in term.variables if variable.sort in kinds]
         for quorum in tuple(later):
             for premise, node, inside in _bases(premises, quorum):
@@ -75,7 +75,7 @@ class Binders:
                     texts.append(f"{names[quorum]}: {kinds[quorum.sort]} of {of}")
                     break
             else:
-                raise Unsayable("a quorum of no particular set")
+                raise Inexpressible("a quorum of no particular set")
             later.remove(quorum)
         given = conjunction(premises)
         return ", ".join(texts), given if term.kind == "exists" else implication(given, rest)
@@ -93,7 +93,7 @@ class Binders:
                 if arguments[columns:] == (node,) and not any(free_among((node,), k) for k in keys):
                     return place([self.value(key, names) for key in keys])
         inner = {**names, **name_variables((node,), self.reserved.union(names.values()))}
-        return f"{{{self.declared((node,), inner)} where {self.say(inside, inner)}}}"
+        return f"{{{self.declared((node,), inner)} where {self.render(inside, inner)}}}"
 
 
 def _bases(premises: Sequence[Term], quorum: Var) -> Iterator[tuple[Term, Var, Term]]:

@@ -1,11 +1,11 @@
-"""Names for found invariants, from what they say."""
+"""Names for inferred invariants, derived from their formulas."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator
 
-from accordant.inference.atoms.atom import asks_for, occurrences
+from accordant.inference.atoms.atom import needs_witness, occurrences
 from accordant.inference.printing.grouping import Meaning
 from accordant.inference.printing.implications import Implication
 from accordant.model.clocks import is_clock
@@ -41,10 +41,10 @@ _FRESH = Element("Fresh", Sort("phase"))
 
 
 def titles(meaning: Meaning) -> Iterator[str]:
-    """Yield names for an invariant: the best, then longer ones that tell it from others."""
+    """Yield names for an invariant: the best, then longer ones in case of a clash."""
     given, (first, *others) = meaning.given, meaning.clauses
     if others and len(given) == 1:
-        if all(any(asks_for(term, False) for term in one.then) for one in meaning.clauses):
+        if all(any(needs_witness(term, False) for term in one.then) for one in meaning.clauses):
             yield f"where_{_noun(given[0])}_comes_from"
         yield f"what_{_noun(given[0])}_means"
     name = _name(Implication((), given + first.given, first.then))
@@ -60,7 +60,7 @@ def titles(meaning: Meaning) -> Iterator[str]:
 
 
 def _details(term: Term) -> Iterator[str]:
-    """Yield what a formula speaks of."""
+    """Yield the names of the members, symbols and sorts in a formula."""
     if isinstance(term, Element):
         yield snake(term.name)
     elif isinstance(term, Apply) and term.symbol.mutable:
@@ -78,51 +78,53 @@ def _called(symbol: Symbol) -> str:
 
 def _name(plain: Implication) -> str:
     """Return a name from what is given and what follows."""
-    denied = isinstance(plain.then[0], Not)
-    then = negation(plain.then[0]) if denied else plain.then[0]
+    negated = isinstance(plain.then[0], Not)
+    then = negation(plain.then[0]) if negated else plain.then[0]
     subjects = [*dict.fromkeys(_noun(term) for term in plain.given if _changes(term))]
     if isinstance(then, AtMost) and all(map(_has_clock, children(then))):
         return _ends_before(then, plain.given)
     subject = "_and_".join(subjects[:2]) or _noun(then)
-    if not denied and (relation := _of_lists(then)):
+    if not negated and (relation := _of_lists(then)):
         return "_".join(dict.fromkeys((*subjects[:1], *relation)))
-    if denied and not subjects and _copies(then):
+    if negated and not subjects and _copies(then):
         return f"no_{subject}"
     match then:
         case AtMost() | Equal() if then.left.sort == INT:
-            first, *rest = _comparison(then, denied)
+            first, *rest = _comparison(then, negated)
             return "_".join((*dict.fromkeys((*subjects[:1], first)), *rest))
         case Apply(symbol=less, arguments=(low, high)) if less.kind == "less":
             if _changes(low) and _changes(high):
-                sides = (high, low) if denied else (low, high)
+                sides = (high, low) if negated else (low, high)
                 if _noun(low) == _noun(high):
                     return f"{_noun(low)}_is_in_order"
-                return ("_at_most_" if denied else "_below_").join(map(_noun, sides))
+                return ("_at_most_" if negated else "_below_").join(map(_noun, sides))
             if not _changes(then):
                 return f"{subject}_in_order"
             compared = free_variables(high if _changes(low) else low)
             having = (t for t in plain.given if _changes(t) and compared & free_variables(t))
             subjects = [*map(_noun, having), *subjects]
-            verb = (("below", "at_least"), ("above", "at_most"))[_changes(low)][denied]
+            verb = (("below", "at_least"), ("above", "at_most"))[_changes(low)][negated]
         case Equal(right=Apply(symbol=zero)) if zero.kind == "zero":
             said = "_".join(dict.fromkeys((subject, _noun(then) if _changes(then) else subject)))
-            return f"{said}_is_{'not_' * denied}zero"
-        case Equal(left=Apply(symbol=owner)) if owner.kind == "owner" and not denied:
+            return f"{said}_is_{'not_' * negated}zero"
+        case Equal(left=Apply(symbol=owner)) if owner.kind == "owner" and not negated:
             return f"{subject}_is_own"
         case Equal(left=Var(sort=sort), right=Var()):
-            if len(subjects) == 1 and not denied:
+            if len(subjects) == 1 and not negated:
                 return f"one_{snake(sort.name)}_per_{subject}"
-            return f"{subject}_{'differ_in' if denied else 'agree_on'}_{snake(sort.name)}"
+            return f"{subject}_{'differ_in' if negated else 'agree_on'}_{snake(sort.name)}"
         case _ if not subjects and any(s.kind == "zero" for s in symbols_of(then)):
-            return f"{'no_' * denied}{subject}_at_zero"
-        case _ if not subjects and denied and len([*occurrences(then)]) > len({*occurrences(then)}):
+            return f"{'no_' * negated}{subject}_at_zero"
+        case _ if (
+            not subjects and negated and len([*occurrences(then)]) > len({*occurrences(then)})
+        ):
             return f"no_{subject}_of_itself"
-        case _ if subjects == [_noun(then)] and not denied and _is_sent(then):
+        case _ if subjects == [_noun(then)] and not negated and _is_sent(then):
             return f"{subject}_was_sent"
         case _ if not subjects or subjects == [_noun(then)]:
-            return f"{subject}_is_{'bounded' if denied else 'complete'}"
+            return f"{subject}_is_{'bounded' if negated else 'complete'}"
         case _:
-            verb = "excludes" if denied else "means"
+            verb = "excludes" if negated else "means"
     return f"{subjects[0] if subjects else 'all'}_{verb}_{_noun(then)}"
 
 
@@ -144,14 +146,14 @@ def _of_lists(term: Term) -> tuple[str, ...]:
     return ()
 
 
-def _comparison(term: AtMost | Equal, denied: bool) -> tuple[str, ...]:
+def _comparison(term: AtMost | Equal, negated: bool) -> tuple[str, ...]:
     """Return the parts of a name for a comparison of integers."""
     left, right = _amount(term.left), _amount(term.right)
     if isinstance(term, Equal):
-        return left, "differs_from" if denied else "equals", right
-    if isinstance(term.left, Number) or (denied and not isinstance(term.right, Number)):
-        return right, "below" if denied else "at_least", left
-    return left, "above" if denied else "at_most", right
+        return left, "differs_from" if negated else "equals", right
+    if isinstance(term.left, Number) or (negated and not isinstance(term.right, Number)):
+        return right, "below" if negated else "at_least", left
+    return left, "above" if negated else "at_most", right
 
 
 def _amount(term: Term) -> str:
@@ -224,5 +226,5 @@ def _noun(term: Term) -> str:
 
 
 def snake(name: str) -> str:
-    """Return a name in small letters, its words apart."""
+    """Return a name in snake case."""
     return re.sub(r"(?<=[a-z0-9])(?=[A-Z])|\W+", "_", name).lower()

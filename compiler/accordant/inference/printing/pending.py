@@ -6,14 +6,14 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 
 from accordant.inference.pending import Links
-from accordant.inference.printing.values import Unsayable
+from accordant.inference.printing.values import Inexpressible
 from accordant.inference.printing.variables import Names, name_variables
 from accordant.model.pending import Pattern, Query
 from accordant.model.term import ONE, TRUE, Term, free_variables
 
 
 @dataclass(frozen=True, slots=True)
-class PendingPhrases:
+class PendingPrinter:
     """Prints queries. `record` prints a pattern if it can; `reserved` are the spec's own names."""
 
     links: Links
@@ -22,8 +22,8 @@ class PendingPhrases:
     formula: Callable[[Term, Names], str]
     value: Callable[[Term, Names], str]
 
-    def say(self, query: Query, names: Names) -> str:
-        """Return the text of a query. Raises `Unsayable` if it has none."""
+    def render(self, query: Query, names: Names) -> str:
+        """Return the text of a query. Raises `Inexpressible` if it has none."""
         if query.kind == "sum":
             return self._sum(query.first, names)
         first = self._pattern(query.first, names, nested=query.kind != "twice")
@@ -34,14 +34,14 @@ class PendingPhrases:
     def _pattern(self, patterns: tuple[Pattern, ...], names: Names, nested: bool = True) -> str:
         text = self.record(self.links.written(patterns), names, nested)
         if text is None:
-            raise Unsayable("a pattern")
+            raise Inexpressible("a pattern")
         return text
 
     def _function(self, *spellings: str) -> str:
         for name in spellings:
             if name not in self.reserved:
                 return name
-        raise Unsayable(spellings[0])
+        raise Inexpressible(spellings[0])
 
     def _sum(self, patterns: tuple[Pattern, ...], names: Names) -> str:
         if all((one.weight, one.condition) == (ONE, TRUE) for one in patterns):
@@ -53,6 +53,6 @@ class PendingPhrases:
         hidden = tuple(variable for variable in one.free if variable not in used)
         pattern = self._pattern((replace(one, free=hidden),), inner)
         if others:
-            raise Unsayable("a sum over several histories")
+            raise Inexpressible("a sum over several histories")
         where = "" if one.condition == TRUE else f" where {self.formula(one.condition, inner)}"
         return f"{self._function('sum')}({self.value(one.weight, inner)} for {pattern}{where})"

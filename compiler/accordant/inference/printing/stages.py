@@ -7,7 +7,7 @@ from functools import partial
 from itertools import islice
 from typing import TypeAlias
 
-from accordant.inference.printing.values import Unsayable
+from accordant.inference.printing.values import Inexpressible
 from accordant.model.layout import Flat, leaves
 from accordant.model.objects import Stage
 from accordant.model.system import Model
@@ -24,7 +24,7 @@ def stage_atoms(model: Model, text: _Text) -> dict[Symbol, Callable[[Sequence[st
 
 def _atom(stage: Stage, text: _Text, row: Sequence[str], yes: bool) -> str:
     if stage.phrase is None:
-        raise Unsayable(stage.symbol.name)
+        raise Inexpressible(stage.symbol.name)
     columns = iter(row)
     key, *fields = (text(shape, [*islice(columns, len(leaves(shape)))]) for shape in stage.shapes)
     if stage.position is not None:

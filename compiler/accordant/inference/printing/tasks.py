@@ -31,7 +31,7 @@ def waits_at(awaits: Term, labels: Collection[str], every: Sequence[str]) -> Ter
     return conjunction(Not(test) for label, test in tests.items() if label not in labels)
 
 
-class TaskWords:
+class TaskNames:
     """The ghosts and enums that tasks add to a model.
 
     `mailbox`: the name of each such ghost after its node. `delayed`: the operation and the shape of

@@ -18,15 +18,15 @@ from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Sort, Term
 
 ANY = "_"
-"""Stands for an argument of which only is said that there is one."""
+"""The wildcard, which stands for an existentially quantified argument."""
 
 UNWRITTEN = "\0"
 
 _Column = TypeVar("_Column")
 
 
-class Unsayable(Exception):
-    """The language has no words for a formula."""
+class Inexpressible(Exception):
+    """The language cannot express a formula."""
 
 
 class Projection(str):

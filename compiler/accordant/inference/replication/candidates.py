@@ -65,12 +65,12 @@ class Candidate:
 
     @cached_property
     def price(self) -> tuple[int, int]:
-        """What it costs to use it."""
+        """Its cost: its rank, then its size."""
         return self.rank, sum(1 for _ in subterms(self.written))
 
     @cached_property
     def is_light(self) -> bool:
-        """Whether it brings no witnesses into a proof, or belongs to every proof."""
+        """Whether it has no existential quantifier, or belongs to every proof."""
         parts = subterms(self.formula)
         return not (
             self.rank and any(isinstance(t, Quantified) and t.kind == "exists" for t in parts)
@@ -78,7 +78,7 @@ class Candidate:
 
     @property
     def is_awake(self) -> bool:
-        """Whether it may be assumed, and says more than the others."""
+        """Whether it is not dropped, and all stronger variants are."""
         return not self.dropped and all(one.dropped for one in self.stronger)
 
 
@@ -150,10 +150,10 @@ class _Sheet:
             return not any(map(_reads_state, guard))
         return joined or not any(map(_reads_state, guard))
 
-    def look_at(self, state: Structure, chance: random.Random) -> None:
+    def look_at(self, state: Structure, rng: random.Random) -> None:
         """Test what is still open on some rows of a state."""
         rows = [*self._rows(state)]
-        for row in chance.sample(rows, min(len(rows), _ROWS * len(self._record.rows or "12"))):
+        for row in rng.sample(rows, min(len(rows), _ROWS * len(self._record.rows or "12"))):
             true = sum(bool(holds(state, *row)) << i for i, holds in enumerate(self._literals))
             if true not in self._satisfied:
                 needs = enumerate(self._needs)
@@ -270,7 +270,7 @@ def candidates(
     deadline: Deadline,
 ) -> list[Candidate]:
     """Return the lemmas that hold in some states. Raises `OutOfTime`."""
-    chance = random.Random(seed)
+    rng = random.Random(seed)
     known: dict[Term, Candidate] = {}
     sheets = [_Sheet(f, record, known) for record in f.every()]
     found = [*_core(f)]
@@ -279,7 +279,7 @@ def candidates(
         deadline.check()
         tests = {one: holds for one, holds in tests.items() if holds(state)}
         for sheet in sheets:
-            sheet.look_at(state, chance)
+            sheet.look_at(state, rng)
     more = (c for sheet in sheets for chain in sheet.chains for c in sheet.candidates(*chain))
     for one in found:
         one.dropped = one not in tests

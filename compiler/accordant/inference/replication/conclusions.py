@@ -1,4 +1,4 @@
-"""What may be concluded about a record, where the log is a list.
+"""The conclusions of candidate lemmas about a record, for a log that is a list.
 
 Every conclusion is offered for every record that has the terms for it. Samples decide under which
 conditions it holds, and the prover whether it is needed.

@@ -7,7 +7,7 @@ from functools import partial
 
 from accordant.inference.declaration import Declaration
 from accordant.inference.printing.declare import folded
-from accordant.inference.printing.formulas import NOT, Names, Phrases, name_variables
+from accordant.inference.printing.formulas import NOT, FormulaPrinter, Names, name_variables
 from accordant.inference.printing.values import Projection
 from accordant.inference.replication.candidates import Candidate
 from accordant.inference.replication.records import Records
@@ -32,7 +32,7 @@ def _name(text: str) -> str:
     return text.whole if isinstance(text, Projection) else text
 
 
-class Printer(Phrases):
+class Printer(FormulaPrinter):
     """Also says the abbreviations of a log in a list, and variables that are unions."""
 
     def __init__(self, f: Records) -> None:
@@ -67,12 +67,12 @@ class Printer(Phrases):
             yield Declaration(names[lemma], text, supports)
 
     def body(self, formula: Term, names: Names) -> str:
-        """Return the indented lines of a formula. Raises `Unsayable`."""
+        """Return the indented lines of a formula. Raises `Inexpressible`."""
         if not isinstance(formula, Quantified) or formula.kind != "forall":
-            return folded(f"    {self.say(formula, names)}") + "\n"
+            return folded(f"    {self.render(formula, names)}") + "\n"
         names = self._binding(formula.variables, names)
         head = f"    forall {self.declared(formula.variables, names)}:"
-        return f"{folded(head)}\n{folded(' ' * 8 + self.say(formula.body, names))}\n"
+        return f"{folded(head)}\n{folded(' ' * 8 + self.render(formula.body, names))}\n"
 
     def _formula(self, term: Term, names: Names, yes: bool) -> tuple[str, int]:
         """Say the columns of one element of a list as that element."""

@@ -1,4 +1,4 @@
-"""Selecting lemmas from the schema for replicated logs.
+"""Houdini over the schema's candidates for a replicated log that is a list.
 
 An obligation is proved from the claims so far, or else from all candidates. Where a candidate is
 dropped, its weaker variants take its place.
@@ -19,8 +19,8 @@ from accordant.inference.lemma import Lemma
 from accordant.inference.logs.lists import ListLog
 from accordant.inference.logs.log import variables_of
 from accordant.inference.logs.proof import COMMITMENT, ELECTION, MATCHING
-from accordant.inference.printing.implications import plainly
-from accordant.inference.printing.values import Unsayable
+from accordant.inference.printing.implications import as_implication
+from accordant.inference.printing.values import Inexpressible
 from accordant.inference.replication.candidates import Candidate
 from accordant.inference.replication.printing import Printer
 from accordant.inference.replication.records import Records
@@ -46,7 +46,7 @@ _Claim: TypeAlias = Claimed[Candidate]
 
 
 def situation(model: Model, shape: ListLog) -> Callable[[Structure], Hashable]:
-    """Return what tells states apart: who leads, whose logs the nodes have, and how they lag.
+    """Return the abstraction of states for exploration: leaders, logs, and how nodes lag.
 
     It is None for a state with a long log, which shows nothing new.
     """
@@ -83,7 +83,7 @@ class LogSelection(Selection[Candidate]):
         """That each formula implies its history. The verifier proves these by itself."""
         self._hoped = [one for one in pool if one.is_core and one.is_awake]
         """These are proved in any case. They bring in the election, which all else needs."""
-        self._chance = random.Random(0)
+        self._rng = random.Random(0)
         for claim in f.model.properties:
             self._as_corollary(claim)
 
@@ -104,15 +104,15 @@ class LogSelection(Selection[Candidate]):
         ]
         return [*self._printer.declarations(lemmas_of(proved), uses)]
 
-    def is_sayable(self, lemma: Candidate) -> bool:
+    def is_expressible(self, lemma: Candidate) -> bool:
         """Whether a lemma can be printed."""
         try:
             return bool(self._printer.body(lemma.written, {}))
-        except Unsayable:
+        except Inexpressible:
             return False
 
     def _offer(self, lemmas: Sequence[Lemma]) -> None:
-        formulas = (plainly(lemma).formula for lemma in lemmas)
+        formulas = (as_implication(lemma).formula for lemma in lemmas)
         self._pool += (Candidate("lemma", ELECTION, 1, formula, self._f) for formula in formulas)
 
     def _drop(self, claim: _Claim, task: Task | None) -> None:
@@ -126,9 +126,9 @@ class LogSelection(Selection[Candidate]):
     def _price(self, lemma: Candidate) -> tuple[int, ...]:
         return lemma.price
 
-    def _in_turn(self, needed: Sequence[_Claim]) -> Iterable[_Claim]:
+    def _proof_order(self, needed: Sequence[_Claim]) -> Iterable[_Claim]:
         """Begin with the first layer, so that later ones find what they need among the claims."""
-        return sorted(super()._in_turn(needed), key=_layer)
+        return sorted(super()._proof_order(needed), key=_layer)
 
     def _hypotheses(self, claims: Iterable[_Claim]) -> list[Hypothesis]:
         return [*self._recorded, *super()._hypotheses(claims)]
@@ -191,7 +191,7 @@ class LogSelection(Selection[Candidate]):
     def _is_drawn(self, claim: _Claim) -> bool:
         if not isinstance(claim, Candidate):
             return False
-        return claim.is_light or self._chance.random() < (0.8 if claim.rank < 2 else 0.4)
+        return claim.is_light or self._rng.random() < (0.8 if claim.rank < 2 else 0.4)
 
     def _relevant(self, question: Question) -> Iterator[Candidate]:
         """Yield the candidates about the relations of which an obligation can have rows."""

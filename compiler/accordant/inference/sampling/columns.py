@@ -18,8 +18,8 @@ from accordant.model.term import Symbol, Term, Var, symbols_of
 from accordant.modelcheck.bmc.ground import Expander
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Circuit, Literal
 
-_ROOM = 1 << 28
-"""Bytes of columns that are remembered; then all are forgotten."""
+_MAX_BYTES = 1 << 28
+"""The size of the memo table of columns, which is cleared when it is full."""
 
 
 class _Bitwise(Circuit):
@@ -44,11 +44,13 @@ class Columns:
 
     def __init__(self, model: Model, sample: Sample) -> None:
         self.sample, self.full = sample, sample.all
-        self._expander = _Sampled(model, sample.sizes, _Bitwise(), _ROOM / (sample.count / 8 + 100))
+        self._expander = _Sampled(
+            model, sample.sizes, _Bitwise(), _MAX_BYTES / (sample.count / 8 + 100)
+        )
         self.bind = self._expander.bind
 
     def formula(self, term: Term) -> Callable[[], int]:
-        """Compile a formula: in which states it holds."""
+        """Compile a formula to a function that returns the column of states in which it holds."""
         for symbol in symbols_of(term).difference(
             self._expander.relations, self._expander.functions
         ):

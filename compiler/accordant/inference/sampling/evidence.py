@@ -1,8 +1,8 @@
-"""What is known of the reachable states, by way of random executions of small instances.
+"""The sampled reachable states against which one search tests its lemmas.
 
-A false lemma leads to many others, so much depends on rare states. A guess that is to be leaned on
-is hunted: executions go on from the states that come nearest to what it excludes. States that have
-refuted one are kept, and executions go on from these too, since rare states are near each other.
+A false lemma leads to many more, so rare states matter. A *hunt* tries to refute a lemma by random
+executions from the states that satisfy all but one of its literals. Refuting states are kept as
+further starting points, since rare states are near each other.
 """
 
 from __future__ import annotations
@@ -16,11 +16,17 @@ from typing import TypeVar
 
 from accordant.deadline import in_threads, spend
 from accordant.finite.structure import Structure
-from accordant.inference.atoms.atom import Word
+from accordant.inference.atoms.atom import Atom
 from accordant.inference.lemma import Lemma
-from accordant.inference.sampling.samples import NoBeginning, Places, States, beginning, sample_of
+from accordant.inference.sampling.samples import (
+    NoInitialState,
+    Places,
+    States,
+    initial_states,
+    sample_of,
+)
 from accordant.inference.sampling.store import Known, Pool, Store
-from accordant.inference.sampling.table import CompiledTable, Said, Table, Tables, library
+from accordant.inference.sampling.table import AtomLiteral, CompiledTable, Table, Tables, library
 from accordant.model.system import Model
 from accordant.model.term import Sort, Term, symbols_of
 from accordant.modelcheck.scope import Scope
@@ -32,38 +38,38 @@ Tabled = tuple[Mapping[Sort, int], list[dict[Places, int]]]
 """One state: the sizes of the sorts, and the rows of each symbol with their values."""
 
 _STEPS = 40
-"""Steps that are taken for each state that is asked for."""
+"""The steps taken per requested state."""
 
 _FIRST = 2_000
-"""States of an instance at least that a search begins with: few are enough for a small protocol."""
+"""The least number of states per instance at the start; a small protocol needs no more."""
 
 _LEARNT = 32
-"""States that are kept of those that refute a lemma."""
+"""The most refuting states that are kept for one lemma."""
 
 _DENSE = 20
-"""Where one in so many states is wanted, some are soon hit upon."""
+"""A column with one set bit in this many is dense enough to draw from without listing it."""
 
 _COMPILING, _STATE = 0.5, 3e-5
 """The work of compiling an instance, and of discovering a state."""
 
 _NEAR, _WAYS = 64, 16
-"""A hunt begins in so many states of each kind, for so many choices of elements."""
+"""A hunt's starting states per omitted literal, and its assignments to the variables."""
 
-_ON, _HUNT = 16, 10
-"""It goes on for so many steps, to a state for so many that are known."""
+_HUNT_STEPS, _HUNT = 16, 10
+"""The length of a hunt's executions, and the known states per state that it generates."""
 
-_RACES, _APART = 4_000, 4
-"""States of a hunt in a spec with tasks, and the steps between those of a sample. Its races need
-long executions, and their steps cost a tenth of those that look for something new."""
+_RACES, _STRIDE = 4_000, 4
+"""With tasks: the states of a hunt, and the steps between samples. Races need long executions,
+whose steps cost a tenth of those of novelty search."""
 
 
 class Evidence:
-    """One search's view of a `store`: the instances that it has sampled, as tables of its words."""
+    """One search's view of a `store`: its sampled instances, as truth tables of its atoms."""
 
     def __init__(
         self,
         model: Model,
-        words: Sequence[Word],
+        atoms: Sequence[Atom],
         seed: int,
         *,
         states: int = 30_000,
@@ -71,16 +77,16 @@ class Evidence:
         native: bool = True,
         store: Store | None = None,
     ) -> None:
-        """`states`: of each instance at most. `native`: whether to compile, if that is possible."""
+        """`states`: the most per instance. `native`: whether to compile to C if possible."""
         self.model, self.store = model, store or Store()
-        self.words = tuple(words)
-        self.tabulate = Tables(model, self.words)
+        self.atoms = tuple(atoms)
+        self.tabulate = Tables(model, self.atoms)
         self._supposed: list[Table] = []
-        self._chance = random.Random(seed)
+        self._rng = random.Random(seed)
         self._native = native
         self._states, self._jobs = states, jobs
         self._limit = max(min(states, _FIRST), states // 8)
-        self._anew = 0
+        self._round = 0
 
     @property
     def _pools(self) -> list[Pool]:
@@ -88,12 +94,12 @@ class Evidence:
 
     @property
     def tables(self) -> list[Table]:
-        """What the words say of all states that are known."""
+        """The truth tables of all known states."""
         return [*(known.table for pool in self._pools for known in pool.known), *self._supposed]
 
     @property
     def sizes(self) -> dict[Sort, int]:
-        """How many elements of each sort have been seen together."""
+        """The greatest sampled size of each sort."""
         every = [pool.common.table.sizes for pool in self._pools]
         return {d.sort: max((one[d.sort] for one in every), default=1) for d in self.model.sorts}
 
@@ -104,36 +110,36 @@ class Evidence:
         return any(all(one[sort] >= scope.size(sort.name) for sort in counted) for one in every)
 
     def gather(self, scopes: Sequence[Scope]) -> None:
-        """Take states of some instances; none where no constants meet the spec's assumptions."""
+        """Sample some instances, except those in which no constants satisfy the assumptions."""
 
         def pool(scope: Scope, seed: int) -> Pool | None:
             try:
-                first = beginning(self.model, scope, seed, self._native)
-            except NoBeginning:
+                first = initial_states(self.model, scope, seed, self._native)
+            except NoInitialState:
                 return None
             common = self._discover(self._limit, first, seed)
             return Pool(self.model, self, first, common, self._limit)
 
-        self.store.batches += filter(None, self._beside(pool, scopes))
+        self.store.batches += filter(None, self._in_threads(pool, scopes))
         spend(len(scopes) * (_COMPILING + _STATE * self._limit))
 
     def _discover(self, limit: int, first: States, seed: int) -> Known:
         if not self.model.tasks:
             return self._known(first.discover(limit * _STEPS, limit, seed))
         new = first.discover(limit * _STEPS // 4, limit // 2, seed)
-        return self._known(new.joined(new.roam(2 * _ON, _APART, 2 * _RACES + limit, seed)))
+        return self._known(new.joined(new.roam(2 * _HUNT_STEPS, _STRIDE, 2 * _RACES + limit, seed)))
 
-    def _beside(self, work: Callable[[_From, int], _To], items: Sequence[_From]) -> list[_To]:
-        """Do something for each item, with a seed. Threads mostly wait for the compiler, and C."""
+    def _in_threads(self, work: Callable[[_From, int], _To], items: Sequence[_From]) -> list[_To]:
+        """Call `work` on each item with a seed. The threads mostly wait for the compiler and C."""
         library()
         return in_threads(self._jobs, [partial(work, item, self._seed) for item in items])
 
     def suppose(self, state: Structure) -> None:
-        """Take a state for a reachable one."""
+        """Assume that a state is reachable."""
         self._supposed.append(self.tabulate(sample_of(self.model, [state])))
 
     def forget_supposed(self) -> None:
-        """Know no more than what was reached."""
+        """Forget the states that were only assumed reachable."""
         self._supposed.clear()
 
     def holds(self, formula: Term) -> bool:
@@ -146,21 +152,21 @@ class Evidence:
 
     def allows(self, lemma: Lemma) -> bool:
         """Whether no state is known that a lemma excludes."""
-        said = self._said(lemma)
+        literals = self._literals(lemma)
         spend(3e-4)
-        return not any(table.together(said) for table in self.tables)
+        return not any(table.together(literals) for table in self.tables)
 
     def some_states(self, count: int) -> list[Tabled]:
-        """Return about so many of the known states. That takes a C compiler."""
+        """Return about `count` known states. This needs a C compiler."""
         each = count // max(1, len(self._pools)) + 1
         tables = (pool.common.table for pool in self._pools)
         return [state for table in tables for state in self._states_in(table, table.all, each)]
 
     def refuting(self, lemma: Lemma, count: int) -> list[Tabled]:
-        """Return up to so many known states that a lemma excludes. That takes a C compiler."""
-        said = self._said(lemma)
+        """Return up to `count` known states that violate a lemma. This needs a C compiler."""
+        literals = self._literals(lemma)
         for table in self.tables:
-            if column := table.together(said, count):
+            if column := table.together(literals, count):
                 return self._states_in(table, column, count)
         return []
 
@@ -169,16 +175,18 @@ class Evidence:
         return [(table.sizes, table.state(number)) for number in self._some(column, count)]
 
     def refuted(self, lemmas: Sequence[Lemma]) -> list[Lemma]:
-        """Return those of some lemmas, once allowed, that exclude a state which has come since."""
+        """Return the lemmas that a state violates which was added by a hunt or by `suppose`."""
         later = [*(pool.rare.table for pool in self._pools if pool.rare), *self._supposed]
-        return [one for one in lemmas if any(t.together(self._said(one)) for t in later)]
+        return [one for one in lemmas if any(t.together(self._literals(one)) for t in later)]
 
     def hunt(self, lemma: Lemma, effort: int = 1) -> bool:
-        """Look for states that a lemma excludes; return whether some are known from now on."""
-        said = self._said(lemma)
-        nearly = [said[:i] + said[i + 1 :] for i, p in enumerate(lemma.parts) if not p.word.rigid]
+        """Search for states that violate a lemma; return whether any were found and kept."""
+        literals = self._literals(lemma)
+        nearly = [
+            literals[:i] + literals[i + 1 :] for i, p in enumerate(lemma.parts) if not p.atom.rigid
+        ]
         others = self._pools[:-1]
-        for pool in self._pools[-1:] + self._chance.sample(others, min(len(others), 3)):
+        for pool in self._pools[-1:] + self._rng.sample(others, min(len(others), 3)):
             starts = pool.common.states.chosen([0])
             for known in pool.known:
                 for rest in nearly:
@@ -186,7 +194,7 @@ class Evidence:
                     starts = starts.joined(known.states.chosen(near))
             count = effort * pool.common.states.count // _HUNT + 1
             count = effort * _RACES if self.model.tasks else count
-            if self._learn(pool, starts.roam(_ON, 3, count, self._seed), [lemma]):
+            if self._learn(pool, starts.roam(_HUNT_STEPS, 3, count, self._seed), [lemma]):
                 self.store.batches.sort(key=partial(is_, pool))  # the next hunt begins there
                 return True
         return False
@@ -196,14 +204,14 @@ class Evidence:
         if self._limit < self._states or not self._pools:
             self._limit = self._states
             return self._fill(self._pools, lemmas)
-        self._anew += 1
-        pool = self._pools[self._anew % len(self._pools)]
+        self._round += 1
+        pool = self._pools[self._round % len(self._pools)]
         count = pool.common.states.count
         starts = pool.common.states.chosen(self._some(pool.common.table.all, 8 * _NEAR))
         if pool.rare is not None:
             starts = starts.joined(pool.rare.states)
         if self.model.tasks:
-            self._learn(pool, starts.roam(2 * _ON, _APART, 2 * count, self._seed), lemmas)
+            self._learn(pool, starts.roam(2 * _HUNT_STEPS, _STRIDE, 2 * count, self._seed), lemmas)
         else:
             self._learn(pool, starts.discover(count * _STEPS // 4, count, self._seed), lemmas)
         return self.refuted(lemmas)
@@ -216,10 +224,10 @@ class Evidence:
         return self._fill([pool for pool in self._pools if pool.rare is not None], lemmas)
 
     def _fill(self, pools: Sequence[Pool], lemmas: Sequence[Lemma]) -> list[Lemma]:
-        """Take as many states of some instances as are allowed; return the refuted lemmas."""
+        """Sample some instances up to the limit; return the refuted lemmas."""
         pools = [pool for pool in pools if pool.limit < self._states]
         discover = partial(self._discover, self._states)
-        found = self._beside(discover, [pool.first for pool in pools])
+        found = self._in_threads(discover, [pool.first for pool in pools])
         for pool, known in zip(pools, found, strict=True):
             pool.common, pool.limit = known, self._states
         spend(len(pools) * _STATE * self._states)
@@ -228,33 +236,33 @@ class Evidence:
     def _learn(self, pool: Pool, states: States, lemmas: Sequence[Lemma]) -> bool:
         """Keep some of the states that refute lemmas; return whether there are any."""
         spend(_STATE / 3 * states.count)
-        words = {part.word for lemma in lemmas for part in lemma.parts}
-        table = self.tabulate(states.sample({s for word in words for s in symbols_of(word.term)}))
-        refuting = (table.together(self._said(lemma), _WAYS) for lemma in lemmas)
+        atoms = {part.atom for lemma in lemmas for part in lemma.parts}
+        table = self.tabulate(states.sample({s for atom in atoms for s in symbols_of(atom.term)}))
+        refuting = (table.together(self._literals(lemma), _WAYS) for lemma in lemmas)
         numbers = {number for column in refuting for number in self._some(column, _LEARNT)}
         if numbers:
             found = states.chosen(sorted(numbers))
-            found = found.joined(found.roam(_ON, 3, 4 * _LEARNT, self._seed))
+            found = found.joined(found.roam(_HUNT_STEPS, 3, 4 * _LEARNT, self._seed))
             pool.rare = self._known(found if pool.rare is None else pool.rare.states.joined(found))
         return bool(numbers)
 
     def _known(self, states: States) -> Known:
         return Known(states, self.tabulate(states.sample()))
 
-    def _said(self, lemma: Lemma) -> list[Said]:
-        return [(self.tabulate.number(part.word), part.row, part.truth) for part in lemma.parts]
+    def _literals(self, lemma: Lemma) -> list[AtomLiteral]:
+        return [(self.tabulate.number(part.atom), part.row, part.truth) for part in lemma.parts]
 
     @property
     def _seed(self) -> int:
-        return self._chance.getrandbits(30)
+        return self._rng.getrandbits(30)
 
     def _some(self, column: int, most: int) -> list[int]:
         """Return the numbers of some of the states in a column."""
         if column.bit_count() * _DENSE < column.bit_length() or column.bit_count() < 4 * most:
             found = [place.start() for place in finditer("1", bin(column)[:1:-1])]
-            return sorted(self._chance.sample(found, min(len(found), most)))
+            return sorted(self._rng.sample(found, min(len(found), most)))
         chosen: set[int] = set()
         bits = bin(column)[:1:-1]
         while len(chosen) < most:  # to list all of very many takes longer
-            chosen.add(bits.index("1", self._chance.randrange(len(bits))))
+            chosen.add(bits.index("1", self._rng.randrange(len(bits))))
         return sorted(chosen)

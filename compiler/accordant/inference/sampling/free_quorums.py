@@ -1,8 +1,7 @@
-"""Quorums of which nothing is true but the facts, for samples.
+"""Free quorums for samples: random small sets that satisfy only the quorum facts.
 
-Among three nodes, what is in each majority is in two of them. No proof counts, so a lemma that is
-true for such a reason leads nowhere. With these quorums it is seen to be false. And as they are
-small, executions come far in few steps.
+A proof knows only these facts, so a lemma that holds by counting majorities of three nodes is
+useless. Free quorums refute it. They are also small, so executions get far in few steps.
 """
 
 from __future__ import annotations
@@ -20,16 +19,16 @@ from accordant.model.term import BOOL, conjunction
 from accordant.modelcheck.scope import Scope
 
 _NEIGHBOUR = 0.5
-"""How often a quorum is of a set that differs from a known one in a node."""
+"""The probability that a quorum's base set differs from a known set in one node."""
 
 
 def of_nodes(model: Model) -> list[QuorumLayout]:
-    """Return the kinds of quorums of which there always is one."""
+    """Return the kinds of quorums that always exist."""
     return [quorum for quorum in model.quorums if quorum.met is None]
 
 
 def freed(
-    model: Model, scope: Scope, structures: Iterable[Structure], chance: random.Random
+    model: Model, scope: Scope, structures: Iterable[Structure], rng: random.Random
 ) -> Iterator[Structure]:
     """Yield structures with few of their quorums, most of them as small as the facts allow."""
     facts = compile_formula(conjunction(a.formula for a in model.axioms if a.origin == "fact"))
@@ -40,9 +39,9 @@ def freed(
         for quorum in quorums:
             count = scope.size(quorum.sort.name)
             if quorum.base is None:
-                chosen = chance.choices(carriers[quorum.sort], k=count)
+                chosen = rng.choices(carriers[quorum.sort], k=count)
             else:
-                pairs = _likely_pairs(model, quorum, structure, count, chance)
+                pairs = _likely_pairs(model, quorum, structure, count, rng)
                 relations[quorum.base] = frozenset(
                     (node, place) for place, pair in enumerate(pairs) for node in pair.base
                 )
@@ -57,7 +56,7 @@ def freed(
             relations[quorum.member] = frozenset(members)
             rows += [(quorum.member, row) for row in members]
         state = Structure(carriers, relations, structure.functions)
-        for member, row in chance.sample(rows, len(rows) // chance.choice((1, 1, 2, 8))):
+        for member, row in rng.sample(rows, len(rows) // rng.choice((1, 1, 2, 8))):
             fewer = {**state.relations, member: state.relations[member] - {row}}
             if facts(smaller := replace(state, relations=fewer)):
                 state = smaller
@@ -65,7 +64,7 @@ def freed(
 
 
 def _likely_pairs(
-    model: Model, quorum: QuorumLayout, structure: Structure, count: int, chance: random.Random
+    model: Model, quorum: QuorumLayout, structure: Structure, count: int, rng: random.Random
 ) -> list[Pair]:
     """Return quorums of sets that an execution is likely to use: constants and their neighbours."""
     nodes = structure.carriers[quorum.of]
@@ -79,9 +78,9 @@ def _likely_pairs(
     sets = sets or [frozenset(nodes)]
     found: list[Pair] = []
     for _ in range(count):
-        base = chance.choice(sets)
-        if found and chance.random() < _NEIGHBOUR:
-            base ^= {chance.choice(nodes)}
-        found.append(chance.choice([pair for pair in pairs if pair.base == base] or pairs))
+        base = rng.choice(sets)
+        if found and rng.random() < _NEIGHBOUR:
+            base ^= {rng.choice(nodes)}
+        found.append(rng.choice([pair for pair in pairs if pair.base == base] or pairs))
         sets.append(found[-1].base)
     return found

@@ -1,4 +1,4 @@
-"""Words as the numbers that table.c reads, for carriers of some sizes."""
+"""Atoms compiled to the bytecode that table.c interprets, for given carrier sizes."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from math import prod
 from typing import assert_never
 
-from accordant.inference.atoms.atom import FORMALS, SLOTS, Word
+from accordant.inference.atoms.atom import FORMALS, SLOTS, Atom
 from accordant.inference.pending import scoped
 from accordant.model.system import Model
 from accordant.model.term import (
@@ -40,12 +40,12 @@ _ELEMENT, _VARIABLE, _SYMBOL, _EQUAL, _NOT, _AND, _OR, _IFF, _CHOICE, _ALL, _SOM
 
 
 class Program:
-    """The `code` of all terms, the `heads` of the words, and how many `columns` these have.
+    """The `code` of all terms, the `heads` of the atoms, and how many `columns` these have.
 
     `first`: where the rows of a symbol begin among all `cells`; a function has one for each value.
     """
 
-    def __init__(self, model: Model, words: Sequence[Word], sizes: Mapping[Sort, int]) -> None:
+    def __init__(self, model: Model, atoms: Sequence[Atom], sizes: Mapping[Sort, int]) -> None:
         self.code, self.cells = array("i"), 0
         self.first: dict[Symbol, int] = {}
         for symbol in model.symbols:
@@ -54,28 +54,28 @@ class Program:
             self.cells += values * prod(sizes[sort] for sort in symbol.arguments)
         self._sizes = sizes
         self._enums = model.enums
-        self._words: list[tuple[Word, int]] = []
+        self._atoms: list[tuple[Atom, int]] = []
         self._slots: dict[Var, int] = {}
         self._terms: dict[Term, int] = {}
-        self._source, self.heads, self.columns = words, array("i"), 0
+        self._source, self.heads, self.columns = atoms, array("i"), 0
         self.update()
 
     def update(self) -> int:
-        """Write the words that were added to the sequence since; return how many there are."""
-        for word in self._source[len(self._words) :]:
-            self._slots = {formal: slot for slot, formal in enumerate(word.formals)}
+        """Write the atoms that were added to the sequence since; return how many there are."""
+        for atom in self._source[len(self._atoms) :]:
+            self._slots = {formal: slot for slot, formal in enumerate(atom.formals)}
             self._terms = {}
-            term, row = self._term(scoped(word.term)), [self._sizes[v.sort] for v in word.formals]
-            self._words.append((word, term))
+            term, row = self._term(scoped(atom.term)), [self._sizes[v.sort] for v in atom.formals]
+            self._atoms.append((atom, term))
             self.heads.extend((term, len(row), self.columns, *row, *[0] * (FORMALS - len(row))))
             self.columns += prod(row)
-        return len(self._words)
+        return len(self._atoms)
 
     def heads_for(self, sizes: Mapping[Sort, int], count: int) -> tuple[array[int], int]:
-        """Return the heads of the first words, said of so many elements, and their columns."""
+        """Return the heads of the first atoms for smaller `sizes`, and their number of columns."""
         heads, columns = array("i"), 0
-        for word, term in self._words[:count]:
-            row = [sizes[formal.sort] for formal in word.formals]
+        for atom, term in self._atoms[:count]:
+            row = [sizes[formal.sort] for formal in atom.formals]
             heads.extend((term, len(row), columns, *row, *[0] * (FORMALS - len(row))))
             columns += prod(row)
         heads.extend((0, 0, columns, *[0] * FORMALS))
@@ -97,7 +97,7 @@ class Program:
         return found
 
     def _new(self, term: Term) -> int:
-        """Write a term behind its parts, and return where it begins."""
+        """Write a term after its operands, and return its address."""
         part, sizes = self._term, self._sizes
         match term:
             case Truth(value=value):

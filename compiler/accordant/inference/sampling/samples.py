@@ -1,12 +1,10 @@
-"""Reachable states of small instances, as bit columns: what a guess is held against first.
+"""Random reachable states of small instances, stored as bit columns.
 
-A column is a whole number with a bit for each state, so a formula is evaluated in all of them at
-once. The states are from random executions of the compiled instance. Where there is no C compiler,
-they are from those of the evaluator, which is far slower.
+A column is an integer with one bit per state, so a formula is evaluated in all states at once.
+Executions run in C, or without a C compiler in the far slower evaluator.
 
-What a spec leaves open (the constants of roles, who owns an ordered value, which nodes are faulty)
-is drawn anew for every beginning. Else what is true of the one meaning that a sample happens to
-have would pass for an invariant.
+Whatever the spec leaves open (constants, owners of ordered values, faulty nodes) is drawn again for
+each initial state. Otherwise a property of one such choice would pass for an invariant.
 """
 
 from __future__ import annotations
@@ -54,13 +52,13 @@ if TYPE_CHECKING:
     from accordant.native.roam import Roamer
 
 _SETS = 8
-"""Sets of one type at most that messages may carry in a sample."""
+"""The most sets of one type that messages may carry in a sample."""
 
 _SLOWER = 200
 """How many times fewer steps the evaluator takes than a compiled instance."""
 
-_ROOM = 1 << 27
-"""Bytes of states that are asked for at a time."""
+_MAX_BYTES = 1 << 27
+"""The most bytes of states that are requested at a time."""
 
 _WIDE = 1_500
 """Bytes of a state beyond which fewer steps are taken, as each takes longer."""
@@ -68,16 +66,16 @@ _WIDE = 1_500
 _FITTING, _HOPELESS = 5.0, 60.0
 """The most work to find constants of which the assumptions hold, and the seconds for one query."""
 
-_BEGINNINGS = 128
-"""Initial states that executions begin in, where the spec leaves something open."""
+_INITIAL_STATES = 128
+"""The number of initial states, if the spec leaves something open."""
 
 Places: TypeAlias = "tuple[int, ...]"
 Column: TypeAlias = Union[int, "list[int]"]
-"""Of a relation in which states it holds; of a function that for each of its values."""
+"""For a relation's row, the states in which it holds; for a function's, a column per value."""
 
 
-class NoBeginning(Exception):
-    """An instance has no constants of which the spec's assumptions hold."""
+class NoInitialState(Exception):
+    """No constants satisfy the spec's assumptions in an instance."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,7 +92,7 @@ class Sample:
 
     @property
     def all(self) -> int:
-        """The column of what always holds."""
+        """The column with all states."""
         return (1 << self.count) - 1
 
 
@@ -105,7 +103,7 @@ class States(ABC):
 
     @abstractmethod
     def sample(self, symbols: Collection[Symbol] | None = None) -> Sample:
-        """Return what holds in them, of some of the symbols, or of all."""
+        """Return the columns of some symbols, or of all."""
 
     @abstractmethod
     def roam(self, steps: int, every: int, count: int, seed: int) -> Self:
@@ -116,7 +114,7 @@ class States(ABC):
 
     @abstractmethod
     def discover(self, steps: int, most: int, seed: int) -> Self:
-        """Return these states and up to `most` of many kinds after them, from so many `steps`."""
+        """Return these states, and up to `most` varied ones that `steps` further steps reach."""
 
     @abstractmethod
     def chosen(self, numbers: Sequence[int]) -> Self:
@@ -127,27 +125,27 @@ class States(ABC):
         """Return these states and others of the same instance."""
 
 
-def beginning(model: Model, scope: Scope, seed: int, native: bool = True) -> States:
+def initial_states(model: Model, scope: Scope, seed: int, native: bool = True) -> States:
     """Return initial states of an instance. `native`: whether to compile it, if possible.
 
-    Raises `NoBeginning`.
+    Raises `NoInitialState`.
     """
-    chance = random.Random(seed)
+    rng = random.Random(seed)
     free = [s for quorum in of_nodes(model) if scope.free_quorums for s in quorum.relations]
-    count = _BEGINNINGS if free or _open(model) else 1
-    rigid = _rigid(model, Scope(scope.sizes, scope.parameters), count, chance)
+    count = _INITIAL_STATES if free or _open(model) else 1
+    rigid = _rigid(model, Scope(scope.sizes, scope.parameters), count, rng)
     first = [
         initial_structure(model, one)
-        for one in (freed(model, scope, rigid, chance) if free else rigid)
+        for one in (freed(model, scope, rigid, rng) if free else rigid)
     ]
     if not first:
-        raise NoBeginning(scope.describe(model))
+        raise NoInitialState(scope.describe(model))
     lacking = [
         d.sort
         for d in model.sorts_of(SetSort)
         if not all_sets(d.element, first[0].carriers, limit=_SETS)
     ]
-    actions = (_frugal(model, scope, action) for action in model.actions)
+    actions = (_with_least_picks(model, scope, action) for action in model.actions)
     model = replace(model, actions=(*actions, *making(model, lacking)))
     if native:
         from accordant.native.build import NoCompiler
@@ -159,7 +157,7 @@ def beginning(model: Model, scope: Scope, seed: int, native: bool = True) -> Sta
     return _Evaluated(model, first)
 
 
-def _frugal(model: Model, scope: Scope, action: Action) -> Action:
+def _with_least_picks(model: Model, scope: Scope, action: Action) -> Action:
     """Return an action that picks the least possible value of each sort that is `ON_LINKS` long."""
     if model.positions is None:
         return action
@@ -177,7 +175,7 @@ def _frugal(model: Model, scope: Scope, action: Action) -> Action:
 
 
 def sample_of(model: Model, states: Sequence[Structure]) -> Sample:
-    """Return what holds in some states of one instance."""
+    """Return some states of one instance as columns."""
     return _Evaluated(model, states).sample()
 
 
@@ -185,32 +183,32 @@ def sample_of(model: Model, states: Sequence[Structure]) -> Sample:
 
 
 def _open(model: Model) -> tuple[Symbol, ...]:
-    """Return the symbols whose meaning is another one in every execution."""
+    """Return the rigid symbols whose interpretation may differ between executions."""
     return (*model.owners.values(), *constants(model))
 
 
-def _rigid(model: Model, scope: Scope, count: int, chance: random.Random) -> Iterator[Structure]:
-    """Yield up to `count` meanings of what no step changes.
+def _rigid(model: Model, scope: Scope, count: int, rng: random.Random) -> Iterator[Structure]:
+    """Yield up to `count` interpretations of the rigid symbols.
 
-    What is assumed of constants holds of all of them, and what steps assume of most: in the others
-    hardly any step is possible.
+    All satisfy the assumptions about constants. Most also satisfy the assumptions of steps, without
+    which hardly any step is enabled.
     """
     known = dict(carriers(model, scope))
     for declaration in model.sorts_of(SetSort):
         every = all_sets(declaration.element, known, limit=_SETS)
-        known[declaration.sort] = every or _some_sets(declaration.element, known, chance)
+        known[declaration.sort] = every or _some_sets(declaration.element, known, rng)
     given = {d.sort: known[d.sort] for d in model.sorts if is_sized(d)}
     deadline = Deadline(_HOPELESS).after_work(_FITTING)
     fits = fitting(model, dict(scope.sizes), dict(scope.parameters), deadline)
     assumed = [axiom.formula for axiom in model.axioms if axiom.origin == "assumption"]
     parameters = dict(scope.parameters)
     allowed = assumed_constants(model, known, parameters) if assumed else iter(())
-    possible = list(islice(allowed, _BEGINNINGS))
+    possible = list(islice(allowed, _INITIAL_STATES))
     faulty = {byzantine.faulty for byzantine in model.byzantine}
     for number in range(count):
-        drawn = {s: _meaning(model, scope, s, known, chance) for s in constants(model)}
+        drawn = {s: _meaning(model, scope, s, known, rng) for s in constants(model)}
         if possible:
-            meanings = chance.choice(possible)
+            meanings = rng.choice(possible)
             drawn |= {symbol: meanings[symbol] for symbol in drawn.keys() - faulty}
         fit = next(fits, None) if number % 4 else None
         if fit is not None:
@@ -221,7 +219,7 @@ def _rigid(model: Model, scope: Scope, count: int, chance: random.Random) -> Ite
             given,
             parameters=parameters,
             owners={
-                sort: {element: chance.choice(known[owner.result]) for element in known[sort]}
+                sort: {element: rng.choice(known[owner.result]) for element in known[sort]}
                 for sort, owner in model.owners.items()
             },
             constants=drawn,
@@ -231,13 +229,13 @@ def _rigid(model: Model, scope: Scope, count: int, chance: random.Random) -> Ite
 
 
 def _some_sets(
-    element: Flat, known: Mapping[Sort, Sequence[Value]], chance: random.Random
+    element: Flat, known: Mapping[Sort, Sequence[Value]], rng: random.Random
 ) -> tuple[Value, ...]:
     """Return the empty set and some others, of a type that has more."""
     rows = list(product(*(known[sort] for sort in leaves(element))))
     found: dict[Value, None] = {frozenset(): None}
     while len(found) < _SETS:
-        found[frozenset(chance.sample(rows, chance.randint(1, len(rows))))] = None
+        found[frozenset(rng.sample(rows, rng.randint(1, len(rows))))] = None
     return tuple(found)
 
 
@@ -246,28 +244,28 @@ def _meaning(
     scope: Scope,
     symbol: Symbol,
     known: Mapping[Sort, Sequence[Value]],
-    chance: random.Random,
+    rng: random.Random,
 ) -> Mapping[Row, Value] | Collection[Row]:
-    """Return a random meaning of a constant; half of the functions have no value twice."""
+    """Return a random interpretation of a constant; half of the functions are injective."""
     for byzantine in model.byzantine:
         if byzantine.faulty == symbol:
             most = most_faulty(byzantine, scope)
-            number = chance.choice((0, most, most))
-            return [(node,) for node in chance.sample(list(known[byzantine.role]), number)]
+            number = rng.choice((0, most, most))
+            return [(node,) for node in rng.sample(list(known[byzantine.role]), number)]
     keys = symbol.arguments[: len(symbol.arguments) - symbol.unique]
     rows = list(product(*(known[sort] for sort in keys)))
     if symbol.result == BOOL:
         content = [known[sort] for sort in symbol.arguments[len(keys) :]]
-        often = chance.random()
+        often = rng.random()
         return [
-            (*row, *(chance.choice(list(column)) for column in content))
+            (*row, *(rng.choice(list(column)) for column in content))
             for row in rows
-            if chance.random() < often
+            if rng.random() < often
         ]
     values = list(known[symbol.result])
-    if len(rows) <= len(values) and chance.random() < 0.5:
-        return dict(zip(rows, chance.sample(values, len(rows)), strict=True))
-    return {row: chance.choice(values) for row in rows}
+    if len(rows) <= len(values) and rng.random() < 0.5:
+        return dict(zip(rows, rng.sample(values, len(rows)), strict=True))
+    return {row: rng.choice(values) for row in rows}
 
 
 # --- states as columns --------------------------------------------------------------------------
@@ -312,7 +310,7 @@ def _compiled(model: Model, first: Sequence[Structure]) -> States:
 
 
 def _varied(model: Model, drawn: Sequence[Symbol]) -> Model:
-    """Return the model with what is drawn as part of its states: steps never taken change it."""
+    """Return the model with the `drawn` symbols as state, by steps that are never enabled."""
     node = Var("node", model.sorts_of(RoleSort)[0].sort)
     never = tuple(
         Action(
@@ -342,19 +340,19 @@ def _varied(model: Model, drawn: Sequence[Symbol]) -> Model:
 
 
 class _Packed(States):
-    """States as the compiled instance has them."""
+    """States in the compiled instance's binary layout."""
 
     def __init__(self, roamer: Roamer, states: bytes) -> None:
         self._roamer, self._states = roamer, states
         self.count = len(states) // roamer.size
 
     def roam(self, steps: int, every: int, count: int, seed: int) -> Self:
-        count = min(count, _ROOM // self._roamer.size)
+        count = min(count, _MAX_BYTES // self._roamer.size)
         found = self._roamer.roam(seed, self._states, steps, every, count)
         return type(self)(self._roamer, found or self._states)
 
     def discover(self, steps: int, most: int, seed: int) -> Self:
-        most = min(most, _ROOM // self._roamer.size)
+        most = min(most, _MAX_BYTES // self._roamer.size)
         steps = steps * _WIDE // max(_WIDE, self._roamer.size)
         return type(self)(self._roamer, self._roamer.discover(seed, self._states, steps, most))
 
@@ -406,20 +404,20 @@ class _Packed(States):
 
 
 class _Evaluated(States):
-    """States as the evaluator has them."""
+    """States as structures of the evaluator."""
 
     def __init__(self, model: Model, states: Sequence[Structure]) -> None:
         self._model, self._states = model, states
         self.count = len(states)
 
     def roam(self, steps: int, every: int, count: int, seed: int) -> Self:
-        chance = random.Random(seed)
+        rng = random.Random(seed)
         found: list[Structure] = []
         for _ in range(count):
-            state = chance.choice(self._states)
-            next_ = chance.randrange(every)
-            for step in range(chance.randint(1, steps)):
-                after = self._step(state, chance)
+            state = rng.choice(self._states)
+            next_ = rng.randrange(every)
+            for step in range(rng.randint(1, steps)):
+                after = self._step(state, rng)
                 if after is None or len(found) >= count:
                     break
                 state = after
@@ -436,16 +434,16 @@ class _Evaluated(States):
     def joined(self, others: Self) -> Self:
         return type(self)(self._model, [*self._states, *others._states])
 
-    def _step(self, state: Structure, chance: random.Random) -> Structure | None:
+    def _step(self, state: Structure, rng: random.Random) -> Structure | None:
         """Take a random step, if there is one."""
         steps = machine(self._model)
         actions = list(self._model.actions)
-        chance.shuffle(actions)
+        rng.shuffle(actions)
         for action in actions:
-            known = {p: chance.choice(v) for p, v in steps.choices(action, state, ()).items()}
+            known = {p: rng.choice(v) for p, v in steps.choices(action, state, ()).items()}
             possible = list(islice(steps.enabled(action, state, known), 64))
             if possible:
-                return steps.apply(action, state, chance.choice(possible))
+                return steps.apply(action, state, rng.choice(possible))
         return None
 
     def sample(self, symbols: Collection[Symbol] | None = None) -> Sample:

@@ -1,8 +1,7 @@
-"""Sets in messages, where an instance can't have them all: they are made when a step needs them.
+"""Sets in messages, created on demand when an instance cannot hold them all.
 
-A step that sends a set is possible only if the instance has that set, and of votes there are
-millions. With the small ones alone, no node that has voted twice would ever answer. So a few sets
-are part of the state, and one that nothing speaks of is given the elements that are to be sent.
+A step can send only a set that the instance has, and there are millions of sets of votes. So a few
+sets are part of the state, and an extra step fills an unused one with the elements to send.
 """
 
 from __future__ import annotations

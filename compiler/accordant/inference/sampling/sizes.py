@@ -1,13 +1,9 @@
-"""How large the instances are: small enough to be quick, large enough to show what differs.
+"""The sizes of instances: small enough to be fast, large enough to refute false lemmas.
 
-Lemmas are found in one small instance. Its nodes come in threes where there are quorums, so that
-two of these can meet in one node; ordered values leave room for one below, one between and one
-above, besides zero. States are sampled there and in greater ones, so that what is true for want of
-a third value or a fourth node is seen to be false; and in one with a node less of each role, where
-a quorum may be everyone.
-
-The spec's parameters are such that there are many faults and many quorums that are as small as can
-be.
+Lemmas are found in one small instance. It has three nodes if there are quorums, so that two can
+intersect in one node. Samples also come from larger instances, which refute lemmas that hold only
+for lack of a third value or a fourth node, and from a smaller one, where a quorum may be all nodes.
+Parameters are chosen for many faults and many minimal quorums.
 """
 
 from __future__ import annotations
@@ -33,16 +29,16 @@ from accordant.modelcheck.scope import (
 )
 
 _LARGEST = 5
-"""Nodes of a role at most."""
+"""The most nodes of a role."""
 
 _LONGEST = 6
-"""Values of an ordered sort in a sample. A step may need so many that all differ."""
+"""The values of an ordered sort in a sample. A step may need this many distinct ones."""
 
 _FAR = 9
-"""Values of a counter in a sample that is there for it."""
+"""The values of a counter in the sample that is dedicated to it."""
 
 _GROUNDED, _SAMPLED = 5_000, 130_000
-"""Rows of a state at most where the search goes on in a greater instance, and in a sample."""
+"""The most rows of a state in an instance that is grounded, and in one that is sampled."""
 
 _LEAN = ((2, 4, 1), (3, 3, 1), (2, 4, 2))
 """Nodes, values of the other ordered sorts, and opaque values in lean instances."""
@@ -59,7 +55,7 @@ _RACES = ((0, 3), (1, 2), (2, 1))
 and they use up counters and `fresh` values."""
 
 _QUORUMS = 3
-"""Quorums of each kind where only the facts are known of them; one more of sets."""
+"""The free quorums of each kind; one more for quorums of a set."""
 
 
 def first(model: Model) -> Scope | None:
@@ -67,8 +63,8 @@ def first(model: Model) -> Scope | None:
     return _scope(model, lambda declaration: _size(model, declaration))
 
 
-def as_proofs_see(model: Model, scope: Scope) -> Scope:
-    """Return an instance in which of quorums only the facts are known, and counters have gaps."""
+def with_free_quorums(model: Model, scope: Scope) -> Scope:
+    """Return the instance as a proof sees it: with free quorums, and with gaps in counters."""
     quorums = ((quorum.sort.name, _QUORUMS + (quorum.base is not None)) for quorum in model.quorums)
     return Scope((*scope.sizes, *quorums), scope.parameters, free_quorums=True)
 
@@ -120,14 +116,13 @@ def samples(model: Model, scope: Scope) -> list[Scope]:
     else:
         others = (_scope(model, size) for size in (more_nodes, more_values, fewer_nodes))
         found = dict.fromkeys((own, *others))
-    return [as_proofs_see(model, s) if scope.free_quorums else s for s in found if s is not None]
+    return [
+        with_free_quorums(model, s) if scope.free_quorums else s for s in found if s is not None
+    ]
 
 
 def deep(model: Model, scope: Scope) -> list[Scope]:
-    """Return instances in which executions come far, since little else can differ in them.
-
-    They have many values of one ordered sort, some of the others, and one of each opaque sort.
-    """
+    """Return instances for long executions: one long ordered sort, and one opaque value."""
 
     def size(long: DeclaredSort, declaration: DeclaredSort) -> int:
         if declaration.sort == model.positions:
@@ -140,11 +135,13 @@ def deep(model: Model, scope: Scope) -> list[Scope]:
 
     ordered = [d for d in model.sorts_of(OrderedSort) if d.sort != model.positions]
     found = (_scope(model, partial(size, long)) for long in ordered if len(ordered) > 1)
-    return [as_proofs_see(model, one) for one in found if one is not None and scope.free_quorums]
+    return [
+        with_free_quorums(model, one) for one in found if one is not None and scope.free_quorums
+    ]
 
 
 def long_runs(model: Model, scope: Scope) -> list[Scope]:
-    """Return an instance for each counter in which it comes far: a primary is one a second time."""
+    """Return an instance per counter that is long enough for a node to be primary twice."""
 
     def size(long: DeclaredSort, declaration: DeclaredSort) -> int:
         known = scope.size(declaration.sort.name)
@@ -155,7 +152,9 @@ def long_runs(model: Model, scope: Scope) -> list[Scope]:
         )
 
     found = (_scope(model, partial(size, d)) for d in model.sorts if d.sort in model.counters)
-    return [as_proofs_see(model, one) for one in found if one is not None and scope.free_quorums]
+    return [
+        with_free_quorums(model, one) for one in found if one is not None and scope.free_quorums
+    ]
 
 
 def greater(model: Model, scope: Scope) -> Iterator[Scope]:
@@ -221,7 +220,7 @@ def _cells(model: Model, sizes: Mapping[str, int]) -> int:
 
 
 def around(model: Model, scope: Scope) -> Scope | None:
-    """Return an instance to sample for a search in another one.
+    """Return the instance to sample for a search in `scope`.
 
     It is larger, since on the way to a state values are used up that are in it no more.
     """
@@ -233,7 +232,7 @@ def around(model: Model, scope: Scope) -> Scope | None:
         return known + Sizes(role=1, opaque=0, ordered=1).of(declaration)
 
     found = _scope(model, size)
-    return None if found is None else as_proofs_see(model, found)
+    return None if found is None else with_free_quorums(model, found)
 
 
 def _size(model: Model, declaration: DeclaredSort) -> int:
@@ -247,7 +246,11 @@ def _size(model: Model, declaration: DeclaredSort) -> int:
     quorums = (q for q in model.quorums if not (model.positions and _is_everyone(q)))
     if any(q.of == declaration.sort for q in quorums):
         return 3
-    return 3 if isinstance(declaration, RoleSort) and _spoken_of(model, declaration.sort) > 2 else 2
+    return (
+        3
+        if isinstance(declaration, RoleSort) and _nodes_per_step(model, declaration.sort) > 2
+        else 2
+    )
 
 
 def _is_everyone(quorum: QuorumLayout) -> bool:
@@ -258,8 +261,8 @@ def _is_everyone(quorum: QuorumLayout) -> bool:
     return len(quorum_sets(quorum, Scope(((quorum.of.name, 3),), ()))) == 1
 
 
-def _spoken_of(model: Model, sort: Sort) -> int:
-    """Return of how many nodes of a role one step speaks at most."""
+def _nodes_per_step(model: Model, sort: Sort) -> int:
+    """Return the most nodes of a role among the parameters of one step."""
     chosen = (action.parameters - action.definitions.keys() for action in model.actions)
     return max(sum(v.sort == sort for v in parameters) for parameters in chosen)
 

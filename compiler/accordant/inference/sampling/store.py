@@ -47,7 +47,7 @@ class _Walked(Batch):
 
 @dataclass
 class Known:
-    """Some states, and what the words of their owner say of them."""
+    """Some states, and the truth table of their owner's atoms."""
 
     states: States
     table: Table

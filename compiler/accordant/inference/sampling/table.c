@@ -1,4 +1,4 @@
-/* What words say of all states of a sample, and in which states several of them are together.
+/* Truth tables of atoms over all states of a sample, and conjunctive queries on them.
 
    A term is a row of numbers: an operation and what it is of, where a part of a term is given by where
    it begins. A truth value is a column, a row of bits: in which states it is so. What an element is
@@ -16,8 +16,8 @@ enum { ELEMENT, VARIABLE, SYMBOL, EQUAL, NOT, AND, OR, IFF, CHOICE, ALL, SOME };
 enum { SLOTS = 64, ARITY = 8, ELEMENTS = 64, PARTS = 64 };
 enum { ROOM = 1 << 25 }; /* words of columns that a table remembers; then it forgets them all */
 
-typedef struct { int term, arity, first, size[ARITY]; } Head;   /* a word; `first` of its columns */
-typedef struct { uint16_t word; u8 truth, arity, at[ARITY]; } Part; /* a word, said of elements */
+typedef struct { int term, arity, first, size[ARITY]; } Head;   /* an atom; `first` of its columns */
+typedef struct { uint16_t atom; u8 truth, arity, at[ARITY]; } Part; /* an atom, said of elements */
 typedef struct { long at; u64 bits; } Some;                     /* a word of a column that is not 0 */
 
 typedef struct {
@@ -25,7 +25,7 @@ typedef struct {
     const Head *head;
     const u64 *cells, *none, *every; /* the first two cells: of no state, and of all */
     long words, columns, used;
-    const u64 **column;              /* of each word at each row, once it was asked for */
+    const u64 **column;              /* of each atom at each row, once it was asked for */
     Some *some;                      /* room for the states that are left after each part */
     int place[SLOTS];                /* of the variables */
 } Table;
@@ -162,7 +162,7 @@ static void is_worth(Table *s, int term, int value, u64 *out) {
         for (long w = 0; w < n; w++) out[w] ^= s->every[w];
 }
 
-/* --- columns of words --- */
+/* --- columns of atoms --- */
 
 Table *open_table(const int *code, const Head *head, long columns, const int *where, const u64 *cells, long words) {
     Table *t = malloc(sizeof *t);
@@ -171,7 +171,7 @@ Table *open_table(const int *code, const Head *head, long columns, const int *wh
     return t;
 }
 
-/* Go on with a program that has more words, and room for so many columns. */
+/* Go on with a program that has more atoms, and room for so many columns. */
 void grow_table(Table *t, const int *code, const Head *head, long columns) {
     t->code = code, t->head = head;
     if (columns <= t->columns) return;
@@ -192,7 +192,7 @@ void close_table(Table *t) { forget(t), free(t->column), free(t->some), free(t);
 static const u64 *make_column(Table *t, const Part *part, const int *place) {
     u64 out[t->words];
     for (int k = 0; k < part->arity; k++) t->place[k] = place[part->at[k]];
-    is_worth(t, t->head[part->word].term, 1, out);
+    is_worth(t, t->head[part->atom].term, 1, out);
     if (!is_any(t, out)) return t->none;
     if (!memcmp(out, t->every, sizeof out)) return t->every;
     if (t->used > ROOM) forget(t);
@@ -200,9 +200,9 @@ static const u64 *make_column(Table *t, const Part *part, const int *place) {
     return memcpy(malloc(sizeof out), out, sizeof out);
 }
 
-/* In which states a word holds, where the elements have some places. It is there until the next call. */
+/* In which states an atom holds, where the elements have some places. It is there until the next call. */
 static inline const u64 *column_at(Table *t, const Part *part, const int *place) {
-    const Head *head = t->head + part->word;
+    const Head *head = t->head + part->atom;
     long c = 0;
     for (int k = 0; k < part->arity; k++) c = c * head->size[k] + place[part->at[k]];
     const u64 **known = t->column + head->first + c;
@@ -225,7 +225,7 @@ void look(Table *t, const Head *head, long columns, u8 *out) {
     }
 }
 
-/* --- several words together --- */
+/* --- conjunctions of atoms --- */
 
 typedef struct {
     Part part[PARTS];
@@ -237,7 +237,7 @@ typedef struct {
     int ways;
 } Join;
 
-static u64 chance(Join *j) { return (j->random = j->random * 6364136223846793005ull + 1442695040888963407ull) >> 33; }
+static u64 next_random(Join *j) { return (j->random = j->random * 6364136223846793005ull + 1442695040888963407ull) >> 33; }
 
 static u64 mentions(const Part *part) {
     u64 found = 0;
@@ -268,8 +268,8 @@ static int place_from(Join *j, Table *t, int i, Some *states, long count) {
     u64 before = j->bound;
     for (k = 0; k < part->arity; j->bound |= 1ull << part->at[k++]) {
         if (j->bound >> part->at[k] & 1) continue;
-        fresh[n] = part->at[k], size[n] = t->head[part->word].size[k];
-        j->place[fresh[n]] = start[n] = chance(j) % size[n], n++;
+        fresh[n] = part->at[k], size[n] = t->head[part->atom].size[k];
+        j->place[fresh[n]] = start[n] = next_random(j) % size[n], n++;
     }
     do {
         const u64 *column = column_at(t, part, j->place);

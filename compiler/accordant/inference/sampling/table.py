@@ -1,7 +1,6 @@
-"""What words say of all states of a sample, and in which states several of them are together.
+"""Truth tables of atoms over all states of a sample, and conjunctive queries on them.
 
-A column is made when it is first asked for. table.c does it; without a C compiler the same comes
-from `Columns`, more slowly.
+Columns are computed on demand by table.c, or without a C compiler by the slower `Columns`.
 """
 
 from __future__ import annotations
@@ -18,127 +17,129 @@ from operator import or_
 from typing import Final, TypeAlias
 from weakref import finalize
 
-from accordant.inference.atoms.atom import FORMALS, Word
+from accordant.inference.atoms.atom import FORMALS, Atom
 from accordant.inference.sampling.columns import Columns
 from accordant.inference.sampling.program import Program
 from accordant.inference.sampling.samples import Places, Sample
 from accordant.model.system import Model
 from accordant.model.term import BOOL, Sort
 
-Said: TypeAlias = tuple[int, tuple[int, ...], bool]
-"""A word by its number, the variables that it is said of, and whether it holds of them."""
+AtomLiteral: TypeAlias = tuple[int, tuple[int, ...], bool]
+"""The number of an atom, the numbers of its variables, and its sign."""
 
 HOLDS: Final = 1
 ALIKE: Final = 2
-"""What `Table.look` says of a column."""
+"""The flags that `Table.look` returns."""
 
 _PART = struct.Struct(f"H?B{FORMALS}s")
 
 
 class Table(ABC):
-    """The words in the states of one sample. `all` is the column of what always holds."""
+    """The truth table of the atoms in one sample. `all` is the column with all states."""
 
     def __init__(self, sample: Sample) -> None:
         self.sizes, self.all = sample.sizes, sample.all
 
     @abstractmethod
-    def column(self, word: int, places: Sequence[int]) -> int:
-        """Return in which states a word holds of some elements."""
+    def column(self, atom: int, places: Sequence[int]) -> int:
+        """Return the states in which an atom holds of some elements."""
 
     @abstractmethod
-    def together(self, said: Sequence[Said], ways: int = 1) -> int:
-        """Return states in which all is as `said`, for so many `ways` to choose the elements."""
+    def together(self, literals: Sequence[AtomLiteral], ways: int = 1) -> int:
+        """Return states that satisfy all `literals`, for up to `ways` variable assignments."""
 
     @abstractmethod
     def look(self, near: Mapping[Sort, int]) -> bytes:
-        """Return of each column whether it `HOLDS` in the first state, and is `ALIKE` in all.
+        """Return for each column whether it `HOLDS` in the first state, and is `ALIKE` in all.
 
-        These are the columns for the first elements of each sort, as many as are `near`.
+        Only the first `near` elements of each sort are covered.
         """
 
 
 class Tables:
-    """Makes the tables of some words. `Table.look` is of these; others are added by `number`."""
+    """Makes the tables of some atoms. `Table.look` covers these; `number` adds others."""
 
-    def __init__(self, model: Model, words: Sequence[Word]) -> None:
-        self._model, self._first, self._words = model, len(words), [*words]
-        self._numbers = {word: number for number, word in enumerate(words)}
+    def __init__(self, model: Model, atoms: Sequence[Atom]) -> None:
+        self._model, self._first, self._atoms = model, len(atoms), [*atoms]
+        self._numbers = {atom: number for number, atom in enumerate(atoms)}
         self._programs: dict[frozenset[tuple[Sort, int]], Program] = {}
 
-    def number(self, word: Word) -> int:
-        """Return the number of a word in all tables."""
-        if word not in self._numbers:
-            self._numbers[word] = len(self._words)
-            self._words.append(word)
-        return self._numbers[word]
+    def number(self, atom: Atom) -> int:
+        """Return the number of an atom in all tables."""
+        if atom not in self._numbers:
+            self._numbers[atom] = len(self._atoms)
+            self._atoms.append(atom)
+        return self._numbers[atom]
 
     def __call__(self, sample: Sample) -> Table:
-        """Return the table of a sample. Words mean nothing there whose symbols it lacks."""
+        """Return the table of a sample. An atom is undefined if the sample lacks its symbols."""
         compiled = library()
         if compiled is None:
-            return PlainTable(self._model, self._words, sample)
+            return PlainTable(self._model, self._atoms, sample)
         sizes = frozenset(sample.sizes.items())
         if sizes not in self._programs:
-            self._programs[sizes] = Program(self._model, self._words, sample.sizes)
+            self._programs[sizes] = Program(self._model, self._atoms, sample.sizes)
         return CompiledTable(compiled, self._programs[sizes], sample, self._first)
 
 
 class PlainTable(Table):
     """A table without C."""
 
-    def __init__(self, model: Model, words: Sequence[Word], sample: Sample) -> None:
+    def __init__(self, model: Model, atoms: Sequence[Atom], sample: Sample) -> None:
         super().__init__(sample)
-        self._words = words
+        self._atoms = atoms
         columns = Columns(model, sample)
-        self._relation = cache(lambda word: columns.relation(words[word].term, words[word].formals))
+        self._relation = cache(lambda atom: columns.relation(atoms[atom].term, atoms[atom].formals))
 
-    def column(self, word: int, places: Sequence[int]) -> int:
+    def column(self, atom: int, places: Sequence[int]) -> int:
         """See `Table`."""
-        return self._relation(word)(tuple(places))
+        return self._relation(atom)(tuple(places))
 
-    def together(self, said: Sequence[Said], ways: int = 1) -> int:
+    def together(self, literals: Sequence[AtomLiteral], ways: int = 1) -> int:
         """See `Table`."""
-        return reduce(or_, (states for _, states in islice(self.matches(said), ways)), 0)
+        return reduce(or_, (states for _, states in islice(self.matches(literals), ways)), 0)
 
     def look(self, near: Mapping[Sort, int]) -> bytes:
         """See `Table`."""
         return bytes(
             (column & HOLDS) + ALIKE * (column in (0, self.all))
-            for number, word in enumerate(self._words)
-            for row in product(*(range(near[formal.sort]) for formal in word.formals))
+            for number, atom in enumerate(self._atoms)
+            for row in product(*(range(near[formal.sort]) for formal in atom.formals))
             for column in [self.column(number, row)]
         )
 
-    def matches(self, said: Sequence[Said]) -> Iterator[tuple[dict[int, int], int]]:
-        """Yield places of the variables, and the states in which all is as `said` of them."""
-        return self._matches(said, {}, self.all)
+    def matches(self, literals: Sequence[AtomLiteral]) -> Iterator[tuple[dict[int, int], int]]:
+        """Yield assignments to the variables, each with the states that satisfy all `literals`."""
+        return self._matches(literals, {}, self.all)
 
     def _matches(
-        self, said: Sequence[Said], places: dict[int, int], states: int
+        self, literals: Sequence[AtomLiteral], places: dict[int, int], states: int
     ) -> Iterator[tuple[dict[int, int], int]]:
-        if not said:
+        if not literals:
             yield places, states
             return
-        (word, row, truth), *rest = sorted(said, key=lambda s: (len({*s[1]} - {*places}), not s[2]))
-        pairs = zip(row, self._words[word].formals, strict=True)
+        (atom, row, truth), *rest = sorted(
+            literals, key=lambda s: (len({*s[1]} - {*places}), not s[2])
+        )
+        pairs = zip(row, self._atoms[atom].formals, strict=True)
         new = {i: range(self.sizes[formal.sort]) for i, formal in pairs if i not in places}
         for chosen in product(*new.values()):
             more = places | dict(zip(new, chosen, strict=True))
-            column = self.column(word, [more[i] for i in row])
+            column = self.column(atom, [more[i] for i in row])
             if fewer := states & (column if truth else ~column):
                 yield from self._matches(rest, more, fewer)
 
 
 class CompiledTable(Table):
-    """A table in table.c, which has it at an `address`."""
+    """A table that table.c holds at an `address`."""
 
     def __init__(
         self, compiled: ctypes.CDLL, program: Program, sample: Sample, first: int | None = None
     ) -> None:
-        """`first`: how many of the words to `look` at, if not at all."""
+        """`first`: the number of atoms that `look` covers; by default all."""
         super().__init__(sample)
-        self._library, self._program, self._words = compiled, program, program.update()
-        self._first = self._words if first is None else first
+        self._library, self._program, self._atoms = compiled, program, program.update()
+        self._first = self._atoms if first is None else first
         self._size = -(-sample.count // 64) * 8
         self._where = array("i", bytes(4 * program.cells))
         columns, last, at = [0, self.all], None, 0
@@ -164,12 +165,12 @@ class CompiledTable(Table):
 
     @property
     def address(self) -> int:
-        """Where table.c has it, with all words that there are by now."""
+        """The address of the C table, after adding any new atoms to it."""
         program = self._program
-        if self._words != (words := program.update()):
+        if self._atoms != (atoms := program.update()):
             code, heads = program.code.buffer_info()[0], program.heads.buffer_info()[0]
             self._library.grow_table(self._address, code, heads, program.columns)
-            self._words = words
+            self._atoms = atoms
         return self._address
 
     def state(self, number: int) -> list[dict[Places, int]]:
@@ -194,16 +195,19 @@ class CompiledTable(Table):
             found += [(at, (number, row, value)) for at, (row, value) in stored]
         return [meaning for _, meaning in sorted(found)]
 
-    def column(self, word: int, places: Sequence[int]) -> int:
+    def column(self, atom: int, places: Sequence[int]) -> int:
         """See `Table`."""
-        part, given = packed(word, range(len(places)), True), array("i", places).tobytes()
+        part, given = packed(atom, range(len(places)), True), array("i", places).tobytes()
         found = self._library.column(self.address, part, given)
         return int.from_bytes(ctypes.string_at(found, self._size), "little")
 
-    def together(self, said: Sequence[Said], ways: int = 1) -> int:
+    def together(self, literals: Sequence[AtomLiteral], ways: int = 1) -> int:
         """See `Table`."""
-        parts, out = b"".join(packed(*one) for one in said), ctypes.create_string_buffer(self._size)
-        self._library.together(self.address, parts, len(said), ways, next(self._seeds), out)
+        parts, out = (
+            b"".join(packed(*one) for one in literals),
+            ctypes.create_string_buffer(self._size),
+        )
+        self._library.together(self.address, parts, len(literals), ways, next(self._seeds), out)
         return int.from_bytes(out.raw, "little")
 
     def look(self, near: Mapping[Sort, int]) -> bytes:
@@ -214,9 +218,9 @@ class CompiledTable(Table):
         return out.raw
 
 
-def packed(word: int, row: Sequence[int], truth: bool) -> bytes:
-    """Return what is said as a `Part` of table.c."""
-    return _PART.pack(word, truth, len(row), bytes(row))
+def packed(atom: int, row: Sequence[int], truth: bool) -> bytes:
+    """Return a literal as a `Part` of table.c."""
+    return _PART.pack(atom, truth, len(row), bytes(row))
 
 
 @cache
@@ -229,7 +233,7 @@ def library() -> ctypes.CDLL | None:
     )
     if compiled is None:
         return None
-    pointer, whole, long, word = ctypes.c_void_p, ctypes.c_int, ctypes.c_long, ctypes.c_uint64
+    pointer, whole, long, u64 = ctypes.c_void_p, ctypes.c_int, ctypes.c_long, ctypes.c_uint64
     types: dict[str, tuple[object, ...]] = {
         "open_table": (pointer, pointer, pointer, long, pointer, pointer, long),
         "grow_table": (None, pointer, pointer, pointer, long),
@@ -248,9 +252,9 @@ def library() -> ctypes.CDLL | None:
         ),
         "close_table": (None, pointer),
         "column": (pointer, pointer, pointer, pointer),
-        "together": (None, pointer, pointer, whole, whole, word, pointer),
+        "together": (None, pointer, pointer, whole, whole, u64, pointer),
         "look": (None, pointer, pointer, long, pointer),
-        "open_finder": (pointer, whole, *[pointer] * 6, whole, word),
+        "open_finder": (pointer, whole, *[pointer] * 6, whole, u64),
         "close_finder": (None, pointer),
         "ban": (None, pointer, whole),
         "instead": (whole, pointer, pointer, whole, whole, whole, pointer, whole),

@@ -70,13 +70,13 @@ _KEPT = 12
 """The states of one walk that become samples, besides the first."""
 
 _PARAMETERS = 8
-"""A parameter is less than this above zero, or above a multiple of a literal."""
+"""A parameter exceeds zero, or a multiple of a literal, by less than this."""
 
 _DRAWS = 6
 """The values of the parameters that are tried for each instance, and the inputs for one step."""
 
 _PLACES = (2, 8, 64, 1 << 62)
-"""A list or map that is an input is among the first so many of its range."""
+"""A list or map input is drawn from a prefix of its range, of one of these lengths."""
 
 _RARER: Mapping[type, int] = {Crashed: 8, Ticked: 3}
 """How much less often than others some steps are taken."""
@@ -112,7 +112,7 @@ class Walks:
         if actions != model.actions:
             model = structs.replace(model, actions=actions)
         self.model, self._machine, self._literals = model, machine(model), literals
-        self._chance = random.Random(seed)
+        self._rng = random.Random(seed)
         self._inputs = {a.name: _inputs(a, computed_sorts(model)) for a in model.actions}
         self._cases = {action.name: [*_cases(model, action)] for action in model.actions}
         lists = {declaration.sort for declaration in model.sorts_of(ListSort)}
@@ -128,14 +128,14 @@ class Walks:
     def states(
         self, walks: int, deadline: Deadline, lengths: Sequence[int] = _STEPS
     ) -> list[Structure]:
-        """Return states of so many walks, or of fewer if they take much work."""
+        """Return states from some `walks`, or from fewer if they take much work."""
         found: list[Structure] = []
         deadline = deadline.after_work(_MOST_WORK)
         for _ in range(walks if self._starts else 0):
-            start = self._chance.choice(self._chance.choice(self._starts))
+            start = self._rng.choice(self._rng.choice(self._starts))
             start = self._with_clocks(self._with_constants(start))
             visited = [*self._walk(start, lengths)]
-            kept = sorted(self._chance.sample(range(len(visited)), min(_KEPT, len(visited))))
+            kept = sorted(self._rng.sample(range(len(visited)), min(_KEPT, len(visited))))
             for state in (start, *map(visited.__getitem__, kept)):
                 found.append(state)
                 properties = self._machine.properties.items()
@@ -146,26 +146,24 @@ class Walks:
 
     def _with_constants(self, start: Structure) -> Structure:
         """Return an initial state with other integer constants, if the spec allows those drawn."""
-        model, chance = self.model, self._chance
+        model, rng = self.model, self._rng
         integers = [s for s in constants(model) if s.result == INT and INT not in s.arguments]
         for _ in range(_DRAWS if integers and model.clocks is None else 0):
-            values = {s: {r: chance.randint(-4, 6) for r in start.functions[s]} for s in integers}
+            values = {s: {r: rng.randint(-4, 6) for r in start.functions[s]} for s in integers}
             rigid = Structure(start.carriers, start.relations, {**start.functions, **values})
             assumed = (axiom.formula for axiom in model.axioms if axiom.origin == "assumption")
-            if chance.random() < 0.8 and all(evaluate(one, rigid, {}) for one in assumed):
+            if rng.random() < 0.8 and all(evaluate(one, rigid, {}) for one in assumed):
                 return initial_structure(model, rigid)
         return start
 
     def _with_clocks(self, start: Structure) -> Structure:
         """Return an initial state in which the clocks are unrelated: some at zero, some far."""
-        layout, chance = self.model.clocks, self._chance
+        layout, rng = self.model.clocks, self._rng
         if layout is None:
             return start
         far = 4 * max(self._literals) * layout.units
         values = {
-            symbol: {
-                row: chance.choice((0, chance.randrange(far))) for row in start.functions[symbol]
-            }
+            symbol: {row: rng.choice((0, rng.randrange(far))) for row in start.functions[symbol]}
             for symbol in layout.starts
         }
         rigid = Structure(start.carriers, start.relations, {**start.functions, **values})
@@ -178,8 +176,8 @@ class Walks:
         for _ in range(_DRAWS * 8 if names else 0):
             values = dict(scope.parameters)
             for name in names:
-                large = self._chance.choice(self._literals) * self._chance.choice((0, 0, 0, 1, 3))
-                values[name] = large + self._chance.randrange(_PARAMETERS)
+                large = self._rng.choice(self._literals) * self._rng.choice((0, 0, 0, 1, 3))
+                values[name] = large + self._rng.randrange(_PARAMETERS)
             other, totals = Scope(scope.sizes, tuple(values.items())), dict(scope.sizes)
             allowed = (
                 evaluate_condition(a.condition, 0, totals, values) for a in model.assumptions
@@ -200,13 +198,13 @@ class Walks:
 
     def _walk(self, state: Structure, lengths: Sequence[int]) -> Iterator[Structure]:
         """Yield the state after each step that changes it. Each walk favours other actions."""
-        chance, actions = self._chance, self.model.actions
+        rng, actions = self._rng, self.model.actions
         weights = [
-            (0.1 + chance.random()) ** 2 / _RARER.get(type(action.trigger), 1) for action in actions
+            (0.1 + rng.random()) ** 2 / _RARER.get(type(action.trigger), 1) for action in actions
         ]
         taken: set[tuple[Value, ...]] = set()
-        left = chance.choice(lengths) if actions else 0
-        for action in chance.choices(actions, weights, k=4 * left) if left else ():
+        left = rng.choice(lengths) if actions else 0
+        for action in rng.choices(actions, weights, k=4 * left) if left else ():
             arguments = self._arguments(action, state, taken)
             spend(4e-5)
             if arguments is None:
@@ -240,19 +238,19 @@ class Walks:
         self, action: Action, state: Structure, taken: set[tuple[Value, ...]]
     ) -> Mapping[Var, Value] | None:
         """Return arguments with which an action is enabled, preferably new ones."""
-        chance, inputs = self._chance, self._inputs[action.name]
+        rng, inputs = self._rng, self._inputs[action.name]
         if isinstance(action.trigger, Ticked):
             return self._tick(action, action.trigger.amount, state)
         for _ in range(_DRAWS if inputs else 1):
             known: dict[Var, Value] = {p: self._input(p.sort, state) for p in inputs}
-            for case in map(chance.choice, self._cases[action.name]):
+            for case in map(rng.choice, self._cases[action.name]):
                 known |= {p: evaluate(term, state, {}) for p, term in case.items()}
             for parameter, values in self._machine.choices(action, state, known).items():
-                known[parameter] = chance.choice(values)
+                known[parameter] = rng.choice(values)
             rows = [*self._machine.enabled(action, state, known)]
             if rows:
                 new = [row for row in rows if (action.name, *row.values()) not in taken]
-                chosen = chance.choice(new if new and chance.random() < 0.8 else rows)
+                chosen = rng.choice(new if new and rng.random() < 0.8 else rows)
                 taken.add((action.name, *chosen.values()))
                 return chosen
         return None
@@ -262,26 +260,26 @@ class Walks:
         ticks = [*self._machine.enabled(action, state, {})]
         if not ticks:
             return None
-        tick = self._chance.choice(ticks)
-        part = self._chance.choice((1, 1, self._chance.random(), self._chance.random() ** 4))
+        tick = self._rng.choice(ticks)
+        part = self._rng.choice((1, 1, self._rng.random(), self._rng.random() ** 4))
         return {**tick, amount: max(1, int(cast(int, tick[amount]) * part))}
 
     def _input(self, sort: Sort, state: Structure) -> Value:
         if sort == INT:
             return self._integer(state)
         values = state.carriers[sort]  # the first is empty, and small ones come first
-        return values[self._chance.randrange(min(len(values), self._chance.choice(_PLACES)))]
+        return values[self._rng.randrange(min(len(values), self._rng.choice(_PLACES)))]
 
     def _integer(self, state: Structure) -> int:
-        chance, kind = self._chance, self._chance.random()
-        near = chance.choice((-1, 0, 0, 1))
+        rng, kind = self._rng, self._rng.random()
+        near = rng.choice((-1, 0, 0, 1))
         if kind < 0.15:
-            return chance.choice(self._literals) + near
+            return rng.choice(self._literals) + near
         if kind < 0.35 and self._amounts:
-            value = chance.choice([*state.functions[chance.choice(self._amounts)].values()])
+            value = rng.choice([*state.functions[rng.choice(self._amounts)].values()])
             assert isinstance(value, int | tuple)
             return (value if isinstance(value, int) else len(value)) + near
-        return chance.randint(-3, 12) if kind < 0.65 else chance.randint(1, 3)
+        return rng.randint(-3, 12) if kind < 0.65 else rng.randint(1, 3)
 
 
 def _enlarged(model: Model, scope: Scope) -> Scope:

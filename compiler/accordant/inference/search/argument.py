@@ -1,4 +1,4 @@
-"""An argument: what is claimed of a model, and what each claim leans on."""
+"""The dependency graph of a proof: the claims, and the hypotheses that each one needs."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from accordant.model.system import Model
 
 
 class Argument:
-    """What the spec claims is `wanted`; the `lemmas` were found, in this order.
+    """The spec's claims are `wanted`; the `lemmas` are in the order of their discovery.
 
-    `needs`: of each claim that is inductive in some instance, relative to which others. Of those
-    that are `proved` this is so for all sizes.
+    `needs`: the claims relative to which a claim is inductive in some instance, or for all sizes if
+    it is `proved`.
     """
 
     def __init__(self, model: Model) -> None:
@@ -26,31 +26,31 @@ class Argument:
 
     @property
     def claims(self) -> list[Claim]:
-        """All that is claimed."""
+        """The wanted claims and the lemmas."""
         return [*self.wanted, *self.lemmas]
 
     @property
     def plain(self) -> list[Claim]:
-        """All but the lemmas which say that something exists."""
+        """All claims except the existential lemmas."""
         return [claim for claim in self.claims if not is_existential(claim)]
 
     def needed(self) -> list[Claim]:
-        """Return the wanted claims, then what these lean on, and so on."""
+        """Return the wanted claims, then what these depend on, and so on."""
         return reached(self.wanted, lambda claim: self.needs.get(claim, ()))
 
-    def leaning_on(self, lemma: Lemma) -> list[Claim]:
-        """Return the needed claims that lean on a lemma."""
+    def dependents(self, lemma: Lemma) -> list[Claim]:
+        """Return the needed claims that depend on a lemma."""
         return [claim for claim in self.needed() if lemma in self.needs.get(claim, ())]
 
     def closed(self, given: Collection[Claim] = ()) -> list[Lemma]:
-        """Return the lemmas that are inductive with nothing but each other, and what is `given`."""
+        """Return the greatest set of lemmas that need only each other and the `given` claims."""
         uses: dict[Claim, tuple[Claim, ...]] = {
             lemma: self.needs[lemma] for lemma in self.lemmas if lemma in self.needs
         }
         return [claim for claim in self_supporting(uses, given) if isinstance(claim, Lemma)]
 
     def drop(self, gone: Iterable[Lemma]) -> None:
-        """Go without some lemmas; what leans on them is open again."""
+        """Remove some lemmas, and reopen the claims that depend on them."""
         lost = {*gone}
         self.lemmas = {lemma: None for lemma in self.lemmas if lemma not in lost}
         self.needs = {c: needs for c, needs in self.needs.items() if lost.isdisjoint((c, *needs))}
@@ -58,15 +58,15 @@ class Argument:
 
 
 def price(claim: Claim) -> int:
-    """Return what it costs to say a claim; nothing if the spec does."""
+    """Return the cost of a lemma; 0 for a claim of the spec."""
     return claim.price if isinstance(claim, Lemma) else 0
 
 
 def is_existential(claim: Claim) -> bool:
-    """Whether a claim is a lemma which says that something exists: that is hard for the prover."""
+    """Whether a claim is an existential lemma, which is hard for the prover."""
     return isinstance(claim, Lemma) and claim.existential
 
 
 def weight(claim: Claim) -> int:
-    """Return how gladly to do without a claim."""
+    """Return a claim's priority for removal."""
     return price(claim) + 30 * is_existential(claim)

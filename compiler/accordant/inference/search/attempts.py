@@ -1,7 +1,7 @@
-"""What the prover is given for a claim of an argument, and what is tried when it finds no proof.
+"""The hypotheses that the prover gets for a claim, and the fallbacks when it finds no proof.
 
-It is soonest done with few lemmas that say that something exists. So of these it gets those that
-the claim needs in an instance, and *hints*: those that only its own counterexamples have asked for.
+Existential lemmas slow the prover down. So it gets only those that the claim needs in an instance,
+and *hints*: those that were added to exclude the prover's own counterexamples.
 """
 
 from __future__ import annotations
@@ -11,8 +11,8 @@ from dataclasses import replace
 
 from accordant.inference.lemma import Lemma
 from accordant.inference.search.argument import Argument, is_existential, weight
-from accordant.inference.search.cti import Break, Claim
-from accordant.inference.search.cti_solver import Steps
+from accordant.inference.search.cti import CTI, Claim
+from accordant.inference.search.cti_solver import StepSolver
 from accordant.inference.search.induction import Proofs
 from accordant.model.system import Action
 
@@ -21,10 +21,7 @@ _UNDECIDED = 5
 
 
 class Attempts:
-    """Proves the claims of an argument.
-
-    `undecided`: how often neither a proof of a claim was found, nor a whole state that breaks it.
-    """
+    """Proves claims. `undecided` counts the tries with neither a proof nor a complete model."""
 
     def __init__(self, argument: Argument, proofs: Proofs) -> None:
         self._argument, self._proofs = argument, proofs
@@ -34,16 +31,16 @@ class Attempts:
         self._plain = False  # whether the prover was last asked without what exists
 
     def given(self, claim: Claim) -> list[Claim]:
-        """Return what the proof of a claim is likely to lean on."""
+        """Return the likely hypotheses of a claim."""
         argument, more = self._argument, (*self._earlier[claim], *self.hints[claim])
         return [*argument.needs[claim], *(other for other in more if other in argument.lemmas)]
 
     def keep(self, claim: Claim) -> None:
-        """Go on giving a claim what it needs now, also if another instance does not show that."""
+        """Keep a claim's existential hypotheses, even if another instance does not need them."""
         self._earlier[claim] += filter(is_existential, self._argument.needs[claim])
 
     def prove(self, claim: Claim) -> bool:
-        """Find out what a claim leans on for all sizes; False if no proof is soon found."""
+        """Prove a claim for all sizes and record its hypotheses; False if that fails."""
         argument = self._argument
         needed = self._proofs.needed(claim, self.given(claim), argument.plain)
         if needed is not None:
@@ -51,11 +48,11 @@ class Attempts:
             argument.proved.add(claim)
         return needed is not None
 
-    def insist(self, claim: Claim, steps: Steps) -> bool:
-        """Try the obligation that has just failed in other ways; return whether one does it.
+    def insist(self, claim: Claim, steps: StepSolver) -> bool:
+        """Retry the obligation that has just failed in other ways; return whether one succeeds.
 
-        That each node has a next one leads to the end of a small chain, and no proof comes to the
-        end of every chain. So at last the prover is asked without what exists.
+        The last try omits existential lemmas: "each node has a next one" reaches the end of a chain
+        in a small instance, but never in a proof.
         """
         argument, proofs, self._plain = self._argument, self._proofs, False
         if proofs.undecided is None:
@@ -74,15 +71,15 @@ class Attempts:
         self.undecided[claim] += proofs.undecided is not None
         return False
 
-    def breaking(self, claim: Claim) -> Break | None:
+    def breaking(self, claim: Claim) -> CTI | None:
         """Return the step for which the last attempt has failed, if it is worth explaining."""
         if self.undecided[claim] > _UNDECIDED:
             return None
         found = self._proofs.breaking(nearer=self._plain or claim in self._argument.wanted)
         return found and replace(found, plain=self._plain)
 
-    def _least(self, claim: Claim, action: Action, steps: Steps) -> list[Claim]:
-        """Return no more than an action needs in an instance to keep a claim, and the hints."""
+    def _least(self, claim: Claim, action: Action, steps: StepSolver) -> list[Claim]:
+        """Return a minimal core for an action and a claim in an instance, and the hints."""
         plain, given = self._argument.plain, self.given(claim)
         needs = steps.needed(claim, [*given, *plain], by=action) or []
         for other in sorted(needs, key=weight, reverse=True):

@@ -1,4 +1,4 @@
-"""From a step that breaks a claim to lemmas that exclude the state before it."""
+"""Generalization: from a counterexample to induction to candidate lemmas that exclude it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from operator import add
 from typing import Protocol
 
 from accordant.deadline import Deadline, spend
-from accordant.inference.atoms.atom import Word
+from accordant.inference.atoms.atom import Atom
 from accordant.inference.atoms.facts import Facts
 from accordant.inference.lemma import Lemma
 from accordant.inference.sampling.evidence import Evidence
@@ -27,51 +27,51 @@ from accordant.inference.search.costs import (
     Focus,
     Prices,
 )
-from accordant.inference.search.cti import Break
+from accordant.inference.search.cti import CTI
 from accordant.inference.search.explain import ELEMENTS, NEVER, Finder, finder
 from accordant.inference.search.generalize import generalised
-from accordant.inference.search.strengthen import Looser
+from accordant.inference.search.strengthen import Strengthener
 from accordant.model.term import Apply, Sort, subterms
 
 _TRIES, _SLACK = 4, 10
-"""So many explanations are looked for, which cost so much more than the cheapest at most."""
+"""The most explanations that are tried, and how much more than the cheapest they may cost."""
 
 _TRUTH = bytes(look & HOLDS for look in range(256))
 _FOLLOWING = bytes(FOLLOWS * bool(look & ALIKE) for look in range(256))
 
 
 class Explainer(Protocol):
-    """Makes lemmas of states; see `Guesses`."""
+    """Turns counterexamples to induction into lemmas; see `Generalizer`."""
 
     gave_up: bool
 
     def avoid(self, lemma: Lemma) -> None:
         """Never offer a lemma again."""
 
-    def against(self, found: Break, known: Collection[object] = ()) -> Iterator[Lemma]:
+    def against(self, found: CTI, known: Collection[object] = ()) -> Iterator[Lemma]:
         """Yield lemmas that exclude the state before a step, the cheapest first."""
 
 
-class Guesses:
-    """Makes lemmas of states. `gave_up`: whether it took too long to explain the last one."""
+class Generalizer:
+    """An `Explainer` that uses hitting sets. `gave_up`: the last search hit its effort limit."""
 
     def __init__(self, evidence: Evidence, seed: int, deadline: Deadline) -> None:
         self._evidence, self._deadline = evidence, deadline
-        self._chance = random.Random(seed)
-        self._looser = Looser(evidence.model, evidence.words)
-        self._prices = Prices(evidence.model, evidence.words)
-        self._kinds = [*map(_kind, evidence.words)]
-        self._tasks = {_kind(word) for word in evidence.words if word.kind == "task"}
+        self._rng = random.Random(seed)
+        self._strengthener = Strengthener(evidence.model, evidence.atoms)
+        self._prices = Prices(evidence.model, evidence.atoms)
+        self._kinds = [*map(_kind, evidence.atoms)]
+        self._tasks = {_kind(atom) for atom in evidence.atoms if atom.kind == "task"}
         self._avoided: set[Lemma] = set()
         self._finder = lru_cache(16)(self._new_finder)
         self.gave_up = False
 
     def avoid(self, lemma: Lemma) -> None:
-        """Never guess a lemma again, and prefer other words."""
+        """Never guess a lemma again, and prefer other atoms."""
         self._avoided.add(lemma)
         self._prices.dislike(lemma)
 
-    def against(self, found: Break, known: Collection[object] = ()) -> Iterator[Lemma]:
+    def against(self, found: CTI, known: Collection[object] = ()) -> Iterator[Lemma]:
         """Yield lemmas that exclude the state before a step, the cheapest first.
 
         None of them is `known`. Raises `OutOfTime`.
@@ -81,16 +81,16 @@ class Guesses:
         while sum(near.values()) > ELEMENTS and max(near.values()) > 1:
             near[max(near, key=near.__getitem__)] -= 1
         by, firsts = self._finder(frozenset(near.items()))
-        looks = evidence.tabulate(found.worlds(model, self._chance)).look(near)
+        looks = evidence.tabulate(found.worlds(model, self._rng)).look(near)
         truth, places = looks.translate(_TRUTH), [*map(add, firsts, looks)]
         if found.others:
             others = evidence.tabulate(sample_of(model, [found.state, *found.others]))
             places = [*map(add, places, others.look(near).translate(_FOLLOWING))]
         banned = [i for i, given in by.facts.given.items() if not all(truth[j] for j in given)]
         if found.plain:
-            asking = [word.hides for word in evidence.words]
+            asking = [atom.hides for atom in evidence.atoms]
             banned += [
-                i for i, fact in enumerate(by.facts.facts) if asking[fact.word] and not truth[i]
+                i for i, fact in enumerate(by.facts.facts) if asking[fact.atom] and not truth[i]
             ]
 
         def ask(whom: Finder, focus: Focus, left_out: Iterable[int] = ()) -> Finder:
@@ -126,7 +126,7 @@ class Guesses:
         """
         kinds: dict[object, list[int]] = {}
         for number in compress(range(len(looks)), looks.translate(_TRUTH)):
-            kinds.setdefault(self._kinds[facts.facts[number].word], []).append(number)
+            kinds.setdefault(self._kinds[facts.facts[number].atom], []).append(number)
         kinds.pop(None, None)
         for kind, own in kinds.items():
             if kind in self._tasks or (kind != "tie" and any(looks[n] & ALIKE for n in own)):
@@ -152,22 +152,24 @@ class Guesses:
                     most, patience = best.price + _SLACK, 0.1
                 seen.add(guess)
                 yield guess
-            changing = [i for i in best.facts if not facts.words[facts.facts[i].word].rigid]
-            by.ban(self._chance.choice(changing))
+            changing = [i for i in best.facts if not facts.atoms[facts.facts[i].atom].rigid]
+            by.ban(self._rng.choice(changing))
 
     def _lemma(self, facts: Facts, numbers: Sequence[int], truth: bytes) -> Lemma:
-        return self._looser.loosened(Lemma.of(facts, numbers, truth), self._evidence.allows)
+        return self._strengthener.strengthened(
+            Lemma.of(facts, numbers, truth), self._evidence.allows
+        )
 
     def _new_finder(self, sizes: frozenset[tuple[Sort, int]]) -> tuple[Finder, list[int]]:
         """Return the finder of an instance, and where the prices of each of its facts begin."""
-        facts = Facts.of(self._evidence.model, self._evidence.words, dict(sizes))
-        firsts = [LOOKS * word + TWICE * (len({*row}) < len(row)) for word, row in facts.facts]
-        return finder(facts, self._chance.getrandbits(30)), firsts
+        facts = Facts.of(self._evidence.model, self._evidence.atoms, dict(sizes))
+        firsts = [LOOKS * atom + TWICE * (len({*row}) < len(row)) for atom, row in facts.facts]
+        return finder(facts, self._rng.getrandbits(30)), firsts
 
 
-def _kind(word: Word) -> object:
-    """Return what a word says that there is a row of, or a task; None if it only compares."""
-    if word.kind in ("atom", "task", "whole"):
-        symbols = (part.symbol for part in subterms(word.term) if isinstance(part, Apply))
+def _kind(atom: Atom) -> object:
+    """Return the mutable symbol that an atom tests, or "tie"; None for other comparisons."""
+    if atom.kind in ("atom", "task", "whole"):
+        symbols = (part.symbol for part in subterms(atom.term) if isinstance(part, Apply))
         return next((symbol for symbol in symbols if symbol.mutable), None)
-    return "tie" if word.kind == "tie" else None
+    return "tie" if atom.kind == "tie" else None

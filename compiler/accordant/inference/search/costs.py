@@ -1,8 +1,7 @@
-"""What a fact of a state costs in an explanation: its word's cost, and how much it is to the point.
+"""The cost of a fact in an explanation: its atom's cost, plus a penalty for irrelevance.
 
-What is short is mostly true, and says most where it speaks of causes. What is long, and has little
-to do with the step, is mostly an accident of the samples or a special case of something simpler. So
-a state is looked at with one focus after the other, until there is an explanation.
+Short lemmas about causes are usually true. Long ones that are unrelated to the step are usually
+accidents of the samples. Each `Focus` is a set of penalties; they are tried in order.
 """
 
 from __future__ import annotations
@@ -11,7 +10,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from accordant.inference.atoms.atom import SENDER, Word, asks_for
+from accordant.inference.atoms.atom import SENDER, Atom, needs_witness
 from accordant.inference.lemma import Lemma
 from accordant.inference.sampling.table import ALIKE, HOLDS
 from accordant.inference.search.explain import ANY_COST, NEVER
@@ -23,16 +22,16 @@ from accordant.model.term import Equal, symbols_of
 FOLLOWS: Final = 4
 TWICE: Final = 8
 LOOKS: Final = 16
-"""Beside `HOLDS` and `ALIKE`: a fact follows from the core and the claims, it has an element twice;
-and in how many ways a fact may look."""
+"""Flags beside `HOLDS` and `ALIKE`: the core and the claims imply the fact; it has an element
+twice. `LOOKS` is the number of combinations."""
 
 
 class Focus(NamedTuple):
-    """What facts cost more, what an explanation may cost at `most`, and the `patience` for it.
+    """Penalties for facts, the `most` that an explanation may cost, and a factor for the effort.
 
-    An `effect` is a row on which the broken claim depends. A `cause` follows from those. Others
-    are `beside` the point, the more so if a lemma then says that a row `exists`. That a value is
-    the least one, or the latest, is `special`.
+    An `effect` is a row on which the violation depends, and a `cause` is implied by those. Other
+    facts are `beside` the point, more so if the lemma then says that a row `exists`. That a value
+    is the least or the latest is `special`.
     """
 
     most: int
@@ -45,7 +44,7 @@ class Focus(NamedTuple):
 
 
 WIDER: Final = Focus(most=90, effect=2, cause=0, beside=12, exists=NEVER, special=8, patience=1)
-"""An explanation that has nothing beside the point is made cheaper with this focus."""
+"""The focus with which an explanation of only relevant facts is made cheaper."""
 
 ANNOTATION: Final = Focus(most=56, effect=0, cause=0, beside=2, exists=30, special=0, patience=1)
 """A spec with tasks is first explained with this focus, and rows of one kind."""
@@ -58,62 +57,61 @@ FOCUSES: Final = (
 )
 
 _ASKING = 6
-"""What a condition beside the point costs more if the lemma then says that something exists."""
+"""The extra cost of an irrelevant condition that makes the lemma existential."""
 
-_TWICE, _DEAR = 4, 3
-"""What it costs more to name an element twice in a row, and to speak of what a lemma spoke of that
-has led nowhere."""
+_TWICE, _PENALTY = 4, 3
+"""The extra cost of a repeated element in a row, and of an atom of an abandoned lemma."""
 
 
 class Prices:
-    """The prices of the facts that are made of some words."""
+    """The prices of the facts that are made of some atoms."""
 
-    def __init__(self, model: Model, words: Sequence[Word]) -> None:
-        self._words = words
+    def __init__(self, model: Model, atoms: Sequence[Atom]) -> None:
+        self._atoms = atoms
         self._zeros = {declaration.zero for declaration in model.sorts_of(OrderedSort)}
         variables = (v for role in (*model.roles, model.ghosts) for v in role.variables)
         ghosts = {s for v in variables if v.kind == "ghost" for s in symbols_in(v.stored)}
         self._for_proofs = ghosts.difference(*(symbols_of(p.formula) for p in model.properties))
-        self._dear: Counter[Word] = Counter()
+        self._penalties: Counter[Atom] = Counter()
         self._known: dict[Focus, list[int]] = {}
 
     def dislike(self, lemma: Lemma) -> None:
-        """Prefer other words than those of a lemma."""
-        self._dear.update(part.word for part in lemma.parts if not part.word.rigid)
+        """Penalize the atoms of a lemma."""
+        self._penalties.update(part.atom for part in lemma.parts if not part.atom.rigid)
         self._known.clear()
 
     def of(self, focus: Focus) -> list[int]:
-        """Return the prices of each word, for each of the `LOOKS`."""
+        """Return the prices of each atom, for each of the `LOOKS`."""
         if focus not in self._known:
-            self._known[focus] = [price for w in self._words for price in self._of_word(w, focus)]
+            self._known[focus] = [price for w in self._atoms for price in self._of_atom(w, focus)]
         return self._known[focus]
 
-    def _of_word(self, word: Word, focus: Focus) -> list[int]:
-        row = word.kind == "atom" and not isinstance(word.term, Equal)
-        ghost = row and symbols_of(word.term) <= self._for_proofs
-        ghost &= max(focus.beside, word.denied) < NEVER
-        special = self._is_special(word, False), self._is_special(word, True)
+    def _of_atom(self, atom: Atom, focus: Focus) -> list[int]:
+        row = atom.kind == "atom" and not isinstance(atom.term, Equal)
+        ghost = row and symbols_of(atom.term) <= self._for_proofs
+        ghost &= max(focus.beside, atom.neg_cost) < NEVER
+        special = self._is_special(atom, False), self._is_special(atom, True)
         prices = []
         for look in range(LOOKS):
             holds = look & HOLDS
-            price = word.cost + word.denied * (not holds) + _DEAR * self._dear[word]
+            price = atom.cost + atom.neg_cost * (not holds) + _PENALTY * self._penalties[atom]
             price += focus.special * special[holds] + _TWICE * bool(row and look & TWICE)
-            barred = word.hides and not holds and focus.exists == NEVER
-            if ghost and not barred:  # who has written it down has thought of the proof
+            barred = atom.hides and not holds and focus.exists == NEVER
+            if ghost and not barred:  # a ghost was written for the proof
                 price += focus.beside // 3 * (not holds)
             elif look & ALIKE:
                 price += focus.effect * (row and holds)
             elif look & FOLLOWS and (holds or not row):
                 price += focus.cause + 2 * (not row)
             else:
-                more = focus.exists if word.denied > SENDER or focus.exists == NEVER else 0
-                price += focus.beside + more * (not holds and word.hides)
-                price += _ASKING * (word.kind == "whole" and asks_for(word.term, bool(holds)))
+                more = focus.exists if atom.neg_cost > SENDER or focus.exists == NEVER else 0
+                price += focus.beside + more * (not holds and atom.hides)
+                price += _ASKING * (atom.kind == "whole" and needs_witness(atom.term, bool(holds)))
             prices.append(price)
         return prices
 
-    def _is_special(self, word: Word, holds: bool) -> bool:
-        if len(word.formals) == 1 and word.kind == ("value" if holds else "above"):
+    def _is_special(self, atom: Atom, holds: bool) -> bool:
+        if len(atom.formals) == 1 and atom.kind == ("value" if holds else "above"):
             return True
-        same = holds and isinstance(word.term, Equal)
-        return same and (word.kind == "whole" or not self._zeros.isdisjoint(symbols_of(word.term)))
+        same = holds and isinstance(atom.term, Equal)
+        return same and (atom.kind == "whole" or not self._zeros.isdisjoint(symbols_of(atom.term)))

@@ -1,7 +1,7 @@
-"""A step that breaks a claim, and which facts of the state before it matter for that.
+"""A counterexample to induction (CTI), and the facts of its first state that matter.
 
-The step depends on some cells of the state. Of states that agree in these, and differ in all else,
-64 are looked at at once, with one bit each.
+The step depends only on some cells of the state, its *core*. A fact is taken to matter if it has
+the same value in 64 *worlds*, one per bit, that agree in the core and are otherwise random.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from accordant.model.term import BOOL, Sort, Symbol
 from accordant.verdict import Step
 
 Claim: TypeAlias = Property | Assertion | Lemma
-"""What is to hold in every reachable state, or of an assertion wherever a step comes to it."""
+"""An invariant, or an assertion that must hold whenever a step reaches it."""
 
 Core: TypeAlias = dict[tuple[Symbol, Row], Sequence[Value]]
 """Cells of a state, each with the values that it may have."""
@@ -30,15 +30,15 @@ _WORLDS = 64
 _ALL = (1 << _WORLDS) - 1
 
 _FULL = 1 << 1
-"""The world in which relations have all that they may have. In the next one they have least."""
+"""The world in which relations have all possible rows. In the next they have only the core's."""
 
 
 @dataclass(frozen=True)
-class Break:
-    """A `step` from a `state`, of which it takes the `core` to break a claim.
+class CTI:
+    """A `step` from a `state` that violates a claim because of the cells in `core`.
 
-    Lemmas may speak of the first elements of each carrier, as many as are `near`. `whole`: whether
-    all that is claimed holds in the state, of far elements too.
+    Lemmas may mention the first `near` elements of each carrier. `whole`: whether the state
+    satisfies all claims, also for the other elements.
     """
 
     state: Structure = field(repr=False)
@@ -47,13 +47,13 @@ class Break:
     near: Mapping[Sort, int]
     whole: bool = True
     plain: bool = False
-    """Whether it is to be excluded without saying that there is another row."""
+    """Whether the lemma that excludes it must not say that another row exists."""
     others: tuple[Structure, ...] = field(default=(), repr=False)
-    """States with the same core in which all holds that is claimed; if none, that is not known."""
+    """Further states with the same core that satisfy all claims; empty if none are known."""
     blocks: Callable[[Lemma], bool] | None = field(default=None, repr=False)
-    """Whether a lemma excludes all states with the same core, together with what is claimed."""
+    """Whether a lemma, together with the claims, excludes all states with the same core."""
 
-    def worlds(self, model: Model, chance: random.Random) -> Sample:
+    def worlds(self, model: Model, rng: random.Random) -> Sample:
         """Return the state, and others that agree with it in the core."""
         carriers = {**self.state.carriers, BOOL: (False, True)}
         cells: dict[tuple[Symbol, Places], Column] = {}
@@ -72,11 +72,11 @@ class Break:
                     if always or row in kept:
                         cells[symbol, key] = _ALL * (row in true)
                     else:
-                        cells[symbol, key] = chance.getrandbits(61) << 3 | _FULL | (row in true)
+                        cells[symbol, key] = rng.getrandbits(61) << 3 | _FULL | (row in true)
                 continue
             for key, row in rows:
                 here, found = self.state.functions[symbol][row], dict.fromkeys(values, 0)
-                others = chance.choices([here] if always else kept.get(row, values), k=_WORLDS - 1)
+                others = rng.choices([here] if always else kept.get(row, values), k=_WORLDS - 1)
                 for world, value in enumerate((here, *others)):
                     found[value] |= 1 << world
                 cells[symbol, key] = [*found.values()]

@@ -1,9 +1,8 @@
-"""Steps that break a claim, from a state that satisfies all others: what is wrong with a guess.
+"""Relative induction in a small instance, by incremental SAT: counterexamples or unsat cores.
 
-One step of a small instance is grounded once (see `transition`), and a SAT solver looks for it.
-Claims are switched on by a variable each, so that one solver answers for every set of them, and
-says which of them it needed. The elements of which a claim is false after the step are the solver's
-choice, like the parameters of the step: its *witnesses*.
+One step is grounded once (see `transition`). Each claim has an activation literal, so one solver
+serves every set of hypotheses. The solver also chooses the *witnesses*: the elements for which the
+claim is false after the step.
 """
 
 from __future__ import annotations
@@ -17,11 +16,11 @@ from typing import Any, TypeAlias
 
 from accordant.deadline import Deadline
 from accordant.finite.structure import Structure
-from accordant.inference.atoms.atom import Word
+from accordant.inference.atoms.atom import Atom
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.pending import scoped
-from accordant.inference.printing.tasks import TaskWords
-from accordant.inference.search.cti import Break, Claim
+from accordant.inference.printing.tasks import TaskNames
+from accordant.inference.search.cti import CTI, Claim
 from accordant.inference.search.transition import Transition, counted
 from accordant.model.sorts import OpaqueSort, RoleSort, SetSort
 from accordant.model.system import Action, Assertion, Model, Property
@@ -34,17 +33,17 @@ Row: TypeAlias = tuple[int, ...]
 
 
 _OTHERS = 6
-"""States that show what follows from the core of a step."""
+"""The further states that are drawn to estimate what a step's core implies."""
 
 _SOON = 3_000
-"""Conflicts that it may take to show that a claim does not need another."""
+"""The conflict limit for showing that a claim does not need another."""
 
 _AT_ONCE = 300
-"""Conflicts in which to look for a step that breaks any of several claims."""
+"""The conflict limit for finding a step that breaks any of several claims."""
 
 
-class Steps:
-    """The steps of one instance, and the claims made of its states."""
+class StepSolver:
+    """A SAT solver for one step of one instance, under any set of claims."""
 
     def __init__(
         self, model: Model, scope: Scope, deadline: Deadline, kind: type[Transition] = Transition
@@ -55,14 +54,14 @@ class Steps:
         self.ground, self._circuit = self.transition.before, self.transition.circuit
         self.sizes = {sort: len(elements) for sort, elements in self.ground.carriers.items()}
         self._solver = Solver()
-        self._chance = random.Random(0)
+        self._rng = random.Random(0)
         self._defined: set[int] = set()
         self._add([[TRUE_LITERAL], *self.transition.clauses])
         self._on: dict[Claim, Literal] = {}
         self._broken: dict[Claim, list[Literal]] = {}
         self._choices: dict[Claim, Literal] = {}
-        self._words: dict[tuple[Word, Grounder], dict[Row, Literal]] = {}
-        self._parts: dict[tuple[Word, Row], tuple[Literal, Literal]] = {}
+        self._atoms: dict[tuple[Atom, Grounder], dict[Row, Literal]] = {}
+        self._parts: dict[tuple[Atom, Row], tuple[Literal, Literal]] = {}
         self._cases: dict[Literal, list[tuple[Row, Literal]]] = {}
         self._witnesses: dict[tuple[Sort, int], list[Literal]] = {}
         self._asked: list[Literal] = []
@@ -74,7 +73,7 @@ class Steps:
             for literal in self.ground.relations[symbol].values()
             if literal in self.transition.state
         ]
-        sites = TaskWords(model).sites  # a task that runs counts as a row; place 0 is idle
+        sites = TaskNames(model).sites  # a task that runs counts as a row; place 0 is idle
         awaits = {symbol for symbol in model.symbols if symbol.result in sites}
         for table in (one for s, one in self.ground.functions.items() if s in awaits):
             choices = (choice for choice in table.values() if not isinstance(choice, int))
@@ -91,7 +90,7 @@ class Steps:
     # --- claims -----------------------------------------------------------------------------
 
     def forget(self, claim: Claim) -> None:
-        """Let the solver do away with the clauses of a claim."""
+        """Disable the clauses of a claim for good, so that the solver can delete them."""
         if claim in self._on:
             self._solver.add([[-self._on.pop(claim)]])
 
@@ -99,7 +98,7 @@ class Steps:
         return claim if isinstance(claim, Lemma) else Lemma.saying(claim.formula)
 
     def _switch(self, claim: Claim) -> Literal:
-        """Return the variable which says that a claim holds before the step."""
+        """Return the activation literal that asserts a claim before the step."""
         on = self._on.get(claim)
         if on is None:
             self.deadline.check()
@@ -117,7 +116,7 @@ class Steps:
     def _factor(self, part: Part) -> tuple[Row, dict[Row, Literal]]:
         """Return the variables of a part, and its literal for those places where it can hold."""
         variables = tuple(dict.fromkeys(part.row))
-        sign, table = 1 if part.truth else -1, self._word(part.word, self.ground)
+        sign, table = 1 if part.truth else -1, self._atom(part.atom, self.ground)
         if variables != part.row:
             first = picker([part.row.index(variable) for variable in variables])
             again = picker([part.row.index(variable) for variable in part.row])
@@ -125,7 +124,7 @@ class Steps:
         return variables, {row: sign * x for row, x in table.items() if sign * x != FALSE_LITERAL}
 
     def _never(self, factors: list[tuple[Row, dict[Row, Literal]]]) -> Iterable[Iterable[Literal]]:
-        """Return clauses which say that some factors do not all hold, for any places."""
+        """Return the ground clauses of "not all factors hold", by a hash join."""
         bound: list[int] = []
         rows: list[tuple[Row, Row]] = [((), ())]
         while factors:
@@ -145,17 +144,17 @@ class Steps:
             ]
         return {frozenset(clause) for _, clause in rows}
 
-    def _word(self, word: Word, ground: Grounder) -> dict[Row, Literal]:
-        """Return the literal of a word at each row, before the step or after it."""
-        table = self._words.get((word, ground))
+    def _atom(self, atom: Atom, ground: Grounder) -> dict[Row, Literal]:
+        """Return the literal of an atom at each row, before the step or after it."""
+        table = self._atoms.get((atom, ground))
         if table is None:
-            holds, table = self.transition.formula(scoped(word.term), ground), {}
-            for row in ground.rows([formal.sort for formal in word.formals]):
-                for formal, place in zip(word.formals, row, strict=True):
+            holds, table = self.transition.formula(scoped(atom.term), ground), {}
+            for row in ground.rows([formal.sort for formal in atom.formals]):
+                for formal, place in zip(atom.formals, row, strict=True):
                     ground.bind(formal, place)
                 table[row] = holds()
             self._define(table.values())
-            self._words[word, ground] = table
+            self._atoms[atom, ground] = table
         return table
 
     def _fails(self, claim: Assertion) -> Literal:
@@ -178,35 +177,36 @@ class Steps:
         return self._broken[claim]
 
     def _witnessed(self, lemma: Lemma) -> list[Literal]:
-        """Return literals which say that a lemma is false of the witnesses after the step alone.
+        """Return literals which say that a lemma holds of the witnesses before the step, not after.
 
-        That it is true of them before follows from its clauses, but only place by place.
+        The first part is redundant, but its clauses imply it only for one tuple of elements at a
+        time.
         """
         numbers = list(counted(lemma.sorts))
         before, after = [], []
         for part in lemma.parts:
-            then, now = self._part(part.word, tuple(numbers[i] for i in part.row))
+            then, now = self._part(part.atom, tuple(numbers[i] for i in part.row))
             before.append(then if part.truth else -then)
             after.append(now if part.truth else -now)
         held = self._circuit.variable()
         self._solver.add([[-held, *(-literal for literal in before)]])
         return [held, *after]
 
-    def _part(self, word: Word, numbers: Row) -> tuple[Literal, Literal]:
-        """Return whether a word holds of some witnesses before the step, and after it."""
-        if (word, numbers) not in self._parts:
-            symbols, taken = symbols_of(word.term), self.transition.taken
+    def _part(self, atom: Atom, numbers: Row) -> tuple[Literal, Literal]:
+        """Return whether an atom holds of some witnesses before the step, and after it."""
+        if (atom, numbers) not in self._parts:
+            symbols, taken = symbols_of(atom.term), self.transition.taken
             changing = [taken[a.name] for a in self.model.actions if a.changed & symbols]
-            then = now = self._of_witnesses(word, numbers, self.ground)
+            then = now = self._of_witnesses(atom, numbers, self.ground)
             if changing:
-                now = self._of_witnesses(word, numbers, self.transition.after)
+                now = self._of_witnesses(atom, numbers, self.transition.after)
                 self._solver.add([[-then, now, *changing], [then, -now, *changing]])
-            self._parts[word, numbers] = then, now
-        return self._parts[word, numbers]
+            self._parts[atom, numbers] = then, now
+        return self._parts[atom, numbers]
 
-    def _of_witnesses(self, word: Word, numbers: Row, ground: Grounder) -> Literal:
-        holds, table = self._circuit.variable(), self._word(word, ground)
-        witnesses = [*map(self._witness, (formal.sort for formal in word.formals), numbers)]
+    def _of_witnesses(self, atom: Atom, numbers: Row, ground: Grounder) -> Literal:
+        holds, table = self._circuit.variable(), self._atom(atom, ground)
+        witnesses = [*map(self._witness, (formal.sort for formal in atom.formals), numbers)]
         rows = product(*(range(len(one)) for one in witnesses))
         others = product(*([-x for x in one] for one in witnesses))
         cases = self._cases[holds] = [
@@ -217,10 +217,10 @@ class Steps:
         return holds
 
     def _witness(self, sort: Sort, number: int) -> list[Literal]:
-        """Return a literal for each of the first places of a sort: that a witness is there.
+        """Return a one-hot encoding of a witness of a sort, with symmetry breaking.
 
-        Steps and claims are the same whatever nodes and opaque values are called. So a witness is
-        one of those before it, or the next element. The least value belongs to the first node.
+        Steps and claims are symmetric in nodes and opaque values, so a witness is an earlier
+        witness or the next unused element. The first node is special if it owns the least value.
         """
         if (sort, number) not in self._witnesses:
             size, named = self.sizes[sort], self.sizes[sort]
@@ -241,11 +241,11 @@ class Steps:
     def needed(
         self, claim: Claim, given: Iterable[Claim], *, soon: bool = False, by: Action | None = None
     ) -> list[Claim] | None:
-        """Return which of the `given` claims a proof of `claim` needs; None if a step breaks it.
+        """Return the `given` claims in an unsat core for `claim`; None if a step breaks it.
 
-        That it holds before the step is taken for granted, but not of an assertion, which is shown
-        without any others. `soon`: the answer is None also if it would take long. `by`: the only
-        action to look at.
+        The claim is assumed before the step, unless it is an assertion, which may assume no
+        assertion. `soon`: also return None at the conflict limit. `by`: the only action to
+        consider.
         """
         known: dict[Literal, Claim]
         if isinstance(claim, Assertion):
@@ -265,7 +265,7 @@ class Steps:
         known = {self._switch(c): c for c in given if not isinstance(c, Assertion)}
         lemma = self._as_lemma(claim)
         numbers = list(counted(lemma.sorts))
-        parts = ((p, self._part(p.word, tuple(numbers[i] for i in p.row))[0]) for p in lemma.parts)
+        parts = ((p, self._part(p.atom, tuple(numbers[i] for i in p.row))[0]) for p in lemma.parts)
         false = [literal if part.truth else -literal for part, literal in parts]
         off = [-on for on in self._on.values() if on not in known]
         if self._solver.solve([*off, *false, *known], self.deadline, _SOON):
@@ -274,7 +274,7 @@ class Steps:
         return [other for on, other in known.items() if on in core]
 
     def shows(self, claim: Claim, given: Iterable[Claim], by: Action | None) -> bool:
-        """Whether a step of an action is soon found that breaks a claim."""
+        """Whether a counterexample to induction is found within the conflict limit."""
         return self.needed(claim, given, soon=True, by=by) is None and self.has_step
 
     def broken_among(self, claims: Sequence[Claim], given: Iterable[Claim]) -> Claim | None:
@@ -298,18 +298,18 @@ class Steps:
 
     @property
     def has_step(self) -> bool:
-        """Whether the last question was answered with a step."""
+        """Whether the last query was satisfiable."""
         return bool(self._solver.model)
 
-    def arises(self, word: Word) -> bool:
-        """Whether a step from any state at all can make a word true."""
-        then, now = self._part(word, tuple(counted(formal.sort for formal in word.formals)))
+    def arises(self, atom: Atom) -> bool:
+        """Whether a step from any state at all can make an atom true."""
+        then, now = self._part(atom, tuple(counted(formal.sort for formal in atom.formals)))
         return self._solver.solve([-then, now], self.deadline)
 
-    def breaking(self, claim: Claim, *, others: bool = True) -> Break:
-        """Return a step like that which `needed` has just found, from a state with little in it.
+    def breaking(self, claim: Claim, *, others: bool = True) -> CTI:
+        """Return the counterexample that `needed` has just found, with a minimized state.
 
-        `others`: whether to add further states from which it breaks the claim.
+        `others`: whether to add further states from which the step breaks the claim.
         """
         true = self._solver.model
         true = self._least(true, self._core(claim, true))
@@ -318,7 +318,7 @@ class Steps:
         question = [*self._asked, *self._chosen(true), *core]
         more = self._others(question, true) if others else ()
         blocks = partial(self._blocks, question)
-        return Break(state, cells, step, self.sizes, others=more, blocks=blocks)
+        return CTI(state, cells, step, self.sizes, others=more, blocks=blocks)
 
     def _blocks(self, question: Clause, lemma: Lemma) -> bool:
         is_new, on = lemma not in self._on, self._switch(lemma)
@@ -330,18 +330,18 @@ class Steps:
         return not possible
 
     def _others(self, question: Clause, true: frozenset[Literal]) -> tuple[Structure, ...]:
-        """Return the states of other answers, which differ from one where they can."""
+        """Return the states of further models, randomized to differ from the given one."""
         found, rows = [], {*self._rows}
         free = [x for x in self.transition.state if x not in rows or x in true]
         for _ in range(_OTHERS):
-            self._solver.prefer([x if self._chance.random() < 0.3 else -x for x in free])
+            self._solver.prefer([x if self._rng.random() < 0.3 else -x for x in free])
             self._solver.solve(question, self.deadline)
             found.append(self.transition.structure(self._solver.model))
         self._solver.prefer([-x for x in free if x in rows])
         return tuple(found)
 
     def _chosen(self, true: frozenset[Literal]) -> list[Literal]:
-        """Return the literals of a model that say which step is taken, and the witnesses."""
+        """Return the literals of a model that select the step and the witnesses."""
         choices = map(self.transition.choice, self.transition.inputs.values())
         inputs = (x for choice in choices for _, x in choice)
         return [x for x in chain(inputs, *self._witnesses.values()) if x in true]
@@ -355,25 +355,22 @@ class Steps:
         return self._circuit.reasons(roots, true, self.transition.state)
 
     def _least(self, true: frozenset[Literal], core: frozenset[Literal]) -> frozenset[Literal]:
-        """Return a model with the same step in which relations have no rows without a need.
-
-        Whatever else is in a state would be explained, rather than what breaks the claim.
-        """
+        """Return a model with the same step and few rows: extra ones mislead generalization."""
         fixed = [
             *self._asked,
             *self._chosen(true),
             *core,
             *(-x for x in self._rows if x not in true),
         ]
-        wishes = [-x for x in self._rows if x in true and x not in core]
-        while not self._solver.solve([*fixed, *wishes], self.deadline):
+        soft = [-x for x in self._rows if x in true and x not in core]
+        while not self._solver.solve([*fixed, *soft], self.deadline):
             unmet = set(self._solver.core())
-            wishes.remove(next(wish for wish in wishes if wish in unmet))
+            soft.remove(next(wanted for wanted in soft if wanted in unmet))
         return self._solver.model
 
 
 def picker(places: Sequence[int]) -> Callable[[tuple[Any, ...]], tuple[Any, ...]]:
-    """Return what takes some places out of a row."""
+    """Return a function that projects a row onto some columns."""
     if len(places) > 1:
         return itemgetter(*places)
     return itemgetter(slice(places[0], places[0] + 1) if places else slice(0))

@@ -1,10 +1,10 @@
 /* Explanations: the cheapest set of facts of a state that are never together in a sampled state.
 
-   A fact is a word at some elements of the small instance. In a sample each of these elements may
+   A fact is an atom at some elements of the small instance. In a sample each of these elements may
    stand for any element of its sort. So a counterexample to a guess is a sample, an assignment and a
    state, in which all facts of the guess hold; and a row says which facts do not hold there. An
    explanation has a fact in every row: a hitting set. The cheapest one that hits the rows so far is
-   held against the samples, which gives the next row or the answer (implicit hitting sets: Karp and
+   tested on the samples, which gives the next row or the answer (implicit hitting sets: Karp and
    Moreno-Centeno, 2013).
 
    Before this text stands table.c. The caller keeps all arrays alive that it hands over. */
@@ -20,7 +20,7 @@ enum { NOTHING = 1 << 30 };             /* what costs so much is not there */
 typedef struct {
     Part part;
     int number, cost, changes, banned;  /* changes: steps can change whether it holds */
-    u64 mentions, pins, ties;           /* its elements; see `Word` */
+    u64 mentions, pins, ties;           /* its elements; see `Atom` */
 } Fact;
 
 typedef struct { int count, price, fact[LITERALS]; } Guess;
@@ -55,8 +55,8 @@ static void add_row(Finder *f) {
     for (int c = 0; count && c <= f->fact[f->due[0]].cost; c++) f->dearer[c][r / 64] |= 1ull << r % 64;
 }
 
-/* Begin with a state. Of each fact: `parts` has its word and elements, `truth` whether it holds, `cost`.
-   Of each word: whether it `changes`, and which of its places it `pins` if it is false, and if true,
+/* Begin with a state. Of each fact: `parts` has its atom and elements, `truth` whether it holds, `cost`.
+   Of each atom: whether it `changes`, and which of its places it `pins` if it is false, and if true,
    and which it ties if it is true. */
 Finder *open_finder(int facts, const Part *parts, const u8 *truth, const int *cost, const u8 *changes,
                     const u8 *pins, const u64 *alike, int elements, u64 seed) {
@@ -73,10 +73,10 @@ Finder *open_finder(int facts, const Part *parts, const u8 *truth, const int *co
         Fact *x = f->fact + next[cost[i]]++;
         x->part = parts[i], x->part.truth = truth[i], x->number = i, x->cost = cost[i];
         x->mentions = mentions(&x->part);
-        x->changes = changes[x->part.word];
+        x->changes = changes[x->part.atom];
         for (int k = 0; k < x->part.arity; k++) {
-            x->pins |= (pins[3 * x->part.word + truth[i]] >> k & 1ull) << x->part.at[k];
-            x->ties |= (pins[3 * x->part.word + 2] >> k & (u64)truth[i]) << x->part.at[k];
+            x->pins |= (pins[3 * x->part.atom + truth[i]] >> k & 1ull) << x->part.at[k];
+            x->ties |= (pins[3 * x->part.atom + 2] >> k & (u64)truth[i]) << x->part.at[k];
         }
     }
     u64 unheld = ~0ull;
@@ -109,7 +109,7 @@ static void suit(Finder *f, Table *t, int element, int count, const Some *state)
     const Part *first = &f->fact[f->due[0]].part;
     int k = 0, *place = f->join.place, best = 0;
     while (first->at[k] != element) k++;
-    int size = t->head[first->word].size[k], start = chance(&f->join) % size;
+    int size = t->head[first->atom].size[k], start = next_random(&f->join) % size;
     float least = 1e30f;
     for (int i = 0; i < size; i++) {
         float sum = 0;
@@ -128,7 +128,7 @@ static void suit(Finder *f, Table *t, int element, int count, const Some *state)
 static void nearest(Finder *f, Table *t) {
     Some *states = f->join.found, *other = t->some + (PARTS + 1) * t->words;
     long left = f->join.left < NEAR ? f->join.left : NEAR;
-    states += chance(&f->join) % (f->join.left - left + 1);
+    states += next_random(&f->join) % (f->join.left - left + 1);
     u64 bound = f->join.bound;
     for (int element = -1;;) {
         int count = 0;
@@ -152,7 +152,7 @@ static void nearest(Finder *f, Table *t) {
             states = other, other = spare, left = fewer;
         }
         if (__builtin_popcountll(bound) == f->elements || !~bound) return;
-        for (element = chance(&f->join) % f->elements; bound >> element & 1;) element = (element + 1) % f->elements;
+        for (element = next_random(&f->join) % f->elements; bound >> element & 1;) element = (element + 1) % f->elements;
         bound |= 1ull << element;
     }
 }
@@ -269,7 +269,7 @@ static int cover(Finder *f, Guess *guess) {
             int i = lonely < 0 ? f->row[shortest][k] : k, count = 1;
             if (f->fact[i].banned || (lonely >= 0 && !(f->fact[i].pins >> lonely & 1))) continue;
             for (int w = 0; w * 64 < f->rows; w++) count += __builtin_popcountll(f->hits[w][i] & open[w]);
-            float worth = count * (16.0f + chance(&f->join) % 8) / (1 + price_with(f, f->fact + i, elements));
+            float worth = count * (16.0f + next_random(&f->join) % 8) / (1 + price_with(f, f->fact + i, elements));
             if (worth > most) most = worth, best = i;
         }
         if (best < 0 || guess->count == LITERALS) return 0;

@@ -1,8 +1,8 @@
-"""Why a state can't be reached: the cheapest facts of it that are never together.
+"""Explanations: the cheapest facts of a state that no sample satisfies together.
 
-The question is one of implicit hitting sets. A guess is held against the samples; a state in which
-all of its facts hold, for some choice of elements, says which facts the next guess may choose from.
-explain.c does it. Where there is no C compiler it is done here, more slowly.
+This is an implicit hitting set problem. Each sample that satisfies the current guess adds a set:
+the facts in which it differs from the state. explain.c solves it, or without C the MaxSAT solver
+RC2.
 """
 
 from __future__ import annotations
@@ -21,16 +21,16 @@ from accordant.inference.atoms.facts import Facts, idle
 from accordant.inference.sampling.table import CompiledTable, PlainTable, Table, library, packed
 
 _ELEMENT = 2
-"""What it costs to speak of one more element."""
+"""The cost of each element that an explanation mentions."""
 
 _EFFORT = 20_000_000
-"""Facts that the search for a hitting set may try."""
+"""The most facts that the search for a hitting set may try."""
 
 _OTHERS = 12
-"""Facts at most that are named in place of one."""
+"""The most alternatives that `instead` returns."""
 
 ELEMENTS: Final = 64
-"""The most elements that facts can speak of: C has a bit for each."""
+"""The most elements that facts can mention: C has a bit for each."""
 
 ANY_COST: Final = 1 << 30
 _LITERALS, _TOO_MANY = 12, 2
@@ -39,31 +39,28 @@ _LITERALS, _TOO_MANY = 12, 2
 
 @dataclass(frozen=True, slots=True)
 class Explanation:
-    """Facts, by number, that are together in the state to be explained and in no sampled one."""
+    """Facts, by number, that all hold in the state to be explained and in no sample."""
 
     facts: tuple[int, ...]
     price: int
 
 
 class Finder(ABC):
-    """Finds explanations in the facts of one instance.
-
-    `gave_up`: whether there may be one for the last question that would take too long to find.
-    """
+    """Finds explanations in one instance. `gave_up`: the last search hit its effort limit."""
 
     gave_up = False
 
     def __init__(self, facts: Facts, seed: int) -> None:
         self.facts = facts
-        self._chance = random.Random(seed)
+        self._rng = random.Random(seed)
 
     def another(self) -> Finder:
-        """Return a finder of the same facts, to be asked beside this one."""
+        """Return an independent finder for the same facts."""
         return copy(self)
 
     @abstractmethod
     def ask(self, truth: bytes, cost: array[int]) -> None:
-        """Begin with another state: of each fact whether it holds there, and what it costs."""
+        """Start on a new state, given the truth value and the cost of each fact."""
 
     @abstractmethod
     def ban(self, fact: int) -> None:
@@ -79,17 +76,14 @@ class Finder(ABC):
         """
 
     def instead(self, tables: Sequence[Table], fact: int, more: int) -> list[int]:
-        """Return some facts that do as well in place of one of the last explanation.
+        """Return replacements for a fact of the last explanation that cost at most `more` extra.
 
-        They cost so much `more` at most. Without C it takes too long to find any.
+        Without C this would take too long, and none are returned.
         """
         return []
 
     def cheapened(self, tables: Sequence[Table], found: Explanation) -> Explanation:
-        """Return an explanation from other costs, with cheaper facts in place of a few of its own.
-
-        Without C it stays as it is.
-        """
+        """Return an explanation with some facts replaced by cheaper ones; unchanged without C."""
         return found
 
 
@@ -106,18 +100,18 @@ class _CompiledFinder(Finder):
         super().__init__(facts, seed)
         self._library = compiled
         self._finder: int | None = None
-        self._parts = b"".join([packed(word, row, True) for word, row in facts.facts])
-        ordered = {word.formals[0].sort for word in facts.words if word.kind == "order"}
+        self._parts = b"".join([packed(atom, row, True) for atom, row in facts.facts])
+        ordered = {atom.formals[0].sort for atom in facts.atoms if atom.kind == "order"}
         sorts = [sort for sort, _ in facts.elements]
         alike = (
             sum((s == t and s not in ordered) << i for i, t in enumerate(sorts)) for s in sorts
         )
         self._alike = array("Q", alike).tobytes()
-        self._changes = bytes(not word.rigid for word in facts.words)
+        self._changes = bytes(not atom.rigid for atom in facts.atoms)
         self._pins = bytes(
             sum(1 << place for place in places)
-            for word in facts.words
-            for places in (word.pins(False), word.pins(True), word.ties)
+            for atom in facts.atoms
+            for places in (atom.pins(False), atom.pins(True), atom.ties)
         )
 
     def another(self) -> Finder:
@@ -144,7 +138,7 @@ class _CompiledFinder(Finder):
             self._pins,
             self._alike,
             len(self.facts.elements),
-            self._chance.getrandbits(64),
+            self._rng.getrandbits(64),
         )
 
     def ban(self, fact: int) -> None:
@@ -185,7 +179,7 @@ class _PlainFinder(Finder):
         facts = self.facts
         self._truth = truth
         self._cost = {fact: price + _ELEMENT for fact, price in enumerate(cost) if price < NEVER}
-        self._rows = [[i for i in self._cost if not facts.words[facts.facts[i].word].rigid]]
+        self._rows = [[i for i in self._cost if not facts.atoms[facts.facts[i].atom].rigid]]
 
     def ban(self, fact: int) -> None:
         self._cost.pop(fact, None)
@@ -196,12 +190,12 @@ class _PlainFinder(Finder):
         from pysat.examples.rc2 import RC2
         from pysat.formula import WCNF
 
-        wishes = WCNF()  # a fact is the variable with the next number
+        soft = WCNF()  # a fact is the variable with the next number
         for fact, price in self._cost.items():
-            wishes.append([-fact - 1], weight=price)
+            soft.append([-fact - 1], weight=price)
         clauses = [[fact + 1 for fact in row if fact in self._cost] for row in self._rows]
         self.gave_up = False
-        with RC2(wishes) as solver:
+        with RC2(soft) as solver:
             for _ in range(int(patience * _EFFORT) // (200 * len(self._cost) + 1) + 1):
                 for clause in clauses:
                     solver.add_clause(clause)
@@ -219,29 +213,29 @@ class _PlainFinder(Finder):
     def _objection(self, tables: Sequence[Table], guess: Sequence[int]) -> list[int] | None:
         """Return a clause that every explanation meets and a guess does not; None if it is one."""
         facts = self.facts
-        said = [(*facts.facts[n], bool(self._truth[n])) for n in guess]
-        lonely = idle(((facts.words[word], row, truth) for word, row, truth in said))
+        literals = [(*facts.facts[n], bool(self._truth[n])) for n in guess]
+        lonely = idle(((facts.atoms[atom], row, truth) for atom, row, truth in literals))
         if lonely is not None:
             about = [n for n in self._cost if lonely in facts.facts[n].row]
             return [-n - 1 if n in guess else n + 1 for n in about]
         for table in tables:
             assert isinstance(table, PlainTable)
-            for places, states in table.matches(said):
+            for places, states in table.matches(literals):
                 rows = (self._nearest(table, places, states) for _ in range(4))
                 self._rows.append(min(rows, key=len))
                 return [fact + 1 for fact in self._rows[-1]]
         return None
 
     def _nearest(self, table: PlainTable, places: dict[int, int], states: int) -> list[int]:
-        """Return what differs in one of some states that differs in little."""
+        """Return the facts that differ in one of some states, greedily chosen to have few."""
         given = [
-            places.get(element, self._chance.randrange(table.sizes[sort]))
+            places.get(element, self._rng.randrange(table.sizes[sort]))
             for element, (sort, _) in enumerate(self.facts.elements)
         ]
         differing = []
         for number in sorted(self._cost, key=self._cost.__getitem__):
-            word, row = self.facts.facts[number]
-            column = table.column(word, [given[element] for element in row])
+            atom, row = self.facts.facts[number]
+            column = table.column(atom, [given[element] for element in row])
             fewer = states & (column if self._truth[number] else ~column)
             if fewer:
                 states = fewer

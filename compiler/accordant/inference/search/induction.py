@@ -1,8 +1,7 @@
-"""Whether a claim is inductive for all sizes: the prover's own obligations, one after the other.
+"""Inductiveness for all sizes: the prover's obligations, by model-based quantifier instantiation.
 
-They are put to model-based instantiation. Where that finds no proof, its last model has a step that
-breaks the claim: with as many elements as it takes, and knowing no more than a proof knows. Among
-three nodes one has the greatest epoch, but no proof runs through all nodes.
+If there is no proof, the last model becomes a counterexample to induction. It can show what a small
+instance hides: among three nodes one has the greatest epoch, but a proof cannot use that.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.evaluate import carrier, evaluate
 from accordant.finite.structure import Structure, Value
 from accordant.inference.lemma import Lemma
-from accordant.inference.search.cti import Break, Claim, Core
+from accordant.inference.search.cti import CTI, Claim, Core
 from accordant.inference.selection import Selection
 from accordant.model.system import Action, Assertion, Model, Property
 from accordant.model.term import BOOL, Apply, Or, Quantified, Term, Var, children, symbols_of
@@ -28,13 +27,13 @@ from accordant.prove.session import TURN
 from accordant.verdict import Step
 
 _NEAR, _ELEMENTS = 7, 64
-"""Elements that an explanation may choose from: of one sort, and in all (as in table.c)."""
+"""The most elements that an explanation may use: per sort, and in all (as in table.c)."""
 
 _CELLS = 500_000
-"""Rows that the symbols of a state have at most that is explained."""
+"""The most rows of a state that is explained."""
 
 _SPARE = 3
-"""How much later a lemma is looked at that nothing leans on yet."""
+"""The rank of a lemma that nothing depends on yet, which delays its instantiation."""
 
 
 class Proofs(Selection[Lemma]):
@@ -58,10 +57,9 @@ class Proofs(Selection[Lemma]):
         *,
         soon: bool = False,
     ) -> list[Claim] | None:
-        """Return which claims a proof of one leans on; None if none is found. Raises `OutOfTime`.
+        """Return the hypotheses of a proof of a claim; None if none is found. Raises `OutOfTime`.
 
-        It leans on those that are `given` rather than on `spare` ones. `soon`: whether to give up
-        after one turn of each chase.
+        `given` ones are preferred to `spare` ones. `soon`: give up after one turn of each engine.
         """
         ranks, work = _ranked(claim, given, spare), TURN if soon else WORK // 3
         if claim in self.derived:  # not from itself, nor from what may follow from it
@@ -109,7 +107,7 @@ class Proofs(Selection[Lemma]):
         return self._cores[task.digest] if proved or self.insist(long=False) else None
 
     def at_once(self, claim: Claim, given: Sequence[Claim]) -> list[Claim] | None:
-        """Do what `needed` does, but with the quick attempt alone."""
+        """Like `needed`, but with only the quick attempt."""
         ranks = _ranked(claim, given, ())
         if all(self._is_known(t, ranks) or self._quickly(t, ranks) for t in self._tasks_of(claim)):
             return [*dict.fromkeys(other for other, _ in self.uses(claim))]
@@ -122,7 +120,7 @@ class Proofs(Selection[Lemma]):
     def among(
         self, claims: Sequence[Claim], hints: Mapping[Claim, Collection[Claim]]
     ) -> dict[Claim, list[Claim]]:
-        """Return those of some claims that are proved with each other in time, and with which."""
+        """Return the claims that are proved from each other in time, each with its hypotheses."""
         self.wanted, self.dropped, self._likely = [*claims], {}, hints
         self._cores = {task: core for task, core in self._cores.items() if {*core} <= {*claims}}
         with suppress(OutOfTime):
@@ -135,7 +133,7 @@ class Proofs(Selection[Lemma]):
     def _offer(self, lemmas: Sequence[Lemma]) -> None:
         self.wanted += lemmas
 
-    def _in_turn(self, needed: Sequence[Claim]) -> Iterable[Claim]:
+    def _proof_order(self, needed: Sequence[Claim]) -> Iterable[Claim]:
         return needed
 
     def _discharge(self, claim: Claim, task: Task, needed: Sequence[Claim]) -> bool:
@@ -149,14 +147,14 @@ class Proofs(Selection[Lemma]):
         return self._keep(task, likely, core)
 
     def _attempt(self, task: Task, ranks: Mapping[Claim, int], work: int) -> bool:
-        result = self._chase(task, ranks, HORIZON, work, self._kinds)
+        result = self._instantiate(task, ranks, HORIZON, work, self._kinds)
         if result.status == "unsat":
             self._keep(task, ranks, result.core)
         else:
             self._failed = task, ranks, result
         return result.status == "unsat"
 
-    def _chase(
+    def _instantiate(
         self,
         task: Task,
         ranks: Mapping[Claim, int],
@@ -179,26 +177,26 @@ class Proofs(Selection[Lemma]):
 
     @property
     def undecided(self) -> Action | None:
-        """The action for which neither a proof nor a whole model has just been found."""
+        """The action whose last attempt found neither a proof nor a complete model."""
         assert self._failed is not None
         task, _, result = self._failed
         return None if result.status == "sat" else task.obligation.action
 
     @property
     def last_core(self) -> list[Claim]:
-        """What the obligation leans on that had failed, and was then proved in another way."""
+        """The unsat core of the obligation that had failed and was then proved in another way."""
         assert self._failed is not None
         return self._cores[self._failed[0].digest]
 
     def again(self, claim: Claim, given: Sequence[Claim], spare: Sequence[Claim]) -> bool:
-        """Try longer, and with other claims, what has just failed; return whether that does it."""
+        """Retry the failed obligation for longer, with other claims; True if it is proved."""
         assert self._failed is not None
         return self._attempt(
             self._failed[0], _ranked(claim, given, spare), WORK * (2 - isinstance(claim, Lemma))
         )
 
     def insist(self, *, long: bool, spare: bool = False) -> bool:
-        """Have the prover try other ways where `needed` has just failed; True if one does it.
+        """Try the prover's other strategies on the failed obligation; True if one proves it.
 
         `spare`: whether it gets the spare claims too.
         """
@@ -213,16 +211,16 @@ class Proofs(Selection[Lemma]):
         core = self._session.insist(task, own, "short" if long else "quick", self.deadline)
         return self._keep(task, given, core)
 
-    def breaking(self, *, nearer: bool = True) -> Break | None:
-        """Return the step for which `needed` has just found no proof, if it can be told.
+    def breaking(self, *, nearer: bool = True) -> CTI | None:
+        """Return a counterexample to induction for the obligation that has just failed, if any.
 
-        `nearer`: whether to make do with a state of which less is true, where none was found.
+        `nearer`: without a complete model, accept one for a lower instantiation depth.
         """
         assert self._failed is not None
         task, ranks, result = self._failed
         action, horizon = task.obligation.action, HORIZON
         if result.status == "sat" and self._cells(result) > _CELLS // 10:
-            tight = self._chase(
+            tight = self._instantiate(
                 task, ranks, horizon, WORK // 2, [TightInstantiation, BlockingInstantiation]
             )
             result = min(tight, result, key=self._cells) if tight.status == "sat" else result
@@ -230,7 +228,7 @@ class Proofs(Selection[Lemma]):
             horizon -= 1
             if not (horizon and nearer):
                 return None
-            result = self._chase(
+            result = self._instantiate(
                 task, ranks, horizon, WORK // 2, [TightInstantiation, Instantiation]
             )
         model = result.last
@@ -259,7 +257,7 @@ class Proofs(Selection[Lemma]):
         constants = self._session.constants(action)
         arguments = {p: values.get(constants[p], carriers[p.sort][0]) for p in action.parameters}
         state = Structure(carriers, model.state.relations, model.state.functions)
-        return Break(state, core, Step(action, arguments), near, whole=False)
+        return CTI(state, core, Step(action, arguments), near, whole=False)
 
     def _cells(self, result: Result) -> int:
         if result.last is None:

@@ -1,8 +1,7 @@
-"""The instances of a search: where a claim fails that holds in one, another that shows it.
+"""The instances of a search, and the move to a larger one when a claim fails only there.
 
-Mostly a step breaks it that needs a node or a value more. Such a step is sooner found and explained
-than one of the prover's, and so are all others like it. Where a greater instance would be too slow,
-lean ones have more of one sort and less of the others.
+A claim that the prover rejects usually fails with one more node or value, and SAT finds that step
+faster. If a larger instance is too slow, *lean* ones enlarge one sort and shrink the others.
 """
 
 from __future__ import annotations
@@ -12,7 +11,7 @@ from collections.abc import Sequence
 from accordant.deadline import OutOfTime
 from accordant.inference.sampling import sizes
 from accordant.inference.search.cti import Claim
-from accordant.inference.search.cti_solver import Steps
+from accordant.inference.search.cti_solver import StepSolver
 from accordant.model.system import Action
 from accordant.modelcheck.scope import Scope
 
@@ -26,24 +25,26 @@ class Instances:
     They stay grounded, and those that take too long are left out from then on.
     """
 
-    def __init__(self, first: Steps) -> None:
+    def __init__(self, first: StepSolver) -> None:
         self.first = first
-        self._known: dict[Scope, Steps | None] = {}
+        self._known: dict[Scope, StepSolver | None] = {}
         self.grow_to(first)
 
-    def grow_to(self, steps: Steps) -> None:
-        """Take an instance for the greatest one."""
+    def grow_to(self, steps: StepSolver) -> None:
+        """Make an instance the greatest one."""
         model, scope = steps.model, steps.transition.scope
         self.greatest, self.lean = steps, [*sizes.lean(model, scope)]
         others = (*self.lean, *sizes.greater(model, scope))
         self._known = {scope: steps, **{one: self._known.get(one) for one in others}}
 
-    def showing(self, claim: Claim, given: Sequence[Claim], by: Action | None) -> Steps | None:
+    def showing(self, claim: Claim, given: Sequence[Claim], by: Action | None) -> StepSolver | None:
         """Return an instance in which an action breaks a claim, if any. Raises `OutOfTime`."""
         deadline = self.first.deadline
         for scope, known in [*self._known.items()]:
             try:
-                steps = known or Steps(self.first.model, scope, deadline.after_work(_GROUNDING))
+                steps = known or StepSolver(
+                    self.first.model, scope, deadline.after_work(_GROUNDING)
+                )
             except OutOfTime:
                 deadline.check()
                 del self._known[scope]
@@ -56,6 +57,6 @@ class Instances:
         return None
 
     def forget(self, claim: Claim) -> None:
-        """Let all solvers do away with the clauses of a claim."""
+        """Disable the clauses of a claim in all solvers."""
         for steps in filter(None, (self.first, *self._known.values())):
             steps.forget(claim)

@@ -1,13 +1,12 @@
-"""The search for lemmas: until the properties are inductive for all sizes, with what they lean on.
+"""The IC3-style loop, without frames: add lemmas until the claims are inductive for all sizes.
 
-A step that breaks a property, or a lemma found before, begins in a state that cannot be reached, if
-all is well. The cheapest explanation of that becomes the next lemma. Of several explanations those
-are preferred that are inductive at once, since these ask for no further ones. Steps are looked for
-in a small instance. When there is none, the prover is asked about one claim after the other; where
-it fails, the search goes on in a greater instance, or with the prover's own step.
+Each counterexample to induction is generalized to the cheapest lemma that excludes it and holds in
+the samples, preferably one that is already inductive. Counterexamples come from a small instance.
+When there are none, the prover checks each claim; if it fails, the search continues in a larger
+instance or with the prover's own counterexample.
 
-Some lemmas are false, and some are true and lead nowhere. So no claim is followed to its end: the
-next one is that which has cost least so far, and only if the others can't do without it.
+Some lemmas are false or useless, so the search is best-first: it works on the needed claim that has
+been cheapest so far.
 """
 
 from __future__ import annotations
@@ -22,67 +21,66 @@ from accordant.inference.sampling import sizes
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.search.argument import Argument, price, weight
 from accordant.inference.search.attempts import Attempts
-from accordant.inference.search.candidates import Explainer, Guesses
-from accordant.inference.search.cti import Break, Claim
-from accordant.inference.search.cti_solver import Steps
+from accordant.inference.search.candidates import Explainer, Generalizer
+from accordant.inference.search.cti import CTI, Claim
+from accordant.inference.search.cti_solver import StepSolver
 from accordant.inference.search.induction import Proofs
 from accordant.inference.search.instances import Instances
 from accordant.inference.search.provenance import origins
 from accordant.modelcheck.scope import Scope
 
 MINIMIZING = 8.0
-"""The work for finding out which lemmas the others can do without."""
+"""The work budget for removing redundant lemmas."""
 
 _TRIED = 40
-"""Steps after whose exclusion all lemmas are held against other states."""
+"""The excluded counterexamples between two tests of all lemmas on new samples."""
 
 _LARGE = 100
-"""Steps after whose exclusion a protocol is worth samples in which its counters come far."""
+"""The excluded counterexamples after which instances with long counters are sampled."""
 
 _FIRST = 270
-"""Steps after whose exclusion it is better to begin again: early lemmas are special cases."""
+"""The excluded counterexamples before the first restart: early lemmas are special cases."""
 
 _SITE = 30
-"""Further such steps for each call in a task: what is true at one has to be found for the next."""
+"""The further ones allowed per call in a task, since each call site needs its own lemmas."""
 
 _DOUBT, _HUNT = 3, 8
-"""A lemma is doubted anew each time that it has asked for so many others; with more effort each
-time, up to so many times the first."""
+"""A lemma is retested whenever it has needed `_DOUBT` more lemmas, with an effort up to `_HUNT`."""
 
-_SHORT, _TROUBLE = 40, 70
-"""A lemma is given up when those that it asks for cost so much more than short ones, together.
-One that is inductive at once counts half."""
+_SHORT, _MAX_PENALTY = 40, 70
+"""A lemma is abandoned when its supporting lemmas' costs above `_SHORT` sum to more than
+`_MAX_PENALTY`. One that is already inductive counts half."""
 
 _UNPROVED = 2
-"""How often the prover may need a lemma that the instance does not, before the rest is kept."""
+"""Minimization stops after the prover has needed this many lemmas that the instance does not."""
 
 _ORIGIN = 24
-"""How gladly to do without a lemma that says where something comes from: it saves many others."""
+"""The greatest removal priority of a provenance lemma, which saves many others."""
 
 
 @dataclass(frozen=True, slots=True)
 class Stuck:
-    """It does not go on. `found`: a step that breaks the claim with a `name`, and has no lemma."""
+    """A failed search. `found`: a counterexample to the claim `name` that no lemma excludes."""
 
     name: str
-    found: Break | None
+    found: CTI | None
 
 
 @dataclass(slots=True)
 class _Record:
-    """What a claim has `asked` for; `spared`: how often the others have done without it."""
+    """The lemmas `asked` for to support a claim; `spared`: how often it was found redundant."""
 
     asked: list[Lemma] = field(default_factory=list)
-    trouble: int = 0
+    penalty: int = 0
     spared: int = 0
 
 
 class Search:
-    """Makes the `argument` for a model; `steps` are those of the instance that it has come to."""
+    """Builds the `argument` for a model; `steps` is the solver for the current instance."""
 
     def __init__(
         self,
-        steps: Steps,
+        steps: StepSolver,
         proofs: Proofs,
         evidence: Evidence,
         seed: int,
@@ -91,7 +89,7 @@ class Search:
         self.steps, self.proofs, self.argument = steps, proofs, Argument(steps.model)
         self._evidence, self._log = evidence, log
         self.is_plausible: Callable[[Lemma], bool] = evidence.others_allow
-        self._guesses: Explainer = Guesses(evidence, seed, steps.deadline)
+        self._guesses: Explainer = Generalizer(evidence, seed, steps.deadline)
         self._instances, self._attempts = Instances(steps), Attempts(self.argument, proofs)
         self._records: defaultdict[Claim, _Record] = defaultdict(_Record)
         self._stale: set[Claim] = set()  # inductive in a smaller instance
@@ -99,8 +97,8 @@ class Search:
         self._necessary: dict[Lemma, tuple[Claim, frozenset[Claim]]] = {}
         self._sampled: set[Scope] = set()
         self._enough, self._unproved = _FIRST + _SITE * len(steps.model.calls), 0
-        self._slow = False  # whether the prover is sooner done than the instance
-        self._bearable, self._excluded, self._tidy = _TROUBLE, 0, False
+        self._slow = False  # whether the prover is faster than the instance
+        self._max_penalty, self._excluded, self._prepared = _MAX_PENALTY, 0, False
 
     def run(self) -> Stuck | None:
         """Find lemmas until all that is wanted is proved; None if it is. Raises `OutOfTime`."""
@@ -116,22 +114,22 @@ class Search:
                 return Stuck(claim.name, None if self._guesses.gave_up else found)
         return None
 
-    def begin_again(self, seed: int) -> None:
-        """Keep no more than what holds by itself, and go on by other chance."""
+    def restart(self, seed: int) -> None:
+        """Keep only the universal lemmas that are inductive by themselves, and change the seed."""
         self._evidence.forget_supposed()
         kept = {lemma for lemma in self.argument.closed() if not lemma.existential}
         self._drop([lemma for lemma in self.argument.lemmas if lemma not in kept])
         self._drop(self._evidence.look_further([*self.argument.lemmas]))
-        self._guesses = Guesses(self._evidence, seed, self.steps.deadline)
+        self._guesses = Generalizer(self._evidence, seed, self.steps.deadline)
         self._records.clear()
         self._attempts = Attempts(self.argument, self.proofs)
         self._enough = self._excluded + max(_FIRST, self._excluded) * 2 // 3
-        self._bearable, self._tidy = self._bearable + _TROUBLE // 2, False
+        self._max_penalty, self._prepared = self._max_penalty + _MAX_PENALTY // 2, False
 
     # --- what is open -------------------------------------------------------------------------
 
-    def _broken(self) -> tuple[Claim, Break | None] | None:
-        """Return the next claim that lacks something, and a step that shows it if one is known."""
+    def _broken(self) -> tuple[Claim, CTI | None] | None:
+        """Return the next claim that is not inductive, and a counterexample if one is known."""
         argument = self.argument
         while waiting := [claim for claim in argument.needed() if claim not in argument.proved]:
             stale = () if self._slow else self._stale
@@ -139,27 +137,29 @@ class Search:
                 claim = min(unsettled, key=self._turn)
                 if not self._settle(claim):
                     return claim, self._breaking(claim)
-            elif not (self._tidy or self._slow):
-                self._tidy_up()
-            elif not self._gets_on(claim := min(waiting, key=self._attempts.undecided.__getitem__)):
+            elif not (self._prepared or self._slow):
+                self._prepare_proofs()
+            elif not self._progresses(
+                claim := min(waiting, key=self._attempts.undecided.__getitem__)
+            ):
                 return claim, self._failure(claim)
         return None
 
-    def _tidy_up(self) -> None:
+    def _prepare_proofs(self) -> None:
         """Prepare for the prover, now that no step of the instance breaks a claim."""
-        self._tidy = True
+        self._prepared = True
         self.fewer()
 
-    def _breaking(self, claim: Claim) -> Break:
+    def _breaking(self, claim: Claim) -> CTI:
         return self.steps.breaking(claim)
 
-    def _failure(self, claim: Claim) -> Break | None:
+    def _failure(self, claim: Claim) -> CTI | None:
         return self._attempts.breaking(claim)
 
-    def _gets_on(self, claim: Claim) -> bool:
-        """Prove a claim, or some of it, or see in an instance that it fails; False if neither.
+    def _progresses(self, claim: Claim) -> bool:
+        """Prove a claim, or part of it, or find an instance in which it fails; else return False.
 
-        One that is undecided for the first time waits: what the others need may help it too.
+        A claim that is undecided for the first time is postponed: others' lemmas may help it too.
         """
         argument, attempts = self.argument, self._attempts
         self._log(f"{len(argument.lemmas)} invariants found, {len(argument.proved)} proved")
@@ -174,11 +174,11 @@ class Search:
         return max(map(price, (claim, *self._records[claim].asked)))
 
     def _settle(self, claim: Claim) -> bool:
-        """Find out what a claim leans on in the instance; False if a step breaks it."""
+        """Find a claim's hypotheses in the instance; False if a step breaks it."""
         self._stale.discard(claim)
         before = self.argument.needs.pop(claim, None)
         needed = None if before is None else self.proofs.at_once(claim, before)
-        if needed is not None:  # which is sooner done than to ask the larger instance
+        if needed is not None:  # this is faster than asking the larger instance
             self.argument.proved.add(claim)
         elif before is not None:
             needed = self.steps.needed(claim, before)
@@ -189,7 +189,7 @@ class Search:
         return needed is not None
 
     def _reopen(self, claim: Claim) -> bool:
-        """Go on in an instance in which a step breaks a claim; return whether there is one."""
+        """Move to an instance in which a step breaks a claim; return whether there is one."""
         argument, instances, before = self.argument, self._instances, self._instances.greatest
         given = [*self._attempts.given(claim), *argument.plain]
         steps = instances.showing(claim, given, self.proofs.action)
@@ -202,14 +202,14 @@ class Search:
         model, scope = steps.model, steps.transition.scope
         self._sample(sizes.deep(model, instances.first.transition.scope))
         if instances.greatest is not before:
-            self._stale, self._tidy = argument.needs.keys() - argument.proved, False
+            self._stale, self._prepared = argument.needs.keys() - argument.proved, False
             self._log(f"continuing with {scope.describe(model)}")
             around = sizes.around(model, scope)
             self._sample([] if around is None or self._evidence.covers(around) else [around])
         return True
 
     def _sample(self, scopes: Iterable[Scope]) -> None:
-        """Know states of some instances as well, and go without what they refute."""
+        """Sample further instances, and drop the lemmas that they refute."""
         if new := [scope for scope in scopes if scope not in self._sampled]:
             self._sampled.update(new)
             self._evidence.gather(new)
@@ -217,18 +217,18 @@ class Search:
 
     # --- finding lemmas -----------------------------------------------------------------------
 
-    def _support(self, lemma: Lemma, found: Break | None) -> None:
-        """Exclude a step that breaks a lemma, unless that is false or of no use."""
+    def _support(self, lemma: Lemma, found: CTI | None) -> None:
+        """Exclude a counterexample to induction of a lemma, or drop a false or useless lemma."""
         record = self._records[lemma]
         doubts, since = divmod(len(record.asked), _DOUBT)
         if not since and (self._spare(lemma) or self._hunt(lemma, min(1 + doubts, _HUNT))):
             return
-        if record.trouble > self._bearable:
+        if record.penalty > self._max_penalty:
             found = None
         if (found is not None and self._exclude(lemma, found)) or self._hunt(lemma, _HUNT):
             return
         if found is not None and found.whole and not self._guesses.gave_up:
-            # The state looks like a reachable one, so the one after the step is taken for one too.
+            # The state looks reachable, so its successor is assumed reachable too.
             step, steps = found.step, machine(self.steps.model)
             self._evidence.suppose(steps.apply(step.action, found.state, step.arguments))
         else:
@@ -236,7 +236,7 @@ class Search:
         self._drop([lemma, *self._evidence.refuted([*self.argument.lemmas])])
 
     def _hunt(self, lemma: Lemma, effort: int) -> bool:
-        """Go without a lemma if a state is found that it excludes; return whether one is."""
+        """Drop a lemma if a state is found that violates it; return whether one is."""
         refuted = self._evidence.hunt(lemma, effort)
         if refuted:
             self._drop(self._evidence.refuted([*self.argument.lemmas]))
@@ -245,7 +245,7 @@ class Search:
             self._drop([lemma])
         return refuted
 
-    def _exclude(self, claim: Claim, found: Break) -> bool:
+    def _exclude(self, claim: Claim, found: CTI) -> bool:
         """Add a lemma that excludes the state before a step; return whether there is one."""
         argument, record, hints = self.argument, self._records[claim], self._attempts.hints[claim]
         known = argument.lemmas.keys() & {claim, *argument.needs.get(claim, ()), *hints}
@@ -261,7 +261,7 @@ class Search:
             self.steps.forget(other)
         argument.lemmas[chosen] = None
         record.asked.append(chosen)
-        record.trouble += max(0, chosen.price - _SHORT) // (1 + (chosen in argument.needs))
+        record.penalty += max(0, chosen.price - _SHORT) // (1 + (chosen in argument.needs))
         hints += [chosen] * (not found.whole)
         self._excluded += 1
         self._log(
@@ -272,7 +272,7 @@ class Search:
         return True
 
     def _look_further(self) -> None:
-        """Take more samples now and then, and go without the lemmas that they refute."""
+        """Take more samples periodically, and drop the lemmas that they refute."""
         if self._excluded == _LARGE:
             self._sample(sizes.long_runs(self.steps.model, self.steps.transition.scope))
         if self._excluded % _TRIED == 0:
@@ -285,13 +285,13 @@ class Search:
     # --- doing without ------------------------------------------------------------------------
 
     def fewer(self, work: float = MINIMIZING) -> None:
-        """Lean on as few lemmas as will do; the hard and the long ones are the first to go."""
+        """Remove redundant lemmas from the argument, existential and costly ones first."""
         deadline, half = (self.steps.deadline.after_work(some) for some in (work, work / 2))
         argument, self._unproved = self.argument, 0
         done = argument.proved.issuperset(argument.needed())
         for claim in sorted(argument.needed(), key=self._weight, reverse=True):
             if isinstance(claim, Lemma) and deadline.remaining > 0 and self._unproved < _UNPROVED:
-                cheap = done or argument.proved.isdisjoint(argument.leaning_on(claim))
+                cheap = done or argument.proved.isdisjoint(argument.dependents(claim))
                 if cheap:
                     self._do_without(claim, argument.needed())
         self._slow = half.remaining <= 0
@@ -300,7 +300,7 @@ class Search:
         return min(_ORIGIN, weight(claim)) if claim in self._origins else weight(claim)
 
     def _spare(self, lemma: Lemma) -> bool:
-        """Do without a lemma that is open, if that takes no harder one; return whether it does."""
+        """Replace an open lemma by others that are no harder; return whether that is possible."""
         argument, record, turn = self.argument, self._records[lemma], self._turn(lemma)
         needed = argument.needed()
         open_ = [c for c in argument.lemmas if c not in argument.needs and c != lemma]
@@ -311,15 +311,15 @@ class Search:
         return spared
 
     def _do_without(self, lemma: Lemma, among: Iterable[Claim]) -> bool:
-        """Have all that leans on a lemma lean on others, if that is possible."""
+        """Reprove the dependents of a lemma from other claims; return whether that is possible."""
         others = [claim for claim in among if claim != lemma]
         first, steps = self._instances.first, self.steps
         found: dict[Claim, list[Claim]] = {}
-        leaning = self.argument.leaning_on(lemma)
-        leaning.sort(key=lambda claim: lemma not in self._records[claim].asked)
-        if self._is_necessary(lemma, leaning, others):
+        dependents = self.argument.dependents(lemma)
+        dependents.sort(key=lambda claim: lemma not in self._records[claim].asked)
+        if self._is_necessary(lemma, dependents, others):
             return False
-        for claim in leaning:
+        for claim in dependents:
             hint = claim in self.argument.proved  # the prover has the last word
             needed = (first if hint else steps).needed(claim, others, soon=True)
             if needed is None:
@@ -334,17 +334,17 @@ class Search:
             self.argument.needs[claim] = tuple(needed)
         return True
 
-    def _is_necessary(self, lemma: Lemma, leaning: list[Claim], others: list[Claim]) -> bool:
+    def _is_necessary(self, lemma: Lemma, dependents: list[Claim], others: list[Claim]) -> bool:
         """Whether a step is known, or soon found, that breaks a claim if a lemma is left out.
 
         That is much quicker than to prove again the claims that could do without the lemma.
         """
         claim, given = self._necessary.get(lemma, (None, frozenset[Claim]()))
-        if claim in leaning and given.issuperset(others):
+        if claim in dependents and given.issuperset(others):
             return True
         for steps in dict.fromkeys((self._instances.first, self.steps)):
             if steps is self._instances.first or not self._slow:
-                claim = steps.broken_among(leaning, others)
+                claim = steps.broken_among(dependents, others)
                 if claim is not None:
                     self._necessary[lemma] = claim, frozenset(others)
                     return True

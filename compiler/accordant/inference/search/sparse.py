@@ -39,10 +39,10 @@ from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.scope import Scope
 
 _SLOTS = 3
-"""Messages of one kind in a state at most."""
+"""The most messages of one kind in a state."""
 
 _WIDE = 6
-"""Columns from which on a message is wide."""
+"""The least number of columns of a wide message."""
 
 _Cases = Callable[[Symbol, Sequence[Term]], list[Term]]
 

@@ -1,14 +1,14 @@
-"""Lemmas that say more than a given one, and are no longer.
+"""Strengthening a lemma greedily, as far as the samples allow.
 
-An explanation is made of the facts of one state, in which much is so by accident: two fields name
-the same node, a ballot is the very one that was promised and not just no greater.
+An explanation inherits accidents of its state: two fields name the same node, or a ballot equals
+the promised one where "no greater" would do.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 
-from accordant.inference.atoms.atom import NEVER, Word, in_turn
+from accordant.inference.atoms.atom import NEVER, Atom, canonicalize
 from accordant.inference.atoms.members import Members
 from accordant.inference.keys import keys
 from accordant.inference.lemma import Lemma, Part
@@ -16,37 +16,37 @@ from accordant.model.system import Model
 from accordant.model.term import Apply, Element, Equal, Term
 
 _VARIABLES = 7
-"""Variables of a lemma from which on it is not held against all states again with one more."""
+"""A lemma with this many variables gets no further one, which would be slow to test."""
 
 
-class Looser:
-    """Loosens lemmas that are made of some words."""
+class Strengthener:
+    """Strengthens lemmas over some atoms."""
 
-    def __init__(self, model: Model, words: Sequence[Word]) -> None:
+    def __init__(self, model: Model, atoms: Sequence[Atom]) -> None:
         self._model = model
-        self._members = Members(model, words)
+        self._members = Members(model, atoms)
         # Of what a node has is said together with it that it is correct, where some are not.
         self._alone = keys(model) | {byzantine.role for byzantine in model.byzantine}
         self._orders = model.orders
-        self._words = {word.term: word for word in words if word.denied < NEVER}
+        self._atoms = {atom.term: atom for atom in atoms if atom.neg_cost < NEVER}
 
-    def loosened(self, lemma: Lemma, holds: Callable[[Lemma], bool]) -> Lemma:
-        """Return a lemma that says as much as `holds`."""
+    def strengthened(self, lemma: Lemma, holds: Callable[[Lemma], bool]) -> Lemma:
+        """Return a lemma that is strengthened step by step, as long as it `holds`."""
         others = [*self._bounds(lemma)]
-        if len(lemma.sorts) < _VARIABLES and not any(part.word.fading for part in lemma.parts):
+        if len(lemma.sorts) < _VARIABLES and not any(part.atom.fading for part in lemma.parts):
             others += (*self._members.of_one(lemma), *lemma.looser(self._alone))
         for other in others:
             if not other.has_idle() and holds(other):
-                return self.loosened(other, holds)
+                return self.strengthened(other, holds)
         return lemma
 
     def _bounds(self, lemma: Lemma) -> Iterator[Lemma]:
         """Yield the lemma with `<=` in place of `=` or `<`, and "not this" in place of "that"."""
         for number, (part, literal) in enumerate(zip(lemma.parts, lemma.literals, strict=True)):
             for excluded in self._excluded(literal) if part.truth else ():
-                row, term = in_turn(lemma.variables, excluded)
-                if term in self._words:
-                    weaker = Part(self._words[term], tuple(map(lemma.variables.index, row)), False)
+                row, term = canonicalize(lemma.variables, excluded)
+                if term in self._atoms:
+                    weaker = Part(self._atoms[term], tuple(map(lemma.variables.index, row)), False)
                     parts = (*lemma.parts[:number], weaker, *lemma.parts[number + 1 :])
                     yield Lemma.numbered(lemma.sorts, parts)
 

@@ -1,11 +1,8 @@
-"""One step of a small instance as a circuit: the state after it, from the state before.
+"""The transition relation of a small instance as a Boolean circuit.
 
-Which action is taken, and what its parameters are, are inputs like the state. So the circuit grows
-with the rows of a state, not with the ways to take a step, and only those rows of the next state
-are made that somebody asks for.
-
-Where the quorums of a scope are free, so are the gaps of its counters: a proof does not know that
-one comes from each value to each greater one by taking the next.
+The action and its parameters are inputs, like the state. So the circuit grows with the rows of a
+state and not with the number of steps, and rows of the next state are built on demand. With free
+quorums, counters may have gaps too: a proof does not know that successors reach every value.
 """
 
 from __future__ import annotations
@@ -198,7 +195,7 @@ class Transition:
 
 
 def counted(sorts: Iterable[Sort]) -> Iterator[int]:
-    """Yield for each sort how often it has come before."""
+    """Yield for each sort the number of its earlier occurrences."""
     seen: Counter[Sort] = Counter()
     for sort in sorts:
         yield seen[sort]
