@@ -24,7 +24,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeAlias
 
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import HandlerPriority
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
 from accordant.frontend import compile_file
@@ -69,7 +69,7 @@ class Instance:
         program = write(model, self.start, symmetric=symmetric_sorts(model, self.start))
         self.layout = program.layout
         self.engine = Engine(program, Limits(quick=True))
-        self._rivals = Rivals(model)
+        self._rivals = HandlerPriority(model)
         self._actions = {action.name: action for action in model.actions}
         # The same handlers, which wait for nothing but their own node.
         self._alone = replace(model, actions=tuple(map(_alone, model.actions)))

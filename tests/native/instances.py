@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import lru_cache
 from pathlib import Path
 
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import HandlerPriority
 from accordant.finite.structure import Structure
 from accordant.finite.successors import machine
 from accordant.frontend import compile_file
@@ -23,7 +23,7 @@ def model_of(name: str) -> Model:
     return compile_file(found).model
 
 
-def taken(model: Model, state: Structure, rivals: Rivals) -> list[tuple[int, Structure]]:
+def taken(model: Model, state: Structure, rivals: HandlerPriority) -> list[tuple[int, Structure]]:
     """Return what the evaluator says can happen: the numbers of the actions, the states after."""
     return [
         (model.actions.index(action), after)

@@ -14,7 +14,7 @@ from accordant.errors import UsageError
 from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import OTHER, integer_range, lookup
 from accordant.finite.live import LiveState
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import HandlerPriority
 from accordant.finite.successors import machine
 from accordant.frontend import compile_file, compile_source
 from accordant.model.system import Model
@@ -83,7 +83,7 @@ def test_both_engines_take_the_same_steps_in_random_specs() -> None:
             state = instance(model, {INT.name: 1})
         except (SpecError, ValueError):  # the spec is refused, or allows no such instance
             continue
-        program, rivals, chance = write(model, state), Rivals(model), Random(seed)
+        program, rivals, chance = write(model, state), HandlerPriority(model), Random(seed)
         layout = program.layout
         with Engine(program, Limits(threads=1, quick=True)) as engine:
             for _ in range(8):

@@ -10,7 +10,7 @@ import pytest
 from accordant.deadline import Deadline, OutOfTime
 from accordant.errors import UsageError
 from accordant.finite.evaluate import evaluate
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import HandlerPriority
 from accordant.finite.successors import machine
 from accordant.frontend import compile_file
 from accordant.model.system import Model
@@ -74,7 +74,7 @@ def test_both_engines_count_the_same_states(name: str, sizes: dict, symmetric: b
 )
 def test_both_engines_take_the_same_steps(path: Path, sizes: dict) -> None:
     model = compile_file(path).model
-    start, rivals, chance = instance(model, sizes), Rivals(model), Random(0)
+    start, rivals, chance = instance(model, sizes), HandlerPriority(model), Random(0)
     program = write(model, start)
     layout = program.layout
     with Engine(program, Limits(threads=1, quick=True)) as engine:

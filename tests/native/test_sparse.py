@@ -7,7 +7,7 @@ import tempfile
 from dataclasses import replace
 
 import pytest
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import HandlerPriority
 from accordant.modelcheck.explicit.breadth_first import NativeVisit
 from accordant.modelcheck.explicit.sample import instance
 from accordant.modelcheck.scope import sized_sorts
@@ -61,7 +61,7 @@ def test_raft_with_six_values_of_each_type() -> None:
     with pytest.raises(TooLarge):
         write(model, start, sparse=False)
     program = write(model, start, claims=())
-    layout, rivals, chance = program.layout, Rivals(model), random.Random(0)
+    layout, rivals, chance = program.layout, HandlerPriority(model), random.Random(0)
     with Engine(program, replace(ONE, states=2000)) as engine:
         for _ in range(4):
             after = taken(model, state, rivals)

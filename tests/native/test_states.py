@@ -10,7 +10,7 @@ from itertools import permutations, product
 from pathlib import Path
 
 import pytest
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import HandlerPriority
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
 from accordant.finite.timed import has_ticks
@@ -55,7 +55,7 @@ def test_every_step_of_random_states_is_the_same(name: str, rivals: bool) -> Non
             write(model, start, rivals=rivals)
         return
     program = write(model, start, rivals=rivals)
-    layout, later, chance = program.layout, Rivals(model), random.Random(0)
+    layout, later, chance = program.layout, HandlerPriority(model), random.Random(0)
     with Engine(program, ONE) as engine:
         state = start
         for _ in range(12):
@@ -112,7 +112,7 @@ def test_instances_have_so_many_states(name: str, sizes: str, states: str) -> No
 
 def reachable(model: Model, start: Structure) -> set[int]:
     """Return the states that the evaluator reaches, packed."""
-    layout, rivals = Layout(model, start), Rivals(model)
+    layout, rivals = Layout(model, start), HandlerPriority(model)
     seen, waiting = {layout.pack(start)}, [start]
     while waiting:
         for _, after in taken(model, waiting.pop(), rivals):

@@ -7,7 +7,7 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.deadline import Deadline
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import HandlerPriority
 from accordant.finite.successors import machine
 from accordant.finite.timed import timed_symbols
 from accordant.model.clocks import NANOSECONDS, Ticked
@@ -72,7 +72,7 @@ def untimed_part(symbols, state):
 
 def in_whole_milliseconds(model, start, ticks):
     """Yield the states after up to so many ticks of 1 to 4 ms, by the evaluator."""
-    evaluator, rivals, key = machine(model), Rivals(model), Keys(model)
+    evaluator, rivals, key = machine(model), HandlerPriority(model), Keys(model)
     waiting, seen = [(start, ticks)], set()
     while waiting:
         state, left = waiting.pop()

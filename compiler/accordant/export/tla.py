@@ -20,7 +20,7 @@ from accordant.export.notation import Expression
 from accordant.export.terms import Translator
 from accordant.export.vocabulary import HELPERS, Inexpressible, Vocabulary, identifier, number
 from accordant.finite.integers import intervals
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import HandlerPriority
 from accordant.finite.ranges import Lists
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Structure
@@ -303,7 +303,7 @@ class _Module:
 
     def _actions(self) -> Iterator[str]:
         model, writer, words = self._model, self._writer, self._words
-        rivals = Rivals(model).earlier
+        rivals = HandlerPriority(model).earlier
         earlier = {
             a.name: [e for e in rivals[a.name] if actions.competes(e, a)] for a in model.actions
         }

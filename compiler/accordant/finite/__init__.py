@@ -1,1 +1,1 @@
-"""The model on finite structures: what its terms mean, and what a step does. It knows no solver."""
+"""Evaluation of a model's terms and steps on finite structures, without a solver."""

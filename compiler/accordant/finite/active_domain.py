@@ -1,4 +1,4 @@
-"""Whether a formula can tell if a value is there that nothing in a state speaks of."""
+"""Domain independence: whether a formula can observe values that occur nowhere in a state."""
 
 from __future__ import annotations
 
@@ -27,17 +27,14 @@ from accordant.model.term import (
 
 
 def empty_before_use(model: Model) -> frozenset[Symbol]:
-    """Return the relations that no value is in before a step puts that very value there."""
+    """Return the relations that contain a value only after a step has added that value."""
     empty = frozenset(update.symbol for update in model.initial if update.value == FALSE)
     return empty - swept_above(model)
 
 
 @dataclass(frozen=True, slots=True)
-class Speech:
-    """What formulas can say of the values of some sorts.
-
-    `sorts`: these sorts. `empty`: see `empty_before_use`.
-    """
+class ActiveDomain:
+    """A syntactic range-restriction analysis for some `sorts`. `empty`: see `empty_before_use`."""
 
     sorts: frozenset[Sort]
     empty: frozenset[Symbol]
@@ -47,7 +44,7 @@ class Speech:
         return any(isinstance(part, Quantified) and self.open(part) for part in subterms(term))
 
     def open(self, term: Quantified) -> frozenset[Var]:
-        """Return the variables of a quantifier that may stand for unused values to an effect."""
+        """Return the variables of a quantifier for which unused values may affect the result."""
         variables = frozenset(v for v in term.variables if v.sort in self.sorts)
         if not variables:
             return variables
@@ -76,9 +73,9 @@ class Speech:
                 return frozenset()
 
     def witnesses(self, formula: Term, below: bool = False) -> int | None:
-        """Return how many unused values at most `formula` (in normal form) needs to be true.
+        """Return the most unused values that `formula` (in normal form) needs in order to be true.
 
-        None if there is no such number. `below`: it is to hold for all values of something.
+        None if there is no bound. `below`: the formula is under a universal quantifier.
         """
         if isinstance(formula, Sum | Join):  # its body is not in normal form
             return None if self.of_unused(formula) else 0
@@ -94,3 +91,6 @@ class Speech:
                 return None
             found += more
         return found
+
+
+Speech = ActiveDomain  # its former name

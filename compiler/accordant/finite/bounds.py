@@ -1,4 +1,4 @@
-"""Integer variables that are guarded by bounds, as in `0 <= i and i < len(xs)`.
+"""Interval analysis for integer variables with bounds, as in `0 <= i and i < len(xs)`.
 
 The values that matter for a guarded variable are those of its `integers.sources`, and those of its
 `spans`. A variable that has both bounds and another guard gets no span, since the bounds may be
@@ -48,7 +48,7 @@ from accordant.model.term import (
 )
 
 _CROSSED: Final = 4
-"""Disjunctions of bounds at most whose cases are combined with each other."""
+"""The most disjunctions of bounds whose cases are multiplied out."""
 
 _Cases: TypeAlias = tuple[Term, ...]
 

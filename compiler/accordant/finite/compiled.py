@@ -1,11 +1,8 @@
-"""Terms and searches turned into Python functions: the quick evaluator.
+"""The fast evaluator: terms compiled to Python functions, with quantifiers as nested-loop joins.
 
-A quantifier becomes a search for a witness, or for a counterexample, that walks from row to
-row of the relations it speaks of (`joins` chooses the way) and stops at the first it finds.
-Each search is a function of its own, so that finding is `return`. Names of the model never
-enter the generated text: symbols, sorts and constants are numbered and handed in beside it.
-
-What it computes is what `evaluate` computes; tests compare the two on random formulas.
+A quantifier becomes a function that searches the rows of its relations for a witness or
+counterexample, in the order that `joins` plans. Symbols, sorts and constants are passed beside the
+generated text, never in it. Tests compare the results with `evaluate` on random formulas.
 """
 
 from __future__ import annotations
@@ -20,7 +17,7 @@ from accordant.finite.counted import count_text, is_counted
 from accordant.finite.indexes import Indexes
 from accordant.finite.integers import is_keyed, lookup
 from accordant.finite.joins import (
-    ENDLESS,
+    INFINITE,
     Assign,
     Conjunct,
     Elements,
@@ -70,7 +67,7 @@ _MAX_SPLITS = 4
 """How often one search may be divided by disjuncts; the code grows with each."""
 
 _MAX_LOOPS = 16
-"""Loops within each other in one function; Python has no room for more than 20."""
+"""The most nested loops in one function; Python allows 20."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,8 +112,8 @@ def enum_sizes(model: Model) -> dict[Sort, int]:
 
 
 def known_sizes(model: Model) -> dict[Sort, int]:
-    """Return the sizes that no instance changes: of enums, and `ENDLESS` for lists and maps."""
-    return enum_sizes(model) | dict.fromkeys(collection_sorts(model), ENDLESS)
+    """Return the sizes that no instance changes: of enums, and `INFINITE` for lists and maps."""
+    return enum_sizes(model) | dict.fromkeys(collection_sorts(model), INFINITE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -167,11 +164,7 @@ class _Search:
 
 
 class Program:
-    """One Python function in the making.
-
-    `lines` are its body, after the lines that fetch what it uses from the structure and the
-    functions of its searches.
-    """
+    """A Python function under construction. `lines` follow its prologue and helper functions."""
 
     def __init__(
         self, parameters: Sequence[Var], indexes: Indexes, sizes: Mapping[Sort, int]
@@ -355,7 +348,7 @@ class Program:
         return f"dict({call})"
 
     def _count(self, term: Apply) -> str:
-        """Return Python for whether enough things are so for a quorum of them."""
+        """Return Python for whether enough elements satisfy a condition to form a quorum."""
         assert self.normalizer.counts is not None
         found = self.normalizer.counts[term.symbol]
         if term.symbol not in self._fetched:
@@ -463,7 +456,7 @@ class Program:
         """Write the code of a search from the present point on."""
         while True:
             if search.loops >= _MAX_LOOPS:
-                self._go_on_elsewhere(search)
+                self._continue_in_function(search)
                 return
             self._test_ready(search)
             if self._bind_determined(search):
@@ -516,8 +509,8 @@ class Program:
                 case _:
                     assert_never(binder)
 
-    def _go_on_elsewhere(self, search: _Search) -> None:
-        """Write the rest of a search as a function that takes what is bound by now."""
+    def _continue_in_function(self, search: _Search) -> None:
+        """Write the rest of a search as a function of the variables bound so far."""
         name = self._fresh("q")
         arguments = ", ".join(sorted(self.name(variable) for variable in search.bound))
         call, end = f"{name}({arguments})", search.end
@@ -589,7 +582,7 @@ class Program:
         )
 
     def _separate(self, search: _Search) -> bool:
-        """Turn what does not hang together with the rest into tests of their own."""
+        """Turn each connected component without outputs into a separate existence test."""
         groups = components(search.pending, set(search.unbound))
         apart = [
             (conjuncts, variables)
@@ -609,7 +602,7 @@ class Program:
         return True
 
     def _others(self, search: _Search, others: Others) -> None:
-        """Go through the rows by their value; those with the one value are passed over at once."""
+        """Loop over a function's rows grouped by value, skipping the excluded value at once."""
         search.pending.remove(others.conjunct)
         table = self.index(others.symbol, (*others.keys, len(others.columns)))
         key, rows = self._fresh("k"), self._fresh("b")

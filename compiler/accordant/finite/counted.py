@@ -1,12 +1,11 @@
-"""Quorums of things that are not nodes: of nodes there are few, of these there may be many.
+"""Quorum formulas evaluated by counting, without enumerating the quorums.
 
-All quorums of a handful of nodes can be listed, and a formula about them tries each. Of orders or
-tickets a run has dozens, and there are more sets of them than anyone can list. But nearly every
-formula asks one of two things: have enough things something in common, or is there one in each
-large enough set that has not. That is a matter of counting the things that have it. So the relation
-`met` knows how many make a quorum, and `compiled` counts where it can.
-The quorums of a set of nodes are counted in the same way (see `relative`), and where a formula
-about listed quorums asks the same, the nodes are tested first and the quorums looked up.
+A run may have dozens of orders or tickets, and so too many quorums of them to list. But nearly
+every formula asks only whether all members of some quorum satisfy a condition, or its negation.
+`compiled` decides that by counting the elements that do; the relation `met` has the threshold.
+
+Quorums of a set of nodes are counted too (see `relative`). For listed quorums, each node is tested
+first and the quorums are then looked up.
 """
 
 from __future__ import annotations
@@ -44,12 +43,12 @@ from accordant.model.term import (
 )
 
 _ANSWERS = 4096
-"""How many answers a `Listed` keeps at most."""
+"""The most answers that a `Listed` caches."""
 
 
 @dataclass(frozen=True, eq=False)
 class Met(Set[Row]):
-    """The relation `met`: the listed sets that are quorums, and how many things it takes."""
+    """The relation `met`: the listed sets that are quorums, and the threshold for any set."""
 
     quorum: QuorumLayout
     totals: Mapping[str, int]
@@ -91,34 +90,36 @@ class Met(Set[Row]):
         return hash(self.rows)
 
 
-def enough(met: Set[Row], member: Set[Row], things: Collection[Value]) -> bool:
-    """Whether there is a quorum of which all members are among `things`."""
+def enough(met: Set[Row], member: Set[Row], elements: Collection[Value]) -> bool:
+    """Whether there is a quorum of which all members are among `elements`."""
     if isinstance(met, Met):
-        return met.within(len(things))
-    known = set(things)
-    outside = {quorum for thing, quorum in member if thing not in known}
+        return met.within(len(elements))
+    known = set(elements)
+    outside = {quorum for element, quorum in member if element not in known}
     return any(quorum not in outside for (quorum,) in met)
 
 
 class Listed:
-    """Answers whether a listed quorum or set has no member among some things, and remembers it."""
+    """A cached test of whether some listed quorum or set is disjoint from given elements."""
 
     def __init__(self) -> None:
         self._asked: tuple[object, object, int] = (None, None, 0)
         self._answers: dict[Row, bool] = {}
 
-    def __call__(self, member: Set[Row], sets: Sequence[Value], things: Row) -> bool:
+    def __call__(self, member: Set[Row], sets: Sequence[Value], elements: Row) -> bool:
         """`member` and `sets` are the same objects for as long as they only grow, together."""
         rows, carrier, size = self._asked
         if rows is not member or carrier is not sets or size != len(sets):
             if size != len(sets) or carrier != sets or rows != member:  # else the next run's
                 self._answers = {}
             self._asked = member, sets, len(sets)
-        answer = self._answers.get(things)
+        answer = self._answers.get(elements)
         if answer is None:
-            answer = any(all((thing, each) not in member for thing in things) for each in sets)
+            answer = any(
+                all((element, each) not in member for element in elements) for each in sets
+            )
             if len(self._answers) < _ANSWERS:
-                self._answers[things] = answer
+                self._answers[elements] = answer
         return answer
 
 
@@ -127,16 +128,15 @@ class Listed:
 
 @dataclass(frozen=True, slots=True)
 class Count:
-    """There is a quorum with no thing in it of which `failing` holds.
+    """The formula "some quorum has no `element` that satisfies `failing`".
 
-    With `inside` it is a quorum of the set of the things of which that holds, and `met` is the
-    relation `base`. Without `met` it is any element of the carrier. The formulas are in normal
-    form.
+    With `inside`, it is a quorum of the set of elements that satisfy that, and `met` is the
+    relation `base`. Without `met`, it is any set in the carrier. The formulas are in normal form.
     """
 
     met: Symbol | None
     member: Symbol
-    thing: Var
+    element: Var
     failing: Term
     inside: Term | None = None
 
@@ -144,11 +144,11 @@ class Count:
     def arguments(self) -> tuple[Var, ...]:
         """The free variables, in order."""
         free = frozenset[Var]().union(*map(free_variables, self.formulas))
-        return tuple(sorted(free - {self.thing}, key=lambda v: v.name))
+        return tuple(sorted(free - {self.element}, key=lambda v: v.name))
 
     @property
     def formulas(self) -> tuple[Term, ...]:
-        """What is asked of each thing."""
+        """The formulas that are evaluated for each element."""
         return (self.failing,) if self.inside is None else (self.failing, self.inside)
 
 
@@ -164,29 +164,29 @@ class _Writer(Protocol):
 
 def count_text(program: _Writer, found: Count) -> str:
     """Return Python for whether a count succeeds."""
-    thing, every = program.name(found.thing), program.carrier(found.thing.sort)
+    element, every = program.name(found.element), program.carrier(found.element.sort)
     if found.met is None:
-        failing = f"[{thing} for {thing} in {every} if {program.expression(found.failing)}]"
+        failing = f"[{element} for {element} in {every} if {program.expression(found.failing)}]"
         listed = f"{program.relation(found.member)}, {program.carrier(found.member.arguments[1])}"
         return f"{program.constant(Listed())}({listed}, tuple({failing}))"
-    things = f"[{thing} for {thing} in {every} if not {program.expression(found.failing)}]"
+    elements = f"[{element} for {element} in {every} if not {program.expression(found.failing)}]"
     relations = f"{program.relation(found.met)}, {program.relation(found.member)}"
     if found.inside is None:
-        return f"{program.constant(enough)}({relations}, {things})"
-    base = f"[{thing} for {thing} in {every} if {program.expression(found.inside)}]"
+        return f"{program.constant(enough)}({relations}, {elements})"
+    base = f"[{element} for {element} in {every} if {program.expression(found.inside)}]"
     quorums = program.carrier(found.member.arguments[1])
-    return f"{program.constant(enough_of)}({relations}, {quorums}, {every}, {base}, {things})"
+    return f"{program.constant(enough_of)}({relations}, {quorums}, {every}, {base}, {elements})"
 
 
 def counted(number: int, found: Count) -> Apply:
-    """Return the atom that says whether enough things are so, the `number`th in its program."""
+    """Return the atom that stands for a count, the `number`th in its program."""
     arguments = found.arguments
     sorts = tuple(variable.sort for variable in arguments)
     return Apply(Symbol(f"count {number}", sorts, BOOL, False, kind="counted"), arguments)
 
 
 def is_counted(symbol: Symbol) -> bool:
-    """Whether a symbol is that of `counted`: it is asked, and has no rows to look up."""
+    """Whether a symbol comes from `counted`: it is computed, and has no rows to look up."""
     return symbol.kind == "counted"
 
 
@@ -196,7 +196,7 @@ def is_met(symbol: Symbol) -> bool:
 
 
 def met_variables(variables: Iterable[Var], parts: Iterable[Term]) -> Iterator[tuple[Var, Apply]]:
-    """Yield those of `variables` that are quorums of things, and the atom that says so."""
+    """Yield the `variables` that are quorums of non-node values, each with its `met` atom."""
     known = {
         part.arguments[0]: part for part in parts if isinstance(part, Apply) and part.arguments
     }
@@ -207,12 +207,12 @@ def met_variables(variables: Iterable[Var], parts: Iterable[Term]) -> Iterator[t
 
 
 def count(quorum: Var, met: Apply, parts: Sequence[Term]) -> tuple[Count, Term] | None:
-    """Return `exists quorum. met and parts` as a count, and what is left to say without the quorum.
+    """Return `exists quorum. met and parts` as a count, and a remainder without the quorum.
 
-    `parts` are in normal form: there "all in the quorum are so" is "none is not". If enough things
-    are so, all of them together are a quorum, since with more elements a set is still one. So what
-    else is asked, that there is something in the quorum, is asked of all of them. None if it is
-    asked that something is not in it.
+    `parts` are in normal form, where "all members satisfy P" is "no member satisfies not P". A
+    superset of a quorum is a quorum, so if enough elements satisfy P, the set of all of them is
+    one. Positive membership tests are therefore made on that set. None if a membership test is
+    negated.
     """
     inside: list[tuple[Var, Symbol, Term]] = []
     others: list[Term] = []
@@ -230,10 +230,10 @@ def count(quorum: Var, met: Apply, parts: Sequence[Term]) -> tuple[Count, Term] 
     ]
     if not inside and not atoms:
         return None
-    thing, member, _ = inside[0] if inside else (_thing(atoms[0]), atoms[0].symbol, FALSE)
-    failing = disjunction(substitute(rest, {other: thing}) for other, _, rest in inside)
-    rest = _with_members(conjunction(others), quorum, thing, failing)
-    return None if rest is None else (Count(met.symbol, member, thing, failing), rest)
+    element, member, _ = inside[0] if inside else (_element(atoms[0]), atoms[0].symbol, FALSE)
+    failing = disjunction(substitute(rest, {other: element}) for other, _, rest in inside)
+    rest = _with_members(conjunction(others), quorum, element, failing)
+    return None if rest is None else (Count(met.symbol, member, element, failing), rest)
 
 
 def count_of_set(quorum: Var, parts: Sequence[Term]) -> Count | None:
@@ -249,9 +249,9 @@ def count_of_set(quorum: Var, parts: Sequence[Term]) -> Count | None:
             return None
     if len(bases) != 1 or not inside:
         return None
-    ((thing, symbol, condition),) = bases
-    failing = disjunction(substitute(rest, {other: thing}) for other, _, rest in inside)
-    return Count(symbol, inside[0][1], thing, failing, condition)
+    ((element, symbol, condition),) = bases
+    failing = disjunction(substitute(rest, {other: element}) for other, _, rest in inside)
+    return Count(symbol, inside[0][1], element, failing, condition)
 
 
 def listed_variables(variables: Iterable[Var], parts: Iterable[Term]) -> list[Var]:
@@ -274,9 +274,9 @@ def count_of_listed(quorum: Var, parts: Sequence[Term]) -> Count | None:
     inside = [found for part in parts if (found := _of_all(part, quorum)) is not None]
     if not inside or len(inside) < len(parts) or any(m.kind != "member" for _, m, _ in inside):
         return None
-    thing, member, _ = inside[0]
-    failing = disjunction(substitute(rest, {other: thing}) for other, _, rest in inside)
-    return Count(None, member, thing, failing)
+    element, member, _ = inside[0]
+    failing = disjunction(substitute(rest, {other: element}) for other, _, rest in inside)
+    return Count(None, member, element, failing)
 
 
 def has_base(quorum: Var, parts: Iterable[Term]) -> bool:
@@ -296,7 +296,7 @@ def _base(part: Term, quorum: Var) -> tuple[Var, Symbol, Term] | None:
 
 
 def _of_all(part: Term, quorum: Var) -> tuple[Var, Symbol, Term] | None:
-    """Return of which things in the quorum a part says that there are none."""
+    """Match "no member of the quorum satisfies F"; return the variable, the relation and F."""
     match part:
         case Not(operand=Quantified(variables=variables, body=body)):
             pass
@@ -306,31 +306,31 @@ def _of_all(part: Term, quorum: Var) -> tuple[Var, Symbol, Term] | None:
     atoms = [a for a in parts if isinstance(a, Apply) and a.arguments[1:] == (quorum,)]
     if len(atoms) != 1 or atoms[0].arguments[0] not in variables:
         return None
-    thing = _thing(atoms[0])
+    element = _element(atoms[0])
     rest = conjunction(other for other in parts if other != atoms[0])
     if quorum in free_variables(rest):
         return None
-    return thing, atoms[0].symbol, exists((v for v in variables if v != thing), rest)
+    return element, atoms[0].symbol, exists((v for v in variables if v != element), rest)
 
 
-def _thing(atom: Apply) -> Var:
-    thing = atom.arguments[0]
-    return thing if isinstance(thing, Var) else Var("thing'", thing.sort)
+def _element(atom: Apply) -> Var:
+    element = atom.arguments[0]
+    return element if isinstance(element, Var) else Var("thing'", element.sort)
 
 
-def _with_members(term: Term, quorum: Var, thing: Var, failing: Term) -> Term | None:
-    """Return a formula in which the quorum is all things of which `failing` does not hold."""
+def _with_members(term: Term, quorum: Var, element: Var, failing: Term) -> Term | None:
+    """Return a formula with the quorum replaced by all elements that do not satisfy `failing`."""
     match term:
-        case Apply(arguments=(element, other)) if other == quorum:
-            return negation(substitute(failing, {thing: element}))
+        case Apply(arguments=(argument, other)) if other == quorum:
+            return negation(substitute(failing, {element: argument}))
         case And(operands=operands) | Or(operands=operands):
-            parts = [_with_members(operand, quorum, thing, failing) for operand in operands]
+            parts = [_with_members(operand, quorum, element, failing) for operand in operands]
             known = [part for part in parts if part is not None]
             if len(known) < len(parts):
                 return None
             return conjunction(known) if isinstance(term, And) else disjunction(known)
         case Quantified(kind=kind, variables=variables, body=body):
-            inner = _with_members(body, quorum, thing, failing)
+            inner = _with_members(body, quorum, element, failing)
             return None if inner is None else quantified(kind, variables, inner)
         case _:
             return None if quorum in free_variables(term) else term

@@ -1,4 +1,4 @@
-"""What a term means in a finite structure: the reference evaluator.
+"""The reference evaluator: the value of a term in a finite structure.
 
 It follows the definition of truth by recursion, so that it can be checked by reading it. Its one
 shortcut is to skip assignments of a quantifier whose first values already decide the body.

@@ -1,4 +1,4 @@
-"""What a new element of a carrier brings with it: the rows that the sort itself defines."""
+"""The rows of a sort's own symbols (order, successor, owner, membership) for a new element."""
 
 from __future__ import annotations
 

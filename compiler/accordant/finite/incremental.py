@@ -36,7 +36,7 @@ _CHEAP: Final = 20e-6
 """Seconds of each full evaluation that do not count, since triggers would take as long."""
 
 _STRIDE: Final = 5
-"""One full evaluation in so many is timed, and the triggers of one step in so many."""
+"""One in this many full evaluations is timed, and likewise for the triggers of a step."""
 
 
 @dataclass(slots=True, eq=False)
@@ -137,7 +137,7 @@ class Properties:
     def _property(self, name: str) -> _Property:
         formula = next(p.formula for p in self._machine.model.properties if p.name == name)
         compiled = self._machine.properties[name]
-        # Quorums of things are counted, not listed, so no new element stands for a new quorum.
+        # Quorums of non-node values are not listed, so no new element signals a new quorum.
         counted = any(map(is_met, symbols_of(formula)))
         budget = math.inf if counted else self._patience * sum(1 for _ in subterms(formula))
         return _Property(name, formula, compiled.footprint, compiled.function, budget)

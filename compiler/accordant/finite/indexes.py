@@ -1,10 +1,8 @@
-"""Hash indexes over the rows of relations and functions, kept from state to state.
+"""Hash indexes over relations and functions, maintained incrementally from state to state.
 
-One step changes a few rows of a few symbols, and the interpretations in a structure are never
-changed in place. So an index remembers the very object it was built from; given another one it
-applies the difference. Rows that do change in place keep their tables themselves (`rows`), and an
-index passes on what they have: that table stays the right one for as long as they are asked about.
-An index is a memo: what it returns depends on the rows alone.
+A structure's rows are immutable, so an index remembers the object that it was built from, and
+applies the difference when given another. Mutable rows (see `rows`) maintain their own tables,
+which the index passes on. Either way, the result depends only on the rows.
 """
 
 from __future__ import annotations

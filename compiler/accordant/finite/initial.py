@@ -1,8 +1,7 @@
-"""What a model's symbols mean before the first step, asked for a few rows at a time.
+"""The initial values of a model's symbols, computed for a few rows at a time.
 
-A carrier that grows with a run gives every symbol new rows, and a map's entry is new at each
-key. To look at all rows there could be would take as long as the run has been already, so where an
-initial value is a relation's, the rows of which it holds are searched for.
+A new element of a carrier, or a new key of a map, needs new rows. Enumerating all tuples would cost
+more the longer a run is, so a relation's true rows are found by a compiled search.
 """
 
 from __future__ import annotations

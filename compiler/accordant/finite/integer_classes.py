@@ -1,4 +1,4 @@
-"""How a model uses its integers.
+"""A union-find analysis of how integers flow through a model.
 
 A *slot* is a column of a symbol, a variable, or the inside of a list or map sort. Slots between
 which a value can be copied form a *class*. Its *sources* are the terms that put other values into

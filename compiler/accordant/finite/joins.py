@@ -1,10 +1,8 @@
-"""Choosing how to find the values of variables that satisfy a conjunction.
+"""Greedy join ordering: how to find the values of variables that satisfy a conjunction.
 
-A quantifier over a carrier that grows with the run must not be evaluated by trying every
-element. Almost always a conjunct tells where to look: in the rows of a relation that agree
-with what is known already, or under the value of a function. This module weighs the ways to
-bind the next variables, greedily, as a small Datalog engine orders its joins; `compiled`
-writes the code. Estimates decide about speed only, never about the result.
+Carriers grow during a run, so a quantifier must not try every element. A conjunct can nearly always
+supply the values, by an index lookup in a relation or function. The planner picks the cheapest next
+binding, and `compiled` writes the code. Estimates affect only speed.
 """
 
 from __future__ import annotations
@@ -46,28 +44,28 @@ from accordant.model.term import (
     free_variables,
 )
 
-ENDLESS = -1
+INFINITE = -1
 """As the size of a sort: it has infinitely many values, and its variables are guarded."""
 
 _SIZE = 6.0
-"""The guess for the size of a carrier: of a handful of nodes, values or ballots."""
+"""The estimated size of a carrier of nodes, values or ballots."""
 
 _ROWS = 200.0
-"""The guess for the rows of a history or set at most, however many columns it has."""
+"""The greatest estimate for the rows of a history or set, however many columns it has."""
 
-_HOPELESS = 1000.0
-"""How many times dearer it is at least to go through all values than by cases, to be ruled out."""
+_SPLIT_FACTOR = 1000.0
+"""A split into cases is chosen if enumerating all values costs this many times more."""
 
 _INTEGERS = 10_000.0
-"""The cost of trying all integers that may matter: any rows are a better guide."""
+"""The cost of trying all relevant integers, which exceeds that of any lookup."""
 
 _LIST = 4.0
 """The cost of going through the elements, positions or prefixes of a list: less than a carrier,
 which would then have to be compared with each of them."""
 
 _PRESENT = 2.0
-"""The cost of going through what a variable holds: more than to look up two rows, and less than to
-go through part of a carrier, which grows with a run while the variable may be emptied."""
+"""The cost of scanning a variable's current rows: more than two lookups, but less than scanning a
+carrier, which grows during a run while the variable may be emptied."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,7 +139,7 @@ class Elements:
 
 @dataclass(frozen=True, slots=True)
 class Split:
-    """Search under each disjunct of `conjunct` for itself."""
+    """Search each disjunct of `conjunct` separately."""
 
     conjunct: Conjunct
     disjuncts: tuple[Term, ...]
@@ -235,13 +233,13 @@ def components(
 
 
 class Planner:
-    """Weighs binders. `sizes` are the carriers that are known: enums, and `BOOL`.
+    """Chooses the cheapest binder. `sizes` are the known carrier sizes: those of enums.
 
-    The size of a list or map sort is `ENDLESS`. These and the integers are `computed`.
+    The size of a list or map sort is `INFINITE`. These and the integers are `computed`.
     """
 
     def __init__(self, sizes: Mapping[Sort, int]) -> None:
-        self._sizes = {sort: size for sort, size in sizes.items() if size != ENDLESS}
+        self._sizes = {sort: size for sort, size in sizes.items() if size != INFINITE}
         self.computed = frozenset((INT, *(sizes.keys() - self._sizes.keys())))
 
     def choose(
@@ -270,7 +268,7 @@ class Planner:
         if best is not None and isinstance(best[1], Split):
             # One variable after the other looks cheap, and there are many of them.
             free = best[1].conjunct.free
-            if prod(self._size(v.sort) for v in unbound if v in free) > _HOPELESS * best[0]:
+            if prod(self._size(v.sort) for v in unbound if v in free) > _SPLIT_FACTOR * best[0]:
                 return best[1]
         for variable in unbound:
             # Elements bind one variable and test nothing, so rows win if it is close.

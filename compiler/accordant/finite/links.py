@@ -82,11 +82,11 @@ def compacted(model: Model) -> Model:
     if model.positions is None:
         return model
     fifo = [pending for link in model.links if link.order == "fifo" for pending in link.pending]
-    actions = (_moving_up(_trusting(model, action), fifo) for action in model.actions)
+    actions = (_moving_up(_without_sent_checks(model, action), fifo) for action in model.actions)
     return replace(model, actions=tuple(actions))
 
 
-def _trusting(model: Model, action: Action) -> Action:
+def _without_sent_checks(model: Model, action: Action) -> Action:
     relations = {one.symbol: one for link in model.links for one in link.pending}
 
     def plain(term: Term) -> Term:

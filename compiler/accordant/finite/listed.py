@@ -1,4 +1,4 @@
-"""Which quorums of things have to be listed, since more is asked of them than counting can tell."""
+"""Which quorums of non-node values must be enumerated, because counting does not suffice."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ from accordant.model.term import Sort
 
 
 def listed(model: Model) -> tuple[QuorumLayout, ...]:
-    """Return the quorums of things for which some formula needs the sets themselves."""
+    """Return the quorums of non-node values for which some formula needs the sets themselves."""
     if all(quorum.met is None for quorum in model.quorums):
         return ()
-    spoken: set[Sort] = set()
+    quantified: set[Sort] = set()
     for formula in mentioned(model):
         normalizer = Normalizer(counting=True)
         normal = normalizer.term(formula)
         assert normalizer.counts is not None
         for term in (normal, *(f for count in normalizer.counts.values() for f in count.formulas)):
-            spoken.update(variable.sort for variable in bound_variables(term))
-    return tuple(q for q in model.quorums if q.met is not None and q.sort in spoken)
+            quantified.update(variable.sort for variable in bound_variables(term))
+    return tuple(q for q in model.quorums if q.met is not None and q.sort in quantified)

@@ -1,13 +1,10 @@
-"""A state that changes in place, for following one run.
+"""A mutable state, for following a single run.
 
-To step a structure is to make another one, which shares what has not changed. What has changed is
-copied, and so a step costs as much as the relations it touches have rows. A search needs that: it
-goes back to the states that it left. A run does not, and its relations grow for as long as it goes
-on. Here a step costs what it changes, and a new element of a carrier the rows that it brings.
+A step on a `Structure` copies each relation that it changes, which a backtracking search needs. A
+run never goes back and its relations keep growing, so here a step costs only its changes.
 
-Programs that are compiled for structures work on the state as it is: they look rows up, walk over
-them, and ask for them by some of their columns, and the tables for that belong to the rows
-(`rows`). They never keep anything of a structure from one call to the next.
+Compiled programs work on this state unchanged: the rows maintain their own indexes (see `rows`),
+and a program keeps nothing of a structure between calls.
 """
 
 from __future__ import annotations
@@ -35,7 +32,7 @@ def _copy(kind: type, elements: Sequence[Value]) -> Any:
 
 
 class LiveState:
-    """The state of a model, made of a structure that it does not share.
+    """A mutable copy of a structure.
 
     `structure` is the state as it is now, for evaluating in it at once; `freeze` returns one to
     keep. `members` are its carriers as sets. All changes are noted in `journal`, if there is one.
@@ -56,7 +53,7 @@ class LiveState:
         self.members = {sort: _copy(set, elements) for sort, elements in start.carriers.items()}
 
     def move(self, changes: Mapping[Symbol, Change]) -> None:
-        """Make changes, as `Machine.changes` finds them in this state."""
+        """Apply the changes that `Machine.changes` has computed in this state."""
         journal = self.journal
         for symbol, change in changes.items():
             if symbol.result == BOOL:
@@ -119,7 +116,7 @@ class LiveState:
             self._functions[symbol] = rows
 
     def freeze(self) -> Structure:
-        """Return the state as a structure that stays as it is."""
+        """Return an immutable snapshot of the state."""
         return Structure(
             {sort: _copy(tuple, elements) for sort, elements in self._carriers.items()},
             {

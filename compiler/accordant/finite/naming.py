@@ -1,9 +1,7 @@
 """Names for the elements of small structures: `a1`, `p2`, `b0`, `v1`.
 
-A name is a short prefix of the sort's name, as short as tells the sorts apart, and a number:
-nodes count from 1, ordered and opaque elements from 0. The elements of an enum are its
-members and keep their names; a quorum is named by its nodes, a set, list or map by what
-is in it, and a service by its own name.
+A name is the shortest unique prefix of the sort's name and a number, from 1 for nodes and otherwise
+from 0. Enum members and services keep their names; collections are named by content.
 """
 
 from __future__ import annotations

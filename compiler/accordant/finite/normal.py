@@ -1,9 +1,8 @@
-"""The normal form that the compiled evaluator plans from.
+"""The negation normal form from which the compiled evaluator plans its joins.
 
-A formula in this form is built from atoms with `Not`, `And`, `Or`, `Iff` and existential
-quantifiers; `Not` stands only before atoms, `Iff` and quantifiers. A universal quantifier is
-a negated existential, since that is how it is evaluated: by a search for a counterexample.
-Every bound variable has a name of its own, so no later stage need think of capture.
+It has atoms, `And`, `Or`, `Iff` and existential quantifiers, with `Not` only before atoms, `Iff`
+and quantifiers. A universal quantifier becomes a negated existential: a search for a
+counterexample. All bound variables are distinct, so later stages need not avoid capture.
 """
 
 from __future__ import annotations
@@ -64,11 +63,10 @@ from accordant.model.term import (
 
 
 class Normalizer:
-    """Brings terms into the normal form; one for all terms of one program.
+    """Normalizes the terms of one program.
 
-    `counts`, if not None: whether there is a quorum of things of which something holds becomes an
-    atom, and this says what it counts (see `counted`). Listed quorums are counted only if the
-    `computed` sorts are known.
+    `counts`, unless None, has the quorum formulas that were replaced by atoms (see `counted`).
+    Listed quorums are counted only if the `computed` sorts are known.
     """
 
     def __init__(self, counting: bool = False, computed: Set[Sort] | None = None) -> None:
@@ -191,7 +189,7 @@ class Normalizer:
 
     def _has_carriers(self, found: Count) -> bool:
         """Whether no variable of a count is guarded: its atom would hide the guard."""
-        sorts = [variable.sort for variable in (found.thing, *found.arguments)]
+        sorts = [variable.sort for variable in (found.element, *found.arguments)]
         return self._computed is not None and self._computed.isdisjoint(sorts)
 
     def _iff(self, left: Term, right: Term, positive: bool, names: Mapping[Var, Var]) -> Term:
@@ -245,9 +243,8 @@ def supported(summand: Term) -> Term:
 def assume(term: Term, atom: Apply, value: bool) -> Term:
     """Return `term` simplified under the assumption that `atom` is `value`.
 
-    An atom that is the same one by the equations it stands under is as well: beside `n = self`,
-    `R(self)` is `R(n)`. The variables of `atom` must be bound nowhere in `term`, as in the normal
-    form. The result need not be in normal form.
+    Equations in context count: beside `n = self`, `R(self)` is `R(n)`. The variables of `atom` must
+    be bound nowhere in `term`, as in the normal form. The result need not be in normal form.
     """
     return _assume(term, atom, value, frozenset())
 
@@ -269,7 +266,7 @@ def _assume(term: Term, atom: Apply, value: bool, known: Known) -> Term:
 
 
 def equations(formulas: Iterable[Term], atom: Apply) -> Known:
-    """Return what the equations among `formulas` say that arguments of `atom` are."""
+    """Return the terms that the equations among `formulas` equate with arguments of `atom`."""
     found: set[tuple[Term, Term]] = set()
     for formula in formulas:
         if isinstance(formula, Equal):

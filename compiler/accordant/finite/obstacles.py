@@ -1,8 +1,7 @@
-"""What is in the way of an action: the conditions of its guard that are false in a state.
+"""Why an action is disabled: the conjuncts of its guard that are false in a state.
 
-The conditions are the conjuncts of the guard, in the order of the spec. One is called false if it
-can't hold together with those before it that do, whatever the node or its application might have
-chosen. Where a conjunct stands in the spec the action's `conditions` say.
+Conjuncts are tried in the spec's order. One is false if no choice of the unknown parameters
+satisfies it together with the earlier true ones. The action's `conditions` have their locations.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
-"""The order of a sort, as a relation that is not written out.
+"""A total order as an implicit relation.
 
-Of n elements in ascending order, n (n - 1) / 2 pairs are in the relation: for a counter that has
-come to some thousands they would not fit into memory. An `Order` is that set of pairs, computed
-when it is asked for. It can stand wherever a structure has the rows of a relation.
+A counter with thousands of values has too many pairs to store. An `Order` computes them on demand,
+and can be used wherever a structure has the rows of a relation.
 """
 
 from __future__ import annotations
@@ -15,15 +14,14 @@ Element: TypeAlias = Any
 Pair: TypeAlias = tuple[Element, ...]
 
 _KEPT = 5000
-"""The tables of an order with at most so many pairs keep those that were asked for."""
+"""The index of an order with at most this many pairs caches its lookups."""
 
 
 class Order(Set[Pair]):
-    """All pairs (low, high) of elements that are given in ascending order, without repetition.
+    """All pairs (low, high) of distinct elements that are given in ascending order.
 
-    An order that was extended at its end shares its elements, and their places, with the longer
-    one, which has them all; its own are the first `_size` of them. What is made of an order and
-    another set is written out.
+    An order that is extended at its end shares its list with the longer one, and uses the first
+    `_size` elements. Set operations with other sets return explicit sets.
     """
 
     __slots__ = ("_places", "_shared", "_size")

@@ -1,7 +1,7 @@
-"""Rivals: handlers of one event, of which the first that accepts it takes it.
+"""Handler priority: of the handlers for one event, the first that accepts it takes it.
 
-The guards of a model do not say so: a proof holds for whichever of them takes the event. But an
-execution that is said to happen must be one of the generated code, which asks them in order.
+The model's guards ignore priority, so a proof holds whichever handler takes the event. But a
+reported execution must be one of the generated code, which tries the handlers in order.
 """
 
 from __future__ import annotations
@@ -38,21 +38,21 @@ from accordant.model.term import (
 )
 
 
-class Rivals:
+class HandlerPriority:
     """For each action by name, the `earlier` handlers of its event.
 
     Those that depend on an answer are not among them: they may leave the event to the next.
     """
 
     def __init__(self, model: Model, copies: Mapping[str, str] | None = None) -> None:
-        """`copies`: the names of actions that do more than those of the model, with these."""
+        """`copies` maps the names of extended actions to those of the model's actions."""
         self._machine = machine(model)
         own = {action.name: _earlier(model, action) for action in model.actions}
         names = copies or {name: name for name in own}
         self.earlier = {copy: own[name] for copy, name in names.items()}
         self._takers = {
-            name: [taker for rival in rivals for taker in rival.takers]
-            for name, rivals in self.earlier.items()
+            name: [taker for handler in handlers for taker in handler.takers]
+            for name, handlers in self.earlier.items()
         }
 
     def take(self, state: Structure, action: Action, arguments: Mapping[Var, Value]) -> bool:
@@ -67,10 +67,10 @@ class Rivals:
 
 
 def refused(actions: Sequence[Action], last: Action, asking: bool = True) -> Action:
-    """Return an action, which comes after `actions`, for the case that none accepts its event.
+    """Return the action `last`, restricted to the case that none of `actions` accepts its event.
 
-    `Rivals` see to that, except for handlers that ask. Their answers become parameters. Without
-    `asking`, the guard says what `Rivals` would see to.
+    With `asking` it covers the handlers that ask, whose answers become parameters. Without, it
+    covers the others, as `HandlerPriority` does.
     """
     event = (last.node, *event_inputs(last))
     guard, choices, asked = [last.guard], list[Choice](), dict[str, Choice]()
@@ -96,7 +96,7 @@ def refused(actions: Sequence[Action], last: Action, asking: bool = True) -> Act
 def with_earlier_answers(actions: Sequence[Action], action: Action) -> Action:
     """Return one of the `actions` with the answers on which earlier handlers that ask decline.
 
-    With `Rivals` for the others, it then has only the steps that generated code can take.
+    With `HandlerPriority` for the others, it then has only the steps that generated code can take.
     """
     if action.span is None or action.skips:  # no handler; its guard says so already
         return action
@@ -180,8 +180,11 @@ def event_key(action: Action) -> Hashable:
 
 
 def event_inputs(action: Action) -> list[Var]:
-    """Return the parameters that come with an event, in an order that is the event's own."""
+    """Return the parameters that come with an event, in the same order for all its handlers."""
     found = [action.trigger.sender] if isinstance(action.trigger, Received) else []
     for field in event_fields(action):
         found += [*field.variables] if field.present is None else [field.present, *field.variables]
     return found
+
+
+Rivals = HandlerPriority  # its former name

@@ -1,9 +1,7 @@
-"""Leaving out of a formula what cannot hold where it stands.
+"""Contextual simplification of a formula, by unit propagation: `a and (not a or b)` is `a and b`.
 
-The condition of an update is put together from pieces that each repeat what they depend on: beside
-`a`, a piece that says `not a or b` says `b`. A search is led by equations, and does not see one
-that stands beside a disjunct that is false anyway; then it walks through a carrier, and carriers
-grow.
+The conditions of updates repeat their context. The join planner would miss an equation beside a
+false disjunct, and scan a growing carrier instead.
 """
 
 from __future__ import annotations
@@ -35,10 +33,9 @@ from accordant.model.term import (
 
 
 def propagated(formula: Term) -> Term:
-    """Return an equivalent formula, in normal form as `formula` is.
+    """Return an equivalent formula in normal form; bodies of quantifiers stay unchanged.
 
-    What stands in a conjunction is a fact for the disjunctions beside it, and what stands in a
-    disjunction, negated, for the conjunctions beside it. Inside quantifiers nothing changes.
+    A conjunct is assumed in the disjunctions beside it, and a negated disjunct in the conjunctions.
     """
     while True:  # what is left of a disjunction may be a fact in its turn
         simpler = _propagate(formula, ())
@@ -76,10 +73,9 @@ def _settled(literal: Term, facts: Sequence[Term]) -> Term:
 
 
 def alike(one: Term, other: Term, names: Mapping[Var, Var] | None = None) -> bool:
-    """Whether two terms are the same but for the names of their bound variables.
+    """Whether two terms are alpha-equivalent. `names` maps variables of `one` to those of `other`.
 
-    These must be bound nowhere else, as in the normal form. `names`: those of `one`, and what
-    they are in `other`.
+    Bound variables must be distinct, as in the normal form.
     """
     names = names or {}
     match one, other:

@@ -1,4 +1,4 @@
-"""Thresholds of quorums in concrete sizes."""
+"""Evaluation of quorum thresholds for concrete sizes, and enumeration of the quorums."""
 
 from __future__ import annotations
 

@@ -162,7 +162,7 @@ class Range(Sequence[Value]):
     @property
     @abstractmethod
     def size(self) -> int:
-        """How many values it has; `_COUNTLESS` if there are more."""
+        """How many values it has; `_MAX_SIZE` if there are more."""
 
     @abstractmethod
     def parts(self, value: Any) -> Iterator[tuple[Sort, Value]]:
@@ -200,14 +200,14 @@ class Range(Sequence[Value]):
         return self._place(value)
 
 
-_COUNTLESS: Final = 1 << 4096
-"""Sizes are exact up to here. Those of nested maps are towers of powers, and can't be computed."""
+_MAX_SIZE: Final = 1 << 4096
+"""Sizes are exact up to this. Those of nested maps are towers of powers, too large to compute."""
 
 
 def _power(base: int, exponent: int) -> int:
-    if (base.bit_length() - 1) * exponent > _COUNTLESS.bit_length():
-        return _COUNTLESS
-    return min(int(base**exponent), _COUNTLESS)
+    if (base.bit_length() - 1) * exponent > _MAX_SIZE.bit_length():
+        return _MAX_SIZE
+    return min(int(base**exponent), _MAX_SIZE)
 
 
 @dataclass(frozen=True)
@@ -228,7 +228,7 @@ class Lists(Range):
     @cached_property
     def size(self) -> int:
         """How many lists there are."""
-        return min(sum(_power(self._rows.size, n) for n in range(self.longest + 1)), _COUNTLESS)
+        return min(sum(_power(self._rows.size, n) for n in range(self.longest + 1)), _MAX_SIZE)
 
     def parts(self, value: Any) -> Iterator[tuple[Sort, Value]]:
         """See `Range`."""

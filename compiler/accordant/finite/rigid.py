@@ -31,7 +31,7 @@ from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Sort, Symbol
 
 _FEW = 10
-"""Of so many things at most all quorums are listed, where counting does not do."""
+"""The most non-node values whose quorums are all listed, where counting does not suffice."""
 
 
 def sized_carriers(model: Model, sizes: Mapping[str, int]) -> dict[Sort, tuple[Value, ...]]:

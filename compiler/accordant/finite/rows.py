@@ -1,9 +1,7 @@
-"""Rows that change in place, and the tables that find them by some of their columns.
+"""Mutable relations and functions that maintain their own hash indexes.
 
-A state that is looked at once and then left behind need not be kept. Its relations and functions
-can be sets and dicts of their own that a step changes where they are, which costs as much as the
-step changes, however much there is. Such rows keep their tables themselves and change them with
-every row: a table can never be one of rows as they were.
+A step updates them in place, at a cost proportional to the change. Each change also updates all
+indexes, so an index is never stale.
 """
 
 from __future__ import annotations
@@ -16,13 +14,13 @@ from typing import Any, TypeAlias
 from accordant.finite.structure import Row, Value
 
 Bucket: TypeAlias = Collection[Row]
-"""Rows with one key, each once: a list, or where they are many the keys of a dict."""
+"""The distinct rows with one key: a list, or the keys of a dict if there are many."""
 
 Table: TypeAlias = dict[Value, Bucket]
 """The rows by their key: the value of one column, or the tuple of several. No bucket is empty."""
 
-_MANY = 16
-"""So many rows are a dict: to find one of a list, in order to remove it, is to look at all."""
+_MAX_LIST = 16
+"""A larger bucket becomes a dict, since removing a row from a list takes linear time."""
 
 
 class LiveRelation(set[Row]):
@@ -35,7 +33,7 @@ class LiveRelation(set[Row]):
         self._tables: dict[tuple[int, ...], Table] = {}
 
     def table(self, columns: tuple[int, ...]) -> Table:
-        """Return the rows by `columns`: the same object every time, which follows the rows."""
+        """Return the index by `columns`: always the same object, which is kept up to date."""
         table = self._tables.get(columns)
         if table is None:
             table = self._tables[columns] = {}
@@ -64,7 +62,7 @@ class LiveFunction(dict[Row, Value]):
         self._tables: dict[tuple[int, ...], Table] = {}
 
     def table(self, columns: tuple[int, ...]) -> Table:
-        """Return the graph, arguments and then the value, by `columns`; it follows the values."""
+        """Return an index by `columns` of the graph (arguments, then value), kept up to date."""
         table = self._tables.get(columns)
         if table is None:
             table = self._tables[columns] = {}
@@ -72,7 +70,7 @@ class LiveFunction(dict[Row, Value]):
         return table
 
     def change(self, put: Mapping[Row, Value]) -> None:
-        """Give the rows in `put` their new values, which are others; rows may be new."""
+        """Set the values in `put`, which differ from the old ones; rows may be new."""
         for columns, table in self._tables.items():
             remove(table, columns, [(*row, self[row]) for row in put if row in self])
             insert(table, columns, [(*row, value) for row, value in put.items()])
@@ -96,7 +94,7 @@ def insert(table: Table, columns: tuple[int, ...], rows: Iterable[Row]) -> None:
             table[key] = [row]
         elif isinstance(bucket, dict):
             bucket[row] = None
-        elif len(bucket) < _MANY:
+        elif len(bucket) < _MAX_LIST:
             bucket.append(row)
         else:
             table[key] = dict.fromkeys([*bucket, row])

@@ -1,4 +1,4 @@
-"""The part of a state that decides a formula, or that makes a step violate one.
+"""Dynamic slicing: the part of a state that decides a formula, or makes a step violate one.
 
 A cell is one row of one symbol. The cells of a term are enough to fix its value: one false conjunct
 of a false conjunction, one witness of a true `exists`, all instances of a true `forall`. So every
@@ -51,7 +51,7 @@ _CHOICES: Final = 4
 """How many of the operands or instances that each decide a formula are compared."""
 
 _VISITS: Final = 100_000
-"""Subterms to visit in one state; of any further ones all rows count."""
+"""The most subterms visited in one state; for further ones all rows count."""
 
 
 @dataclass(frozen=True, slots=True)

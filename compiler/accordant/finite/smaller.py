@@ -11,16 +11,16 @@ from accordant.model.term import Sort
 
 
 def without_elements(structure: Structure, sort: Sort, gone: Collection[Value]) -> Structure:
-    """Return the structure without some elements of a sort, and without all rows that have one.
+    """Return the structure without some elements of a sort, and without the rows that have one.
 
-    What a function maps to one of them, it maps to the first element that is left. A quorum of
-    things is gone with any that is in it. A list or map that holds one counts as gone too.
+    A function value that is removed becomes the first remaining element. A quorum of non-node
+    values, a list or a map is removed with any of its elements.
     """
     counted = [symbol.arguments[0] for symbol in structure.relations if is_met(symbol)]
     for member, rows in structure.relations.items():
         for quorums in counted:
             if member.arguments == (sort, quorums) and not member.mutable:
-                broken = {quorum for thing, quorum in rows if thing in gone}
+                broken = {quorum for item, quorum in rows if item in gone}
                 structure = without_elements(structure, quorums, broken) if broken else structure
     elements = structure.carriers[sort]
     rest = tuple(element for element in elements if element not in gone) or elements[:1]

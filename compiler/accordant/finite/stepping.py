@@ -1,14 +1,10 @@
-"""Actions turned into Python functions: which steps are possible, and what they do.
+"""Guards and updates compiled to Python functions that compute only the changed rows.
 
-An update has a value for every row of its symbol, but changes few of them. Where the value of
-a relation's row is `c | R(row)`, the rows it gains are those of which `c` holds; in general
-they are those of which the value holds when `R(row)` is taken to be false, and the rows it
-loses those of which it fails when `R(row)` is taken to be true. Each is a search like any
-other, and the equations in `c` lead it to the few rows. A function's value is a tree of
-if-then-else; the leaves that are the old value need no search.
-
-Where no equation leads, as when a map is cleared up to an index, what changes is looked for among
-what is there: the rows that the relation has, or those at which the function has another value.
+A relation's update is split by Shannon expansion on the old `R(row)`: the gained rows satisfy it
+with `R(row)` false, and the lost rows falsify it with `R(row)` true. Each is a join, which
+equations narrow to a few rows. A function's update is an if-then-else tree, whose leaves with the
+old value are skipped. Without equations, as when a map is cleared up to an index, the search scans
+the relation's current rows, or those where the function has another value.
 """
 
 from __future__ import annotations
@@ -49,7 +45,7 @@ from accordant.model.term import (
 _NONE: frozenset[Row] = frozenset()
 
 _MANY_OPTIONS = 4
-"""Optional fields of one event of which it matters how many values absent ones have."""
+"""From this many optional fields of an event on, an absent field gets only one value."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -194,7 +190,7 @@ class Updates:
         return Effect(update.symbol, put=number, keyed=keyed)
 
     def _differs(self, old: Apply, new: Term, condition: Term) -> Term | None:
-        """Return that the value is not `new` yet, where many rows get it that may have it."""
+        """Return `old != new` as a filter, if many rows get `new` and may already have it."""
         if is_keyed(old.symbol):
             return None
         determined = {argument for argument, _ in equations(conjuncts(condition), old)}
@@ -227,10 +223,10 @@ class Updates:
 
 
 def _idle(action: Action) -> dict[Var, Var]:
-    """Return the contents of optional fields, if these are many, each with whether it has any.
+    """Map the contents of optional fields, if there are many, to their presence flags.
 
-    What an absent field might contain makes no difference, so one value will do for it. Of few
-    fields all are tried: that costs little, and random executions stay as they are.
+    An absent field's content is irrelevant, so one value suffices. With few fields all values are
+    tried: that costs little, and keeps random executions unchanged.
     """
     trigger = action.trigger
     if not isinstance(trigger, Received | Requested):

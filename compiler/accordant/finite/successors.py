@@ -1,8 +1,7 @@
-"""Stepping a finite state: what can happen in it, and what it is afterwards.
+"""The successor relation on finite states: the enabled steps, and the state after each.
 
-A `Machine` is a model made executable: it compiles an action or property the first time it is
-needed and keeps it. The functions of this module use one machine for each model object.
-This is the meaning of the model, computed; the emitter has no part in it.
+A `Machine` compiles each action or property on first use, and there is one per model object. It
+computes the model's semantics independently of the code generator.
 """
 
 from __future__ import annotations
@@ -43,13 +42,13 @@ __all__ = [
 ]
 
 _STEPS: Final = 1000
-"""Combinations of values that are made at once for parameters that the guard does not mention."""
+"""The most combinations enumerated at once for parameters that the guard does not mention."""
 
 _VALUES: Final = 100
 """The same for inputs that hold lists, maps or variants; other inputs multiply them."""
 
 _LOOPS: Final = 10
-"""Such parameters at most, if each is to be a loop of the compiled guard; Python nests 20."""
+"""The most such parameters that become loops of the compiled guard; Python nests 20."""
 
 Successor = tuple[Action, Mapping[Var, Value], Structure]
 
@@ -176,10 +175,10 @@ class Machine:
     def choices(
         self, action: Action, structure: Structure, known: Collection[Var]
     ) -> Mapping[Var, tuple[Value, ...]]:
-        """Return the values of the parameters of which the guard says nothing, if they are many.
+        """Return the values of the parameters that the guard does not mention, if there are many.
 
-        Whether the action is enabled does not depend on them. Where they are few, there are none
-        here: it is quicker to go through all at once.
+        With few combinations the result is empty, since it is faster to enumerate them in the
+        guard.
         """
         if isinstance(action.trigger, Ticked):
             return {}
@@ -216,7 +215,7 @@ class Machine:
 
 @dataclass(frozen=True)
 class _Identity:
-    """A key that is one object and no other: comparing whole models would take too long."""
+    """A key that compares by identity, since comparing whole models would be slow."""
 
     model: Model = field(compare=False)
     number: int
@@ -304,17 +303,16 @@ def extend(
     owner: Value | None = None,
     constants: Mapping[Symbol, Mapping[Row, Value] | Collection[Row]] | None = None,
 ) -> Structure:
-    """Return the structure with one more element in the carrier of an opaque or ordered sort.
+    """Return the structure with one more element in the carrier of a sort that can grow.
 
-    An ordered element takes its place at `position` in the carrier (the end if None), and
-    belongs to `owner`; a counter grows at its end only. A sort of sets grows by the frozenset of
-    the set's rows, one of quorums of things by that of the things. Every mutable symbol has its
-    initial meaning at the rows with the new element: in a run that has not spoken of the element so
-    far this is the state it would be in had the element been there from the start, unless an update
-    changed a symbol at all values of that sort at once. `constants` gives the new rows of rigid
-    symbols that the sorts do not define. Raises `ValueError` for other kinds of sorts, for an
-    element that is there already, for a second zero, for a counter that would not grow at its
-    end and for an owner that is missing.
+    An ordered element goes to `position` (the end if None) and belongs to `owner`. A set is the
+    frozenset of its rows, and a quorum of non-node values that of its members. Mutable symbols get
+    their initial values at the new rows, as if the element had been there unused from the start
+    (but see `sweeps`). `constants` gives the new rows of rigid symbols that the sorts do not
+    define.
+
+    Raises `ValueError` for a sort that cannot grow, a duplicate, a second zero, a missing owner, or
+    a counter that would not grow at its end.
     """
     if element in structure.carriers[sort]:
         raise ValueError(f"{element!r} is in the sort {sort} already")

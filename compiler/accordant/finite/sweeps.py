@@ -1,9 +1,8 @@
-"""Which ghosts a step sweeps: it changes them at values that nobody has spoken of.
+"""Which ghosts a step *sweeps*: it changes them at values that the run has not yet mentioned.
 
-A finite state has some values, and one that is added later gets the initial meaning. That is what
-it would have by then, unless some step gave a meaning to all values at once, as
-`reached := {x: Point where true}` does. Code has no such values, so only ghosts are assigned so.
-This module says for which ghosts and sorts that can be; it may say so where it can't.
+A value that is added to a finite state gets the initial interpretation. That is right unless a step
+has assigned all values at once, as in `reached := {x: Point where true}`, which only a ghost
+allows. A three-valued evaluation overapproximates the ghosts and sorts that are affected.
 """
 
 from __future__ import annotations
@@ -80,13 +79,13 @@ def sweeps(model: Model) -> Mapping[Symbol, frozenset[Sort]]:
 
 
 def swept_above(model: Model) -> frozenset[Symbol]:
-    """Return the ghosts of which it is not known what they are at further ordered values."""
+    """Return the ghosts whose rows at further ordered values are unknown."""
     further = {d.sort for d in model.sorts if d.truncated}
     return frozenset(symbol for symbol, sorts in sweeps(model).items() if sorts & further)
 
 
 def _changes(update: Update, new: Var, initial: Mapping[Symbol, Update]) -> bool:
-    """Whether the update may change its symbol at a value for `new` that nobody has spoken of."""
+    """Whether the update may change its symbol where `new` is a value not yet mentioned."""
     if update.symbol.result == BOOL:
         before = _holds(Apply(update.symbol, update.formals), frozenset((new,)), initial)
         return before is None or _holds(update.value, frozenset((new,)), initial) is not before
@@ -132,8 +131,8 @@ def _holds(term: Term, new: frozenset[Var], initial: Mapping[Symbol, Update]) ->
             return False if any(sides) and not free_variables(rest) & new else None
         case Apply(symbol=symbol, arguments=arguments) if symbol in initial:
             first = initial[symbol]
-            spoken = zip(first.formals, arguments, strict=True)
-            fresh = frozenset(formal for formal, argument in spoken if argument in new)
+            pairs = zip(first.formals, arguments, strict=True)
+            fresh = frozenset(formal for formal, argument in pairs if argument in new)
             return _holds(first.value, fresh, initial) if fresh else None
         case Quantified(kind="exists", body=body):
             return False if _holds(body, new, initial) is False else None
@@ -157,9 +156,8 @@ def _opposite(value: bool | None) -> bool | None:
 
 
 def swept(model: Model) -> frozenset[Sort]:
-    """Return the sorts for whose new values a step may have changed a ghost already.
+    """Return the sorts at whose new values a step may already have changed a ghost.
 
-    A run's structure has the values that the run has spoken of. Where a value of such a sort comes
-    up, the run has to take its steps again.
+    A run's structure has only the values mentioned so far, so a new one forces a replay of the run.
     """
     return frozenset(sort for sorts in sweeps(model).values() for sort in sorts)

@@ -52,7 +52,7 @@ _Node: TypeAlias = tuple[Symbol, Value]
 """A node, with the symbol of its clock."""
 
 _FORMS = 16
-"""Linear forms at most that one side of a comparison is split into by its conditionals."""
+"""The most linear forms into which conditionals split one side of a comparison."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,4 +1,4 @@
-"""Which parts of a model with clocks hold values that come from a clock."""
+"""A taint analysis: which symbols and parameters may hold values that come from a clock."""
 
 from __future__ import annotations
 

@@ -1,16 +1,15 @@
-"""Formulas where no instance ends.
+"""Three-valued evaluation of a formula over unbounded types, in a finite instance.
 
-An instance has a greatest value of each ordered type, and may lack sets that a message could carry;
-the types of a spec have no greatest value, and all sets. Where a formula ranges over such a type,
-its value in an instance may be due to that alone. It counts only if it can be shown with what is in
-the instance: there, "some value" is one of the instance, and "all values" are those and further
-ones, above all others, and every set. Otherwise nothing is known.
+An instance has a greatest value of each ordered type and may lack some sets; the spec's types have
+no such limits. So a formula's value counts only if it survives when existential variables range
+over the instance, and universal ones also over further values above all others and over every set.
+Otherwise the value is unknown.
 
-**Why this is right.** The values of an instance are values of the type, so what is one of them
-there is one here. "All values" is then said of named ones and of those that would show that it is
-wrong. Above all that are named, values differ only in their owners and in how they lie to each
-other. So those that would show it have their like among the further ones, if each that is chosen
-leaves room on both sides for the ones to be chosen after it: that takes twice as many for each.
+**Soundness.** The instance's values are values of the type, so a witness there is a real one. A
+universal formula then involves only named values and those of a counterexample. Above all named
+values, values differ only in their owners and their relative order. So a counterexample has an
+equivalent among the further values if each choice leaves room on both sides for the later ones,
+which doubles their number for each variable.
 """
 
 from __future__ import annotations
@@ -18,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from itertools import product
 
-from accordant.finite.active_domain import Speech, empty_before_use
+from accordant.finite.active_domain import ActiveDomain, empty_before_use
 from accordant.finite.evaluate import carrier
 from accordant.finite.integers import OTHER
 from accordant.finite.ranges import computed_sorts
@@ -48,10 +47,10 @@ from accordant.model.term import (
 )
 
 SETS = 256
-"""How many sets of one type there may be in an instance."""
+"""The most sets of one type in an instance."""
 
 _NESTED = 3
-"""Variables inside each other, of all values, with which a formula is still looked at."""
+"""The most nested universal variables over further values; with more, the result is unknown."""
 
 
 class Unbounded:
@@ -74,7 +73,7 @@ class Unbounded:
 
 
 class _Certain:
-    """Whether a formula in normal form that holds in an instance does so where none ends."""
+    """Whether a formula in normal form that holds in an instance also holds for unbounded types."""
 
     def __init__(self, model: Model, formula: Term, parameters: Sequence[Var]) -> None:
         self._model = model
@@ -84,7 +83,7 @@ class _Certain:
             for d in model.sorts
             if d.truncated and d.sort not in computed  # formulas about these are evaluated exactly
         }
-        self._speech = Speech(frozenset(self._inside), empty_before_use(model))
+        self._domain = ActiveDomain(frozenset(self._inside), empty_before_use(model))
         self._swept = swept_above(model)
         self._known = True  # what the formula reads of further values
         self._nested = 0
@@ -109,23 +108,23 @@ class _Certain:
         return bool(self._holds(known, *values))
 
     def _bounded(self, term: Term, nested: int) -> Term:
-        """Return the formula with "some value" as one of the instance.
+        """Return the formula with its existential variables restricted to the instance.
 
-        So is "all values" where the formula says nothing of values that are not used, or not below
-        one of the instance: for these it holds.
-        `nested`: how many variables around `term` stand for further values too.
+        So are universal variables for which the body holds at all unused values, or at all that are
+        not below a value of the instance. `nested` counts the enclosing variables over further
+        values.
         """
         if isinstance(
             term, Sum | Join
         ):  # its body has no polarity, so further values must not matter
-            if self._speech.of_unused(term):
+            if self._domain.of_unused(term):
                 self._known, self._nested = False, max(self._nested, 1)
             return term
         if not isinstance(term, Quantified):
             return rebuild(term, lambda child: self._bounded(child, nested))
         further = frozenset[Var]()
         if term.kind == "forall":
-            further = self._speech.open(term) - self._low(term.body)
+            further = self._domain.open(term) - self._low(term.body)
         if further and symbols_of(term.body) & self._swept:
             self._known = False
         nested += len(further)
@@ -165,9 +164,8 @@ def with_more_values(
 ) -> Structure:
     """Return the state with more values of each ordered sort, above all others.
 
-    In each round every node that can own some gets one; where nobody owns them there are two. What
-    a step gave to all values at once is not known of them, see `swept_above`. Each of the `opaque`
-    sorts gets one in a round.
+    Each round adds one value per owner, or two if the sort has no owners, and one of each `opaque`
+    sort. The rows of swept ghosts at these values are unknown; see `swept_above`.
     """
     for sort in (*model.orders, *opaque):
         owners: Sequence[Value | None] = (None,) if sort in opaque else (None, None)
@@ -183,7 +181,7 @@ def with_more_values(
 def _constants_with(
     model: Model, state: Structure, sort: Sort, element: Value
 ) -> dict[Symbol, Mapping[Row, Value]]:
-    """Return what the constants that are maps have for a new element: the first value there is."""
+    """Return the rows of the constant maps for a new element, each with the first value."""
     found: dict[Symbol, Mapping[Row, Value]] = {}
     for symbol in constants(model):
         if symbol.result != BOOL and sort in symbol.arguments:

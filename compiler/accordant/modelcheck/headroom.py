@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 
-from accordant.finite.active_domain import Speech, empty_before_use
+from accordant.finite.active_domain import ActiveDomain, empty_before_use
 from accordant.finite.ranges import collection_sorts, sorts_inside
 from accordant.finite.rigid import constants
 from accordant.finite.stepping import Change
@@ -44,7 +44,7 @@ class Room:
     def __init__(self, model: Model, actions: Iterable[Action], formula: Term) -> None:
         self._ordered = model.sorts_of(OrderedSort)
         self._orders, self._positions = frozenset(d.sort for d in self._ordered), model.positions
-        speech = Speech(self._orders - {model.positions}, empty_before_use(model))
+        speech = ActiveDomain(self._orders - {model.positions}, empty_before_use(model))
         normal = negation_normal(lift_conditionals(formula))
         self._witnesses = speech.witnesses(normal) if self._ordered else 0
         self._new = {d.sort: 1 for d in self._ordered}

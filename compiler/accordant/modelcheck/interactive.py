@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.integers import RADIUS
-from accordant.finite.priority import Rivals, event_fields
+from accordant.finite.priority import HandlerPriority, event_fields
 from accordant.finite.ranges import LENGTH
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Structure, Value
@@ -80,7 +80,7 @@ class Path:
         """
         self.model = model
         self._machine = machine(model)
-        self._rivals = Rivals(model)
+        self._rivals = HandlerPriority(model)
         if isinstance(start, Trace):
             self.open(_with_room(model, start))
             return

@@ -20,7 +20,7 @@ from msgspec.structs import replace
 from accordant.finite.integers import inputs as chosen_inputs
 from accordant.finite.integers import is_keyed
 from accordant.finite.normal import assume, equations, same_row
-from accordant.finite.priority import Rivals, event_fields, event_inputs
+from accordant.finite.priority import HandlerPriority, event_fields, event_inputs
 from accordant.finite.propagate import propagated
 from accordant.model.forms import branches, instantiate, numbered, rebuild, rename
 from accordant.model.system import Action, Assertion, Content, Ticked, Update
@@ -66,7 +66,9 @@ class Actions:
     numbers of the assertions to look at, by name. `takers` are functions that the others call.
     """
 
-    def __init__(self, writer: Writer, rivals: Rivals | None, checked: Mapping[str, int]) -> None:
+    def __init__(
+        self, writer: Writer, rivals: HandlerPriority | None, checked: Mapping[str, int]
+    ) -> None:
         self._writer = writer
         self._rivals = rivals
         self._checked = checked

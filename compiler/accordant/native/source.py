@@ -15,7 +15,7 @@ from operator import or_
 from struct import iter_unpack
 
 from accordant.finite.integers import with_own_integers
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import HandlerPriority
 from accordant.finite.ranges import collection_sorts, sorts_inside
 from accordant.finite.structure import Structure
 from accordant.finite.timed import has_ticks
@@ -88,7 +88,7 @@ def write(
     claims: Collection[str] | None = None,
     kept: Collection[Symbol] | None = None,
     symmetric: Collection[Sort] = (),
-    rivals: bool | Rivals = True,
+    rivals: bool | HandlerPriority = True,
     sparse: bool | None = None,
     zones: Zones | None = None,
 ) -> Program:
@@ -183,7 +183,7 @@ def _is_sparse(layout: Layout) -> bool:
 def _checking(
     layout: Layout,
     claims: Collection[str] | None,
-    rivals: bool | Rivals,
+    rivals: bool | HandlerPriority,
     sparse: bool,
     sizes: Mapping[str, int],
     search: Callable[[Writer], str],
@@ -197,7 +197,7 @@ def _checking(
     numbers = {name: number for number, name in enumerate(names)}
     writer = Writer(layout, sparse)
     if rivals is True:
-        rivals = Rivals(model)
+        rivals = HandlerPriority(model)
     actions = Actions(writer, rivals or None, numbers)
     functions = _functions(model, actions)
     judge = _judge(writer, formulas, numbers)
@@ -283,7 +283,7 @@ class Labels:
 def write_graph(layout: Layout, labels: Labels) -> Program:
     """Return the program that builds the labelled state graph of an instance."""
     writer = Writer(layout)
-    actions = Actions(writer, Rivals(layout.model), {})
+    actions = Actions(writer, HandlerPriority(layout.model), {})
     functions = _functions(layout.model, actions)
     sizes = {"CLAIMS": 0, "SYMMETRIC": 0, "ELEMENTS": 0, "FEW": layout.words}
     sizes |= {"LABELS": labels.first, "EVENTS": labels.events, "ROWS": labels.rows}

@@ -7,7 +7,7 @@ from contextlib import suppress
 from itertools import pairwise
 
 from accordant.deadline import Deadline, OutOfTime
-from accordant.finite.priority import Rivals, refused
+from accordant.finite.priority import HandlerPriority, refused
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure
 from accordant.model.sorts import SetSort
@@ -38,7 +38,7 @@ def with_real_times(
     """
     sets = tuple((d.sort.name, _SETS) for d in model.sorts_of(SetSort))
     scope = Scope(tuple(dict((*sets, *scope.sizes)).items()), scope.parameters)
-    deadline, rivals = Deadline(_SECONDS), Rivals(model)
+    deadline, rivals = Deadline(_SECONDS), HandlerPriority(model)
     try:
         unrolling = SymbolicUnrolling(model, scope, True, deadline)
         circuit = unrolling.circuit

@@ -17,7 +17,7 @@ from typing import IO, TypeAlias
 from accordant.cache.keys import platform_name
 from accordant.cache.store import Store
 from accordant.deadline import Deadline
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import HandlerPriority
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
 from accordant.model.system import Action, Model, Ticked
@@ -68,7 +68,7 @@ class Visit(ABC):
         self._ignored: Collection[str] = ()
         self._told: Collection[str] = ()
         self._ends: frozenset[str] | set[str] = frozenset()
-        self._rivals = Rivals(model)
+        self._rivals = HandlerPriority(model)
         self.deadline = Deadline(None)
 
     def run(self, seconds: float) -> tuple[Stop, tuple[Broken, ...]]:
@@ -163,7 +163,7 @@ class NativeVisit(Visit):
         symmetric: bool = True,
         *,
         kept: Collection[Symbol] | None = None,
-        rivals: Rivals | None = None,
+        rivals: HandlerPriority | None = None,
         counted: bool = True,
         quick: bool = True,
         zones: Zones | None = None,
@@ -277,7 +277,7 @@ class NativeVisit(Visit):
 
 
 def step_to(
-    layout: Layout, rivals: Rivals, action: Action, state: Structure, bits: int
+    layout: Layout, rivals: HandlerPriority, action: Action, state: Structure, bits: int
 ) -> tuple[Step, Structure]:
     """Return the step of an action that leads to the state with these bits, and that state."""
     evaluator = machine(layout.model)

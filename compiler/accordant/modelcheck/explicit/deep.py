@@ -15,7 +15,7 @@ from random import Random
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import HandlerPriority
 from accordant.finite.structure import Structure
 from accordant.model.system import Model
 from accordant.modelcheck.enumeration import deep_scopes
@@ -143,7 +143,7 @@ class DeepSearch:
     def _trace(self, instance: _Instance, found: Violation) -> Trace | None:
         """Return the execution as the evaluator takes it; None if zones have no real times."""
         model, state, steps = instance.begun.model, instance.start, []
-        layout, rivals = instance.engine.layout, Rivals(model)
+        layout, rivals = instance.engine.layout, HandlerPriority(model)
         if instance.begun.zoned:
             return instance.begun.timed(layout, found.steps, found.last, found.claim)
         for number, bits in found.steps:

@@ -15,7 +15,7 @@ from typing import Literal, TypeAlias, assert_never
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime, limited, time_left
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import HandlerPriority
 from accordant.finite.structure import Structure
 from accordant.finite.timed import has_ticks
 from accordant.model.sorts import ListSort
@@ -253,7 +253,7 @@ def _walked(
 
 
 def _respects_priority(model: Model, found: Reachable) -> bool:
-    rivals, steps = Rivals(model), zip(found.trace.states, found.trace.steps, strict=False)
+    rivals, steps = HandlerPriority(model), zip(found.trace.states, found.trace.steps, strict=False)
     return not any(rivals.take(state, step.action, step.arguments) for state, step in steps)
 
 

@@ -10,7 +10,7 @@ from functools import cached_property
 from msgspec import structs
 
 from accordant.deadline import Deadline
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import HandlerPriority
 from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure
 from accordant.finite.successors import machine
@@ -173,9 +173,9 @@ class Instance:
         raise ReplayError("the evaluator does not take a step of an execution")
 
     @cached_property
-    def rivals(self) -> Rivals:
+    def rivals(self) -> HandlerPriority:
         """The handlers that take an event before others."""
-        return Rivals(self.asked.model)
+        return HandlerPriority(self.asked.model)
 
     def rows(self) -> Iterator[Row]:
         """Yield rows of the property's variables, all that differ in more than names."""

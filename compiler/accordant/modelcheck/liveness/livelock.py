@@ -29,7 +29,7 @@ from dataclasses import dataclass, replace
 from itertools import chain, islice, pairwise, product
 
 from accordant.deadline import Deadline
-from accordant.finite.active_domain import Speech, empty_before_use
+from accordant.finite.active_domain import ActiveDomain, empty_before_use
 from accordant.finite.naming import element_names
 from accordant.finite.ranges import collection_sorts, sorts_inside
 from accordant.finite.rigid import constants
@@ -176,7 +176,7 @@ def _searched(asked: Labelled, sort: Sort) -> frozenset[Symbol] | None:
         or swept_above(model) & asked.kept
     ):
         return None
-    speech = Speech(frozenset((sort,)), empty_before_use(model))
+    speech = ActiveDomain(frozenset((sort,)), empty_before_use(model))
     found = {timer.armed for timer in model.timers}
 
     def visit(term: Term, searched: frozenset[Var], own: Term | None) -> None:
@@ -210,7 +210,7 @@ def _searched(asked: Labelled, sort: Sort) -> frozenset[Symbol] | None:
     return frozenset(found)
 
 
-def _sees_unused(speech: Speech, term: Term, parameters: Sequence[Var]) -> bool:
+def _sees_unused(speech: ActiveDomain, term: Term, parameters: Sequence[Var]) -> bool:
     """Whether a quantifier depends on values that neither the state nor a step's parameters use."""
     named = {p: Apply(Symbol(p.name, (), p.sort, False), ()) for p in parameters}
     for part in subterms(instantiate(term, {p: named[p] for p in named if p.sort in speech.sorts})):

@@ -35,7 +35,7 @@ from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import inputs
 from accordant.finite.links import compacted, observed
-from accordant.finite.priority import Rivals, after_questions, event_inputs
+from accordant.finite.priority import HandlerPriority, after_questions, event_inputs
 from accordant.finite.ranges import collection_sorts, computed_sorts, sorts_inside
 from accordant.finite.structure import Structure
 from accordant.finite.successors import (
@@ -339,9 +339,9 @@ class _Reachability(Survey):
         return Unbounded(self.model, self.possibility.formula)
 
     @cached_property
-    def rivals(self) -> Rivals:
+    def rivals(self) -> HandlerPriority:
         """The handlers that take an event before others."""
-        return Rivals(self.model)
+        return HandlerPriority(self.model)
 
     @cached_property
     def helping(self) -> tuple[Action, ...]:

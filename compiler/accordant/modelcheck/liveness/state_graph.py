@@ -12,7 +12,7 @@ from functools import cache
 from typing import Any, NamedTuple, TypeVar
 
 from accordant.deadline import Deadline
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import HandlerPriority
 from accordant.finite.successors import machine
 from accordant.modelcheck.liveness.fair_cycles import Graph, Kind, Step, fair_part
 from accordant.modelcheck.liveness.fairness import GROUPS
@@ -57,7 +57,7 @@ class StateGraph:
 
     def __init__(self, layout: Layout, labels: Labels) -> None:
         self._layout, self._labels = layout, labels
-        self._rivals = Rivals(layout.model)
+        self._rivals = HandlerPriority(layout.model)
         self._actions = {action.name: n for n, action in enumerate(layout.model.actions)}
         group = range(labels.first, labels.first + labels.events)
         self._can = [symbol for symbol, cells in layout.cells.items() if cells.start in group]

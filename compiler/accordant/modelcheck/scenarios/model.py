@@ -20,7 +20,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from accordant.finite.evaluate import carrier
-from accordant.finite.priority import Rivals, event_fields
+from accordant.finite.priority import HandlerPriority, event_fields
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.forms import instantiate
 from accordant.model.sorts import EnumSort
@@ -74,7 +74,7 @@ class ScenarioModel:
     origins: Mapping[str, str]
     claims: Mapping[str, int]
     names: Mapping[Var, Symbol]
-    rivals: Rivals
+    rivals: HandlerPriority
     kept: frozenset[Symbol]
     used: Mapping[Sort, Symbol]
 
@@ -137,7 +137,7 @@ class _Writing:
             actions=tuple(actions),
             properties=tuple(Property("invariant", name, f) for name, f in claims.items()),
         )
-        rivals = Rivals(model, origins)
+        rivals = HandlerPriority(model, origins)
         asked = {s for claim in claims.values() for s in symbols_of(claim)}
         takers = (t for earlier in rivals.earlier.values() for a in earlier for t in a.takers)
         asked.update(s for t in takers for f in _asked(t) for s in symbols_of(f))

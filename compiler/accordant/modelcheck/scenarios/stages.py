@@ -14,7 +14,7 @@ from itertools import chain
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import inputs
-from accordant.finite.priority import Rivals, event_fields
+from accordant.finite.priority import HandlerPriority, event_fields
 from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
@@ -76,7 +76,7 @@ class Stages:
         self.deadline = deadline
         self.room: Room | None = None
         self.guessed = False
-        self.rivals = Rivals(model)
+        self.rivals = HandlerPriority(model)
         self.actions = {action.name: action for action in model.actions}
         self.nodes: dict[Var, Value] = {node: node.name for node in scenario.nodes}
         self.lines = (*self._starts(), *scenario.steps)
