@@ -130,7 +130,7 @@ class Determined:
 
 @dataclass(slots=True)
 class _Search:
-    """What is left to do at one point of a search.
+    """The state of the code generator at one point of a search.
 
     `outputs` are the variables that `leaf`, the code at a solution, needs. `fail` leaves the
     present point without a solution. `locked` may be bound through `determined` alone. `present`:

@@ -141,7 +141,7 @@ class SequentialObject:
     initial = 0
 
     def __init__(self, model: Model, claim: Linearizability, state: Structure, calls: int) -> None:
-        """`state` has all values of the execution, which has so many `calls`."""
+        """`state` has all values of the execution, and `calls` is its number of operations."""
         self._own = [update.symbol for update in claim.initial]
         rigid = (symbol for symbol in model.symbols if not symbol.mutable)
         alone = replace(

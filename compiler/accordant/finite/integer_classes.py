@@ -39,7 +39,7 @@ Slot: TypeAlias = tuple[Hashable, Hashable]
 """A symbol and a column, where the result is the last; a place and a variable; a sort and None."""
 
 Place: TypeAlias = str
-"""What variables belong to: the name of an action, property, initial value or assumption."""
+"""The scope of a variable: the name of an action, property, initial value or assumption."""
 
 
 class IntegerClasses:

@@ -1,4 +1,4 @@
-"""The standard meaning of a model's rigid symbols over concrete carriers."""
+"""The standard interpretation of a model's rigid symbols over concrete carriers."""
 
 from __future__ import annotations
 

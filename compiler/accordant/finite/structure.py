@@ -1,4 +1,4 @@
-"""Finite structures: a state of the model together with the meaning of its rigid symbols."""
+"""Finite first-order structures: a state of the model, with its rigid symbols."""
 
 from __future__ import annotations
 

@@ -19,7 +19,7 @@ class Stated(Hashable, Protocol):
 
     @property
     def formula(self) -> Term:
-        """What it says."""
+        """The lemma as a closed formula."""
 
 
 L = TypeVar("L", bound=Stated)

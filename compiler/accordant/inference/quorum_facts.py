@@ -59,7 +59,7 @@ def missing_facts(model: Model, cache: Cache | None) -> tuple[QuorumFact, ...]:
 
 
 def further_facts(model: Model) -> Iterator[Declaration]:
-    """Yield claims that the searches do without, since they make proofs harder. None is proved.
+    """Yield unproved facts that the searches omit, since they make proofs harder.
 
     They say that a set has a quorum, and that three quorums meet.
     """

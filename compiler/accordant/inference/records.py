@@ -19,7 +19,7 @@ _CASES = 32
 """The most combinations of the cases of the options and unions in one row."""
 
 Split: TypeAlias = Literal["", "fields", "unions"]
-"""What has cases: nothing, the optional fields of messages, or all options and unions."""
+"""Where to split into cases: nowhere, at optional fields, or at all options and unions."""
 
 
 def records(

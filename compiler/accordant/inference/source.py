@@ -1,4 +1,4 @@
-"""What all sources of lemmas share: a problem, the form of a result, and its printing."""
+"""The base class of all lemma sources, and their shared problem, options and result."""
 
 from __future__ import annotations
 

@@ -16,8 +16,8 @@ from accordant.model.system import Model
 from accordant.model.term import Apply, Sort, Term, Var, subterms
 
 _PENDING = 14
-"""What `pending` costs more than `sent`. A lemma about what was sent stays true after the delivery,
-so it tends to need fewer others."""
+"""The extra cost of `pending` over `sent`. A lemma about `sent` stays true after the delivery, so
+it tends to need fewer others."""
 
 _FIELDS = 2
 """The most field values that `before` names in its two messages together."""
@@ -27,7 +27,7 @@ _ORDERS = 400
 
 
 def of_pending(model: Model) -> Iterator[Atom]:
-    """Yield that a message is pending, that it is so twice, and that it is ahead of another."""
+    """Yield that a message is pending, that two copies are, and that it is ahead of another."""
     links = Links(model)
     trivial = {sort for sort, members in model.enums.items() if len(members) == 1}
     on_links: dict[tuple[Sort, ...], list[tuple[Atom, tuple[Term, ...]]]] = {}

@@ -33,7 +33,7 @@ from accordant.verdict import Step
 
 
 class Cause:
-    """What must be read of the state `before` a step to see that it happens and breaks a claim.
+    """The cells of the state `before` a step that enable it and make it break a claim.
 
     `present` and `absent` are that state with other relations: these have only the rows that were
     read, and found or missed. `searched` are those in which some search for any row has failed.

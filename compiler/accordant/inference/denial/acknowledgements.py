@@ -1,4 +1,4 @@
-"""Messages that count towards a quorum, and what can be said of a quorum of their senders.
+"""Acknowledgements: messages that count towards a quorum, and formulas about their senders.
 
 They are read off the handlers. A message is an acknowledgement if its receiver notes the sender in
 a variable on which a quorum test depends. A *certificate* says that a quorum has sent it. The

@@ -1,4 +1,4 @@
-"""Frames: one or two records, and the literals that can be said of them.
+"""Frames: one or two records, and the literals over their columns.
 
 A binding of a frame in a state is reduced to a *mask*, the set of its true literals. A lemma of the
 frame is a small set of literals that no mask of a reachable state includes.

@@ -24,7 +24,7 @@ _GUARDS = 3
 
 
 class Origins:
-    """What the bindings of a frame with one record have in common with the rows of an `origin`."""
+    """The matches between the bindings of a one-record frame and the rows of an `origin`."""
 
     def __init__(self, records: Records, frame: Frame, origin: Record, chains: bool) -> None:
         """`chains`: whether a message may have an origin for an older value in it."""

@@ -40,7 +40,7 @@ from accordant.model.term import (
 
 
 class Atoms:
-    """What can be said of some variables and the `constants`, which have these names in a proof."""
+    """The atoms over some variables and the `constants`, which have these names in a proof."""
 
     def __init__(self, model: Model, fairness: Fairness, constants: Mapping[Term, str]) -> None:
         self._model, self._events, self._constants = model, fairness.symbols, constants

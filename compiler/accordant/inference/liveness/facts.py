@@ -63,7 +63,7 @@ class Layer:
 
 
 class Facts:
-    """What is believed so far. A lemma has at most `size` literals."""
+    """The steps and lemmas conjectured so far. A lemma has at most `size` literals."""
 
     def __init__(
         self, instance: Instance, layers: Sequence[Layer], claimed: Mapping[Var, Term], size: int

@@ -58,7 +58,7 @@ BOUNDS = (
     Bounds(Sizes(3, 2, 4, 2, 2), 2, 5),
     Bounds(Sizes(3, 2, 5, 2, 3), 3, 6),
 )
-"""What is tried, in this order."""
+"""The bounds that are tried, in this order."""
 
 
 class _Event(NamedTuple):

@@ -56,7 +56,7 @@ class Frame:
         self._seen.update(row for row, _ in self.rows(state))
 
     def exclude(self, row: int, among: int, size: int) -> list[Term] | None:
-        """Return so many literals of a row that no sample has, if they are found `among` some."""
+        """Return up to `size` literals of a row, from `among`, that no sample satisfies."""
         if self._least.get((row & among, among), 0) > size:
             return None
         differences = sorted({(row ^ other) & among for other in self._seen}, key=int.bit_count)

@@ -31,7 +31,7 @@ from accordant.inference.search.cti import CTI
 from accordant.model.term import Equal, Not, Term
 
 _GUARDS = 2
-"""Optional premises of one lemma at most."""
+"""The most optional premises of one lemma."""
 
 
 class Schema:

@@ -268,7 +268,7 @@ class Sheet:
                     yield Column(template, row, term)
 
     def _belongs(self, column: Column) -> bool:
-        """Whether a quantity is of use: a sum that was added is so only in its own frame."""
+        """Whether a quantity is useful here: an added sum is useful only in its own frame."""
         return column.template.origin in ("stored", "written") or self.is_own(column)
 
     def is_own(self, column: Column) -> bool:

@@ -39,7 +39,7 @@ _RELATIONS = 16
 """The guarded candidates about the contents of lists in one of several batches."""
 
 _EQUALITIES, _BATCH, _BATCHES = 8, 4, 4
-"""Lemmas relate sums in pairs, so one query has few candidates with sums: at most so many
+"""The prover relates sums in pairs, so a query has few candidates with sums: a limited number of
 equalities, and one of several batches of the others."""
 
 
@@ -51,7 +51,8 @@ class Houdini(Selection[Lemma]):
         self.hints: list[Lemma] = []
         """Lemmas that come before the candidates."""
         self.supports: dict[Claim, list[Claim]] = {}
-        """What some claims are likely to need. Their proofs may take all of the prover's ways."""
+        """The likely hypotheses of some claims, for which all of the prover's strategies are
+        tried."""
         self._corollary_tasks: dict[str, Task] = {}
         """For a task that was discharged as a corollary, the task of deriving its property."""
         self._pool: list[Claim] = []

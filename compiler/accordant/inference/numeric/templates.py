@@ -245,7 +245,7 @@ class Templates:
                         yield from (Apply(less, (entry, other)), Apply(less, (other, entry)))
 
     def _comparisons(self) -> Iterator[Term]:
-        """Yield what can be said of variables alone."""
+        """Yield the conditions on variables alone."""
         yield Var("x", BOOL)
         for declaration in self.model.sorts:
             x, y = Var("x", declaration.sort), Var("y", declaration.sort)

@@ -566,7 +566,7 @@ class FormulaPrinter:
     def _some_content(
         self, atom: Apply, bound: frozenset[Var], names: Names, yes: bool
     ) -> str | None:
-        """Return that an option is not none, if that is what is said."""
+        """Return `x != none` or `x = none`, if that is what the formula means."""
         first = len(atom.arguments) - atom.symbol.unique
         content = atom.arguments[first:]
         others = {v for a in atom.arguments[:first] for v in free_variables(a)}

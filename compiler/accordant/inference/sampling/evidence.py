@@ -60,7 +60,7 @@ _HUNT_STEPS, _HUNT = 16, 10
 
 _RACES, _STRIDE = 4_000, 4
 """With tasks: the states of a hunt, and the steps between samples. Races need long executions,
-whose steps cost a tenth of those of novelty search."""
+whose steps cost a tenth of those of `States.discover`."""
 
 
 class Evidence:

@@ -44,7 +44,7 @@ _LEAN = ((2, 4, 1), (3, 3, 1), (2, 4, 2))
 """Nodes, values of the other ordered sorts, and opaque values in lean instances."""
 
 _CAPACITY, _LONGEST_LINK = 2, 4
-"""Positions on a link in the first instance, where two show an order, and at most."""
+"""The positions on a link in the first instance (two show an order), and in the largest."""
 
 ON_LINKS = 9
 """Values of an ordered sort in a sample with links and two nodes of each role. Its steps pick the

@@ -18,7 +18,7 @@ from accordant.inference.search.explain import Finder
 from accordant.model.term import Term, Var
 
 _MORE = 10
-"""What a fact may cost more than the one that it replaces."""
+"""The most extra cost of a fact over the one that it replaces."""
 
 
 def generalised(evidence: Evidence, by: Finder, numbers: Sequence[int], truth: bytes) -> list[int]:

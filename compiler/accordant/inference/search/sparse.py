@@ -77,7 +77,7 @@ def narrowed(model: Model) -> Model:
 
 
 class SparseTransition(Transition):
-    """A transition of the `narrowed` model that speaks of the original one."""
+    """A transition of the `narrowed` model, with formulas and states of the original one."""
 
     def __init__(self, model: Model, scope: Scope, deadline: Deadline) -> None:
         self._whole, self._wide = model, wide_messages(model)
