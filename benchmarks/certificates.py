@@ -1,9 +1,12 @@
 """The processor time of checking a proof, and of writing its certificate, against that of proving.
 
-    python -m benchmarks.certificates [SPEC...]
+    python -m benchmarks.certificates [--liveness] [SPEC...]
 
 The last line has the share of confirmed obligations. Specs that are not proved within `--timeout`
 are left out.
+
+`--liveness` instead prints the table of docs/protocols.md: the verdict on each `eventually`, also
+on those `on demand`. It uses the cache.
 """
 
 from __future__ import annotations
@@ -12,13 +15,14 @@ import argparse
 import os
 import tempfile
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
+from typing import Any, TypeVar
 
 import accordant
+from accordant.frontend import compile_file
 
 _T = TypeVar("_T")
 
@@ -50,12 +54,44 @@ def measure(spec: str, timeout: float, folder: str) -> Counter[str]:
     return Counter(counts)
 
 
+def liveness_rows(spec: Path, timeout: float) -> Iterator[str]:
+    """Yield a row of Markdown for each `eventually` of a spec."""
+    properties = compile_file(spec).protocol.properties
+    claims = {one.name: one for one in properties if one.kind == "eventually"}
+    if not claims:
+        return
+    check = any(claim.proof for claim in claims.values())
+    data = accordant.verify(spec, only=[*claims], check=check, jobs=1, timeout=timeout).data
+    checker = (data.get("check") or {}).get("checker")
+    confirmed = bool(checker) and checker["confirmed"] == checker["obligations"]
+    for one in data["eventualities"]:
+        title = f"{one['name']} {one['provisos']}".strip()
+        demand = ", on demand" * bool(claims[one["name"]].on_demand)
+        yield f"| `{spec.stem}` | `{title}` | {_verdict(one, confirmed)}{demand} |"
+
+
+def _verdict(claim: Mapping[str, Any], confirmed: bool) -> str:
+    if claim["status"] == "proved":
+        return "proved" if confirmed else "proved, but not confirmed"
+    if claim["status"] != "holds":
+        return str(claim["status"])
+    decided = (one for one in claim["instances"] if one["decides"] or not one["lacks"])
+    return "model checked with " + "; ".join(one["sizes"] for one in decided)
+
+
 def main() -> None:
     """Measure each spec."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("specs", nargs="*", default=sorted(Path("specs").glob("*.accord")))
     parser.add_argument("--timeout", type=float, default=3600, help="seconds for each proof")
+    parser.add_argument("--liveness", action="store_true", help="print each claim's verdict")
     given, total = parser.parse_args(), Counter[str]()
+    if given.liveness:
+        print("| spec | claim | verdict |\n| --- | --- | --- |")
+        for spec in given.specs:
+            for row in liveness_rows(Path(spec), given.timeout):
+                print(row, flush=True)
+        return
     for spec in given.specs:
         with tempfile.TemporaryDirectory() as folder, suppress(accordant.SpecError):
             total += measure(str(spec), given.timeout, folder)

@@ -230,7 +230,8 @@ class _Verification:
         instances = self.options.instances and (self.options.search or proved)
         most, safe = self._liveness_seconds(properties), proved and covered is None
         possibilities = tuple(self._possibilities(most)) if instances else ()
-        eventualities = tuple(self._eventualities(most, safe)) if instances else ()
+        postponed = self._postpones_liveness(properties)
+        eventualities = tuple(self._eventualities(most, safe, postponed)) if instances else ()
         scenarios = self.scenarios if instances else ()
         for result in scenarios:
             self.on_verdict(result)
@@ -622,6 +623,12 @@ class _Verification:
             return min(most, FIRST_SCENARIO_SECONDS, self.left * _SCENARIO_SHARE / count)
         return most
 
+    def _postpones_liveness(self, properties: Sequence[PropertyResult]) -> bool:
+        """Whether claims with a proof wait: for a safety bug to be fixed, or for inference."""
+        statuses, options = {result.status for result in properties} - {"proved"}, self.options
+        waits = "refuted" in statuses or (options.before_inference and statuses == {"unknown"})
+        return waits and not (options.only or options.sizes)
+
     def _possibilities(self, most: float) -> Iterator[PossibilityResult]:
         """Yield the verdict on what is to stay possible."""
         from accordant.modelcheck.liveness.possible import decide
@@ -637,7 +644,9 @@ class _Verification:
             self.on_verdict(result)
             yield result
 
-    def _eventualities(self, most: float, safe: bool) -> Iterator[EventualityResult]:
+    def _eventualities(
+        self, most: float, safe: bool, postponed: bool
+    ) -> Iterator[EventualityResult]:
         """Yield the verdicts on liveness. Its proofs may use the other claims if these are `safe`.
 
         A proved claim is model checked too only if the options name an instance.
@@ -654,7 +663,10 @@ class _Verification:
             usable = safe and proved.issuperset(eventuality.uses)
             proof = self._liveness_proof(eventuality, usable) if eventuality.proof else None
             result = EventualityResult(eventuality, Possible(()), proof)
-            if result.status != "proved" or self.options.sizes:
+            if proof is not None and postponed:
+                waiting = Unknown(f"only `--only {eventuality.name}` model checks it meanwhile")
+                result = structs.replace(result, verdict=waiting)
+            elif result.status != "proved" or self.options.sizes:
                 seconds = min(most, self.left)
                 check = partial(decide, self.model, eventuality, safe=safe)
                 checked = self._checked(check, seconds)

@@ -43,10 +43,8 @@ def prove(
     """
     problem = reduced(model, claim)
     own = {p.name for p in problem.properties[len(model.properties) :]}
-    own |= {one.name for action in problem.actions for one in action.assertions}
-    work = work_of(problem, facts)
-    tasks = tuple(task for task in work.tasks if task.obligation.name in own)
-    answers = solve(dataclasses.replace(work, tasks=tasks), "quick")
+    work = work_of(problem, facts, only=own)
+    answers = solve(work, "quick")
     results = []
     for answer in answers:
         if not isinstance(answer.outcome, Proved):

@@ -9,7 +9,7 @@ is in no core of a proof was not needed for it.
 
 from __future__ import annotations
 
-from collections.abc import Sequence, Set
+from collections.abc import Container, Sequence, Set
 from dataclasses import replace
 
 from msgspec import structs
@@ -35,7 +35,12 @@ from accordant.prove.relational import relationalise
 
 
 def work_of(
-    model: Model, facts: Sequence[Axiom], *, lemmas: bool = True, counted: bool = False
+    model: Model,
+    facts: Sequence[Axiom],
+    *,
+    lemmas: bool = True,
+    counted: bool = False,
+    only: Container[str] | None = None,
 ) -> Obligations:
     """Return all that is to be shown of a model; see `obligations`, and `counted` for that flag."""
     switched = _switched(model)
@@ -46,7 +51,7 @@ def work_of(
     stated = {s for fact in model.facts if fact.formula for s in symbols_of(fact.formula)}
     mixed = mixed or bool((members & stated).difference(*map(symbols_of, mentioned(model))))
     read = with_quorum_tests(switched) if counted and mixed else switched
-    work = obligations(switched, relationalise(read), facts, lemmas=lemmas, read=read)
+    work = obligations(switched, relationalise(read), facts, lemmas=lemmas, read=read, only=only)
     if switched is model:
         return work
     originals = {action.name: action for action in model.actions}

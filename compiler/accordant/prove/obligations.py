@@ -18,7 +18,7 @@ declaration. The cache files proofs under these digests.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Container, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import assert_never
@@ -149,13 +149,15 @@ def obligations(
     *,
     lemmas: bool = True,
     read: Model | None = None,
+    only: Container[str] | None = None,
 ) -> Obligations:
     """Return everything to be shown so that all properties of `encoded` are inductive.
 
     `encoded` is `model` after `relationalise` (or `model` itself); the obligations name the
     actions of `model`. `facts` are the quorum facts that were proved. With `lemmas`, an action's
     assertions are given to what it has to show besides them. `read` is what was encoded, if that
-    is not `model` but one with all its steps; see `counted`.
+    is not `model` but one with all its steps; see `counted`. With `only`, the other properties are
+    hypotheses that the caller has proved.
     """
     enums = members(encoded)
     given = [one for a in (*encoded.axioms, *facts) for one in with_known_bases(encoded, a)]
@@ -164,13 +166,14 @@ def obligations(
     if model.clocks is not None:  # true in every reachable state, whatever the handlers do
         axioms += tuple(hypothesis(*named, enums) for named in model.clocks.invariants())
     properties = tuple(hypothesis(p.name, p.formula, enums) for p in encoded.properties)
-    symbols = {p.name: symbols_of(p.formula) for p in encoded.properties}
-    lifted = {p.name: lift_conditionals(_apart(p.formula)) for p in encoded.properties}
+    wanted = [p for p in encoded.properties if only is None or p.name in only]
+    symbols = {p.name: symbols_of(p.formula) for p in wanted}
+    lifted = {p.name: lift_conditionals(_apart(p.formula)) for p in wanted}
     originals = {action.name: action for action in model.actions}
     tasks: list[Task] = []
     untouched: list[Obligation] = []
     initial = Transition(None, encoded.initial, enums)
-    for property_ in encoded.properties:
+    for property_ in wanted:
         obligation = Obligation("initial", property_.name, None)
         tasks.append(initial.task(obligation, initial.after(property_.formula)))
     for action in encoded.actions:
@@ -180,7 +183,7 @@ def obligations(
             tasks.append(step.task(obligation, step.before(assertion.formula)))
             if lemmas:
                 step.give(assertion.name, assertion.formula)
-        for property_ in encoded.properties:
+        for property_ in wanted:
             obligation = Obligation("preserved", property_.name, originals[action.name])
             after = None
             if action.changed & symbols[property_.name]:

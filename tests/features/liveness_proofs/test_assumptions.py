@@ -7,7 +7,6 @@ lacks one thing that the rule asks for.
 from __future__ import annotations
 
 import json
-from pathlib import Path
 
 import accordant
 import pytest
@@ -448,17 +447,6 @@ def test_a_step_in_a_wrong_form_is_refused(words):
     found = error.value.diagnostics[0]
     assert found.code.value == "E334"
     assert words in f"{found.message} {found.help}"
-
-
-@pytest.mark.soak("test_it_is_proved_and_confirmed")
-def test_a_job_queue_with_a_lease_is_proved(tmp_path, proofs):
-    here = Path(__file__).parent
-    text = (here.parents[2] / "specs" / "job_queue.accord").read_text()
-    (spec := tmp_path / "spec.accord").write_text(
-        f"{text}\n{(here / 'job_queue_claim.txt').read_text()}"
-    )
-    result = accordant.verify(spec, only="ends_without_new_jobs", jobs=1, timeout=900, cache=proofs)
-    assert result.claim("ends_without_new_jobs").status == "proved"
 
 
 @pytest.mark.ci

@@ -14,32 +14,45 @@ from .steps import failures
 
 SPECS = Path(__file__).parents[3] / "specs"
 
-ON_DEMAND = [
-    ("bank_transfer", "settled"),
-    ("flexible_paxos", "every_learner_decides"),
-    ("flexible_paxos", "some_learner_decides"),
-    ("linearizable_register", "answers"),
-    ("multi_paxos", "decides"),
-    ("multi_paxos", "elects"),
-    ("multi_paxos", "learners_catch_up"),
-    ("paxos", "every_learner_decides"),
+CLAIMS = [
+    (path.stem, found["name"], " on demand" in found["clauses"], "\n    proof:" in found["body"])
+    for path in sorted(SPECS.glob("*.accord"))
+    for found in re.finditer(
+        r"(?m)^eventually (?P<name>\w+)(?P<clauses>[^:]*):(?P<body>.*\n(?:(?: .*)?\n)*)",
+        path.read_text("utf-8"),
+    )
 ]
-"""`build` proves those that are not `on demand`, and `test_protocols.py` has some more."""
+"""Spec, name, and whether the claim is `on demand` and has a proof. `build` checks the others."""
+
+UNDECIDED = {("lineage", "collects"), ("raft", "elects"), ("raft", "commits_everywhere")}
+"""Too large to model check. While they have no proof, they are only simulated."""
 
 
-# Flexible Paxos has the proofs of Paxos, so only the next test repeats them.
 @pytest.mark.slow
-@pytest.mark.parametrize(("spec", "name"), [one for one in ON_DEMAND if one[0] != "flexible_paxos"])
-def test_it_is_proved(spec, name, proofs):
-    result = accordant.verify(spec, only=name, jobs=1, timeout=1800, cache=proofs)
-    assert (result.status, result.claim(name).status) == ("proved", "proved")
+@pytest.mark.parametrize(
+    ("spec", "name", "proof"),
+    [
+        pytest.param(spec, name, proof, id=f"{spec}-{name}")
+        for spec, name, on_demand, proof in CLAIMS
+        if on_demand and (proof or (spec, name) not in UNDECIDED)
+    ],
+)
+def test_a_claim_on_demand_holds(spec, name, proof, proofs):
+    result = accordant.verify(spec, only=name, jobs=1, timeout=1800, cache=proofs, check=proof)
+    assert (result.exit_code, result.claim(name).status) == (0, "proved" if proof else "holds")
+    if proof:
+        checker = result.data["check"]["checker"]
+        assert checker["confirmed"] == checker["obligations"] > 0
 
 
-@pytest.mark.soak("test_it_is_proved")
-@pytest.mark.parametrize(("spec", "name"), ON_DEMAND)
-def test_the_proof_checker_confirms_it(spec, name, proofs):
-    result = accordant.verify(spec, only=name, jobs=1, timeout=1800, cache=proofs, check=True)
-    assert (result.status, result.claim(name).status) == ("proved", "proved")
+def test_the_manual_has_each_claim():
+    """`python -m benchmarks.certificates --liveness` prints the table."""
+    page = (SPECS.parent / "docs" / "protocols.md").read_text("utf-8")
+    rows = re.findall(r"(?m)^\| `(\w+)` \| `(\w+)[^`]*` \| (.*) \|$", page)
+    assert [
+        (spec, name, verdict.endswith("on demand"), verdict.startswith("proved"))
+        for spec, name, verdict in rows
+    ] == CLAIMS
 
 
 MUTANTS = {
@@ -113,6 +126,56 @@ MUTANTS = {
     ],
     ("timed_lease", "grants"): [
         ("if wanted: send Claim(now) to Server", "pass", "never armed(c.renewal)")
+    ],
+    ("money_transfer", "credited"): [
+        (
+            "when payee in unsettled:\n        remit(payee)",
+            "when payee in unsettled: pass",
+            "inductive a",
+        )
+    ],
+    ("causal_broadcast", "delivers"): [
+        (
+            "on recover:\n        arm announce",
+            "on recover: pass",
+            "inductive forall p: Node: p is up",
+        )
+    ],
+    ("vector_clocks", "delivers"): [
+        ("        broadcast Announce(clock) to Node\n", "", "never armed")
+    ],
+    ("safra", "token_returns"): [("on recover: arm forward", "on recover: pass", "inductive")],
+    ("safra", "announces"): [("        black := false\n", "", "shrinks (exists t")],
+    ("job_queue", "ends"): [
+        (
+            "if job in open and attempt = attempts[job]:",
+            "if job in open and attempt < attempts[job]:",
+            "always forall w: Worker: not",
+        )
+    ],
+    ("primary_backup", "stores"): [
+        (
+            "send Copy(view, number, value) to other",
+            "pass",
+            "never armed(s.again) and",
+        )
+    ],
+    ("chain_replication", "stores"): [
+        (
+            "        if ready and next is some successor: send Offer(length) to successor\n",
+            "",
+            "never armed(q.again)\n",
+        )
+    ],
+    ("viewstamped_replication", "elects"): [
+        (
+            "to self\n            arm silence\n",
+            "to self\n",
+            "always forall p, r: Replica: p.view > top and p.leads()",
+        )
+    ],
+    ("viewstamped_replication", "executes"): [
+        ("        reply PrepareOk(view, len(log))\n", "", "never exists s: Replica: pending Commit")
     ],
     ("bank_transfer", "settled"): [
         (

@@ -12,7 +12,7 @@ HERE = Path(__file__).parent
 SPECS = HERE.parents[2] / "specs"
 COMMIT = (SPECS / "two_phase_commit.accord").read_text()
 ELECTION = (SPECS / "raft_election.accord").read_text()
-PAXOS = (SPECS / "paxos.accord").read_text().replace("stable on demand", "stable")
+PAXOS = (SPECS / "paxos.accord").read_text()
 MULTI_PAXOS = (SPECS / "multi_paxos.accord").read_text()
 BROADCAST = (HERE / "broadcast.accord").read_text()
 TICKETS = (HERE / "ticket_lock.accord").read_text()
@@ -35,21 +35,11 @@ def _claims(text):
     [
         (BROADCAST, "delivers"),
         (TICKETS, "served"),
-        pytest.param(PAXOS, "decides", marks=pytest.mark.slow),
     ],
-    ids=["broadcast", "tickets", "paxos"],
+    ids=["broadcast", "tickets"],
 )
 def test_it_is_proved_and_checked(tmp_path, text, name):
     result = accordant.verify(written(tmp_path, text), check=True, jobs=1, timeout=900)
-    assert (result.status, result.claim(name).status) == ("proved", "proved")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("spec", "name"), [("multi_paxos", "decides_despite_loss"), ("raft", "commits_despite_loss")]
-)
-def test_a_replicated_log_makes_progress(spec, name):
-    result = accordant.verify(spec, only=name, jobs=1, timeout=1800)
     assert (result.status, result.claim(name).status) == ("proved", "proved")
 
 
@@ -138,3 +128,15 @@ def test_a_mutant_that_stalls_is_not_proved(tmp_path, mutant):
     assert claim["status"] in ("refuted", "unknown")
     # A step has a place only if the solver has used its full work on it, not after a timeout.
     assert claim["proof"]["place"]
+
+
+def test_a_safety_bug_is_reported_without_model_checking_claims_that_have_proofs(tmp_path):
+    spec = written(tmp_path, f"{COMMIT}\n")
+    spec.write_text(f"{spec.read_text()}\nsafety wrong: not sent Inquire(_)\n")
+    result = accordant.verify(spec, jobs=1)
+    assert (result.exit_code, result.claim("wrong").status) == (1, "refuted")
+    assert [(one["status"], one["instances"]) for one in result.data["eventualities"]] == [
+        ("unknown", [])
+    ] * 2
+    asked = accordant.verify(spec, only="ended", size="Participant=1", jobs=1)
+    assert asked.claim("ended").status == "holds"
