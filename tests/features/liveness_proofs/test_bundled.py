@@ -162,8 +162,8 @@ MUTANTS = {
     ],
     ("chain_replication", "stores"): [
         (
-            "        if ready and next is some successor: send Offer(length) to successor\n",
-            "",
+            "if ready and next is some successor: send Offer",
+            "if first and next is some successor: send Offer",
             "never armed(q.again)\n",
         )
     ],

@@ -130,6 +130,7 @@ def test_a_mutant_that_stalls_is_not_proved(tmp_path, mutant):
     assert claim["proof"]["place"]
 
 
+@pytest.mark.slow
 def test_a_safety_bug_is_reported_without_model_checking_claims_that_have_proofs(tmp_path):
     spec = written(tmp_path, f"{COMMIT}\n")
     spec.write_text(f"{spec.read_text()}\nsafety wrong: not sent Inquire(_)\n")

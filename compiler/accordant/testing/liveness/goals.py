@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable
+from dataclasses import replace
 from functools import lru_cache
 from itertools import islice
 
@@ -11,11 +13,23 @@ from accordant_runtime.integers import show
 from accordant.conformance.abstraction import Unnamed
 from accordant.finite.compiled import Compiled, Program, known_sizes
 from accordant.finite.effects import Query
+from accordant.finite.growth import member_rows
 from accordant.finite.indexes import Indexes
 from accordant.finite.structure import Row, Structure
 from accordant.finite.successors import Machine
+from accordant.model.sorts import SetSort
 from accordant.model.system import Eventuality
-from accordant.model.term import Symbol, conjunction, negation, symbols_of
+from accordant.model.term import (
+    Apply,
+    Iff,
+    Quantified,
+    Symbol,
+    conjunction,
+    conjuncts,
+    free_variables,
+    negation,
+    symbols_of,
+)
 
 
 @lru_cache(maxsize=16)
@@ -27,6 +41,25 @@ def _compiled(machine: Machine, claim: Eventuality) -> tuple[Query, Query, Compi
         for condition in (claim.before, conjunction((claim.before, negation(claim.after))))
     )
     return premise, unmet, machine.compile(claim.after, claim.variables)
+
+
+@lru_cache(maxsize=16)
+def _named_sets(machine: Machine, claim: Eventuality) -> list[tuple[SetSort, int, Query]]:
+    """Return the sets that the premise equates with a variable, as in `jobs = Database.open`.
+
+    The rows of each query are an element, with so many columns, and what else the set depends on.
+    """
+    sorts, found = {one.member: one for one in machine.model.sorts_of(SetSort)}, []
+    for part in conjuncts(claim.before):
+        match part:
+            case Quantified(kind="forall", variables=row, body=Iff(left=left, right=right)):
+                for one, other in (left, right), (right, left):
+                    if isinstance(one, Apply) and one.symbol in sorts and one.arguments[:-1] == row:
+                        rest = (v for v in claim.variables if v in free_variables(other))
+                        program = Program((), Indexes(), known_sizes(machine.model))
+                        query = Query(program, (), (*row, *rest), other)
+                        found.append((sorts[one.symbol], len(row), query))
+    return found
 
 
 class Goals:
@@ -41,6 +74,8 @@ class Goals:
         self._claim = claim
         self._premise, self._unmet, self._goal = _compiled(machine, claim)
         self._footprint = symbols_of(claim.before) | symbols_of(claim.after)
+        self._named = _named_sets(machine, claim)
+        self._sets = defaultdict[SetSort, set[frozenset[Row]]](set)
         self._watched: set[Row] = set()
         self.open: set[Row] = set()
         self.held = self.closed = False
@@ -53,7 +88,7 @@ class Goals:
         """Take the next state, in which only these symbols have changed, if they are given."""
         if changed is not None and self._footprint.isdisjoint(changed):
             return
-        always = self._claim.always
+        always, state = self._claim.always, self._with_sets(state)
         if not self.closed:
             self._watched.update(self._unmet.run(state))
             premises = self._premise.run(state) if always or not self.held else ()
@@ -64,6 +99,25 @@ class Goals:
         self.open = {row for row in self._watched if not self._goal(state, *row)}
         if not always:
             self._watched = set(self.open)
+
+    def _with_sets(self, state: Structure) -> Structure:
+        """Add the sets that the premise has named: a run has only those of its messages."""
+        for declared, width, query in self._named:
+            sets = defaultdict[Row, set[Row]](set)
+            for row in query.run(state):
+                sets[row[width:]].add(row[:width])
+            self._sets[declared].update(map(frozenset, sets.values()))
+            new = sorted(self._sets[declared].difference(state.carriers[declared.sort]), key=_text)
+            rows = frozenset(row for one in new for row in member_rows(declared, one))
+            state = replace(
+                state,
+                carriers={**state.carriers, declared.sort: (*state.carriers[declared.sort], *new)},
+                relations={
+                    **state.relations,
+                    declared.member: rows.union(state.relations[declared.member]),
+                },
+            )
+        return state
 
     def example(self) -> str:
         """Return the values of one open goal, as ` for p = p1`; nothing without variables."""
