@@ -162,7 +162,7 @@ def test_all_is_there_in_an_empty_folder(from_wheel: Path, tmp_path: Path) -> No
             tmp_path, accordant, "verify", "shard_transfer", *page
         )
         assert "</html>" in (tmp_path / "report.html").read_text("utf-8")
-        assert "no violation" in run(tmp_path, accordant, "simulate", "paxos", "--seeds", "2")
+        assert "no violation" in run(tmp_path, accordant, "simulate", "paxos", "--seeds", "8")
         up_and_down(tmp_path, accordant, "raft", "--app", "kv", "--nodes", "3")
         assert "--transfers" in run(tmp_path, accordant, "example", "bank", "--help")
 

@@ -38,8 +38,8 @@ def renders(result):
 
 
 @pytest.mark.ci
-def test_a_bundled_spec_is_proved():
-    result = accordant.verify("paxos")
+def test_a_bundled_spec_is_proved(proofs):
+    result = accordant.verify("paxos", cache=proofs)
     assert (result.status, result.protocol, result.counterexample) == ("proved", "Paxos", None)
     assert (result.claim("agreement").kind, result.claim("agreement").status) == (
         "safety",
@@ -241,7 +241,7 @@ def test_a_script_needs_no_main_guard():
         "import sys, accordant\n"
         "assert not {'z3', 'lark', 'msgspec', 'accordant_runtime'} & set(sys.modules)\n"
         "print('begins')\n"
-        "print(accordant.verify('paxos', jobs=2, cache=False).status)\n"
+        "print(accordant.verify('paxos', only='agreement', jobs=2, cache=False).status)\n"
         "print(accordant.simulate('paxos', seeds=4, jobs=2).status)\n"
     )
     done = subprocess.run([sys.executable, "script.py"], capture_output=True, text=True)

@@ -370,3 +370,23 @@ def test_played_code_has_to_make_progress(monkeypatch):
     assert found.violation.kind == "liveness"
     assert len(found.schedule.steps) == 2
     assert play(play=lazy, replay=found.schedule).violation == found.violation
+
+
+def test_a_premise_can_name_a_set():
+    text = """
+        protocol Drain
+        opaque Item
+        request Add(item: Item)
+        role Node:
+            durable items: set Item
+            timer drain
+            on request Add(item):
+                items += item
+                arm drain
+            on recover: arm drain
+            on timeout drain: items := {}
+        eventually changes:
+            forall n: Node, s: set Item: s != {} and s = n.items leads to s != n.items
+    """
+    assert endings(text)["recovered"]
+    assert endings(text.replace("on recover: arm drain", "on recover: pass"), 20)["halted"]
