@@ -230,7 +230,8 @@ class _Verification:
         instances = self.options.instances and (self.options.search or proved)
         most, safe = self._liveness_seconds(properties), proved and covered is None
         possibilities = tuple(self._possibilities(most)) if instances else ()
-        postponed = self._postpones_liveness(properties)
+        unproved = any(result.status != "proved" for result in properties)
+        postponed = unproved and not (self.options.only or self.options.sizes)
         eventualities = tuple(self._eventualities(most, safe, postponed)) if instances else ()
         scenarios = self.scenarios if instances else ()
         for result in scenarios:
@@ -623,12 +624,6 @@ class _Verification:
             return min(most, FIRST_SCENARIO_SECONDS, self.left * _SCENARIO_SHARE / count)
         return most
 
-    def _postpones_liveness(self, properties: Sequence[PropertyResult]) -> bool:
-        """Whether claims with a proof wait: for a safety bug to be fixed, or for inference."""
-        statuses, options = {result.status for result in properties} - {"proved"}, self.options
-        waits = "refuted" in statuses or (options.before_inference and statuses == {"unknown"})
-        return waits and not (options.only or options.sizes)
-
     def _possibilities(self, most: float) -> Iterator[PossibilityResult]:
         """Yield the verdict on what is to stay possible."""
         from accordant.modelcheck.liveness.possible import decide
@@ -649,7 +644,8 @@ class _Verification:
     ) -> Iterator[EventualityResult]:
         """Yield the verdicts on liveness. Its proofs may use the other claims if these are `safe`.
 
-        A proved claim is model checked too only if the options name an instance.
+        A proved claim is model checked too only if the options name an instance. One with a proof
+        is not while it is `postponed`: that can take minutes, and safety has to be repaired first.
         """
         from accordant.modelcheck.liveness.eventually import decide
 

@@ -95,7 +95,7 @@ def limits(document: Verification, status: str) -> str:
         other = "other " * (held != liveness)
         text += f"; the {other}liveness {subject} in the checked instances"
     failed = (one.name for one in held if one.proof is not None and one.status != "refuted")
-    text += "".join(f"; the proof of {name} fails" for name in failed)
+    text += "".join(f"; the proof of {name} fails" for name in failed if status != "refuted")
     text += gaps(liveness)
     checked = [one for one in document.linearizabilities if one.status == "holds"]
     if checked and status in _PASSING:
