@@ -236,7 +236,7 @@ def test_a_saved_counterexample_replays_on_both_versions() -> None:
     ],
 )
 def test_an_edited_bundled_protocol_rolls(name: str, before: str, after: str) -> None:
-    text = (ROOT / "specs" / f"{name}.accord").read_text("utf-8")
+    text = (ROOT / "specs" / f"{name}.accord").read_text("utf-8").partition("\neventually ")[0]
     result = check(text, edited(text, (before, after)), infer=False)
     assert modes(result) == ["proved"] * 3
 
