@@ -6,7 +6,6 @@ from collections.abc import Iterable, Iterator
 
 from accordant.describe.executions import describe_steps
 from accordant.describe.links import never_resent
-from accordant.finite.timed import timed_symbols
 from accordant.model.system import Eventuality, Model, Received, Ticked, TimedOut
 from accordant.verdict import Reachable
 
@@ -39,11 +38,7 @@ def assumed(model: Model, claim: Eventuality, *, proved: bool) -> Iterator[str]:
     yield "a stable network hides livelocks in which two timers always fire together"
     if proved:
         return
-    highs = [timer.delay[1] for timer in model.timers]
-    if any(symbol.kind == "variable" for symbol in timed_symbols(model)):
-        highs.append(0)  # a lease is a timer too
-        yield "once it is stable, clocks do not drift, so a lease lasts as long as it says"
-    if any(high < timer.delay[0] < timer.delay[1] for high in highs for timer in model.timers):
+    if any(a.delay[1] < b.delay[0] < b.delay[1] for a in model.timers for b in model.timers):
         yield "assumes that a slower timer with random delays does not win the same race for ever"
     fresh = (v.sort for action in model.actions for v in action.fresh)
     if raised := [sort.name for sort in fresh if sort != model.positions]:

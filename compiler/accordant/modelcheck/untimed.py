@@ -9,7 +9,7 @@ the renumbering of positions by `finite.links.compacted`.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
@@ -19,7 +19,7 @@ from accordant.finite.successors import initial_structure, machine
 from accordant.finite.timed import has_ticks
 from accordant.model.clocks import Ticked
 from accordant.model.forms import transform
-from accordant.model.system import Action, Crashed, Effect, Model, TimedOut, TimerLayout, Update
+from accordant.model.system import Action, Crashed, Model, TimedOut, TimerLayout, Update
 from accordant.model.term import (
     BOOL,
     FALSE,
@@ -64,31 +64,6 @@ def lost_timers(timers: Sequence[TimerLayout], node: Var) -> Iterator[Update]:
         row = formals(timer.armed.arguments)
         others = negation(equal(row[0], node))
         yield Update(timer.armed, row, conjunction((Apply(timer.armed, row), others)))
-
-
-def rewritten(action: Action, change: Callable[[Term], Term]) -> Action:
-    """Return an action with a change to each of the terms that say what it needs and does."""
-
-    def updated(updates: Iterable[Update]) -> tuple[Update, ...]:
-        return tuple(replace(update, value=change(update.value)) for update in updates)
-
-    def caused(effects: Iterable[Effect]) -> tuple[Effect, ...]:
-        return tuple(replace(effect, condition=change(effect.condition)) for effect in effects)
-
-    return replace(
-        action,
-        effects=caused(action.effects),
-        questions=caused(action.questions),
-        guard=change(action.guard),
-        assumption=change(action.assumption),
-        sets=change(action.sets),
-        above=change(action.above),
-        conditions=tuple((change(term), span) for term, span in action.conditions),
-        contents=tuple(replace(c, formula=change(c.formula)) for c in action.contents),
-        updates=updated(action.updates),
-        arming=updated(action.arming),
-        restarts=updated(action.restarts),
-    )
 
 
 def claims(model: Model) -> Iterator[Term]:

@@ -193,7 +193,9 @@ class Actions:
                     if sort in zones.readings and code != "CLEAR":
                         value, place = zones.readings[sort]
                         bits.append(f"instant_bit({value.format(row[column])})")
-                        row[column] = place.format(f"renumbered({value.format(row[column])},to)")
+                        row[column] = place.format(
+                            f"renumbered(w->cases,{value.format(row[column])},to)"
+                        )
                 new = None if is_relation else row.pop()
                 text = self._write(symbol, row, code, new) if code else f"used|={'|'.join(bits)};"
                 if len(parts) == 1 or code == "CLEAR":
@@ -201,7 +203,8 @@ class Actions:
                 bit = bits[-1]  # a message's stamp, of which the rest of the update asks the age
                 if code:
                     return f"if(!(expired&{bit})){{{text}}}"
-                return f"if({writer.formula(parts[1], names)}){{{text}}}else expired|={bit};"
+                recent = f"{bit}==AGING||{writer.formula(parts[1], names)}"
+                return f"if({recent}){{{text}}}else expired|={bit};"
 
             return writer.solve(parts[:1] * is_relation, formals, {}, leaf, formals)
 
@@ -222,6 +225,7 @@ class Actions:
         return (
             f"EACH_CASE(begin_tick(w->cases);if({writer.formula(action.guard, known)}){{"
             f"u32 used=0,expired=0;int to[INSTANTS];{''.join(each(u, '') for u in stored)}"
+            f"used=kept_instants(w->cases,used,{number}==LASTING_TICK);"
             f"BEGIN;int outside=0;{''.join(others)}w->lost|=outside;"
             f"if(!end_tick(w->cases,used,to))undo(w,t);"
             f"else{{{''.join(writes)}end_case(w,t,{number});}}}})"

@@ -8,7 +8,18 @@
 
    A state *covers* another that differs from it only by lacking some `monotone` bits. It has all
    steps of the other, to states that again cover. So covered states get no edges and no labels,
-   and a state with such bits gets only the edge by which it is found. */
+   and a state with such bits gets only the edge by which it is found.
+
+   With zones, a state begins with its zone, and edges tell their actions apart. The second event is
+   then always enabled, and is taken by the ticks in which time passes (see zones.h). */
+
+#ifdef INSTANTS
+#define PASSES(w) (2 * (w)->cases->passes)
+#define ZONED 1
+#else
+#define PASSES(w) 0
+#define ZONED 0
+#endif
 
 #define WORDS(bits) ((bits) / 64 + 1)
 #define SW WORDS(LABELS)
@@ -16,7 +27,7 @@
 #define RW WORDS(ROWS)
 #define EACH(k) for (u32 k = 0; k < EW; k++)
 
-typedef struct { u64 took[EW], sent[EW], lasts; } Kind;
+typedef struct { u64 took[EW], sent[EW]; u32 lasts, action; } Kind;
 typedef struct { u64 can[EW], here[EW], before[RW], after[RW]; } Mark;
 typedef struct { void *data; u64 count, room; } List;
 typedef struct { List items; u32 *table; u64 slots; } Set;
@@ -98,6 +109,8 @@ void left_range(Worker *w, u64 *t) {
     G.mark.can[0] |= 1;
 }
 
+void note_limit(u64 why) { G.mark.can[0] |= 1; }
+
 void look_at_clock(Worker *w) {
     if (seconds() > G.deadline) longjmp(w->late, 1);
 }
@@ -139,7 +152,7 @@ void successor(Worker *w, u64 *t, u32 action) {
         add_bits(G.mark.after, t, LABELS + 3 * EVENTS + ROWS, ROWS);
         return;
     }
-    Kind kind = {.lasts = lasts[action]};
+    Kind kind = {.took = {PASSES(w)}, .lasts = lasts[action], .action = ZONED * action};
     u64 state[SW] = {0};
     add_bits(G.mark.here, t, LABELS, EVENTS);
     add_bits(kind.took, t, LABELS + EVENTS, EVENTS);
@@ -163,7 +176,7 @@ int expand(u64 states, u64 edges, double time) {
     if (!G.parents.count) number_of(first_state, 0);
     while (G.ends.count < G.parents.count && G.ends.count < states && G.by.count < edges) {
         memcpy(worker.s, STATE(G.ends.count), SW * 8);
-        memset(&G.mark, 0, sizeof G.mark);
+        G.mark = (Mark){.can = {2 * ZONED}, .here = {2 * ZONED}};
         for (G.probing = has_monotone(worker.s); G.probing >= 0; G.probing--)
             for (u32 f = 0; f < FUNCTIONS && AT(peers, G.ends.count) != COVERED; f++) actions[f].take(&worker);
         if (AT(peers, G.ends.count) == COVERED) memset(&G.mark, 0, sizeof G.mark);

@@ -39,7 +39,7 @@ class NativeGraph:
         )
         self._fields = {
             "states": (state,),
-            "kinds": (events, events, 8),
+            "kinds": (events, events, 4, 4),
             "marks": (events, events, rows, rows),
         }
         finalize(self, library.end)

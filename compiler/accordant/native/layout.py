@@ -95,7 +95,8 @@ class Layout:
     that can change if it is None. `symmetric`: sorts whose elements are to be bits of their own
     wherever they are values, so that a state is a set of facts about them. `any_size`: whether
     loops are to be arranged alike in all instances of the model; see `planned`. `zones`: what the
-    model and `start` come from, if time passes; a state then ends with a zone, from word `zone` on.
+    model and `start` come from, if time passes; a state then has a zone, from word `zone` on. It
+    comes last, or first if it is `loose`.
     """
 
     def __init__(
@@ -121,7 +122,8 @@ class Layout:
         changed = {update.symbol for action in model.actions for update in action.updates}
         first = self._first = _first_columns(model)
         cells: dict[Symbol, Cells] = {}
-        bit = 0
+        loose = zones.words if zones and zones.loose else 0
+        bit = loose * WORD
         symbols = [s for s in model.symbols if s in changed and (kept is None or s in kept)]
         # Wide fields first, so that none lies across two words.
         for symbol in sorted(symbols, key=lambda s: -self._width(s)):
@@ -134,8 +136,8 @@ class Layout:
             bit += width * count
         self.cells: Mapping[Symbol, Cells] = {s: cells[s] for s in model.symbols if s in cells}
         self.bits = bit
-        self.zone = max(1, -(-bit // WORD))
-        self.words = self.zone + (zones.words if zones else 0)
+        end = max(1, -(-bit // WORD))
+        self.zone, self.words = (0, end) if loose else (end, end + (zones.words if zones else 0))
 
     def _width(self, symbol: Symbol) -> int:
         """Return how many bits a value has: a power of two, or whole words."""

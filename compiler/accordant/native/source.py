@@ -29,6 +29,7 @@ from accordant.model.system import (
     Recovered,
     Requested,
     Started,
+    Ticked,
     TimedOut,
 )
 from accordant.model.term import BOOL, INT, Sort, Symbol, Term, symbols_of
@@ -288,6 +289,9 @@ def write_graph(layout: Layout, labels: Labels) -> Program:
     sizes = {"CLAIMS": 0, "SYMMETRIC": 0, "ELEMENTS": 0, "FEW": layout.words}
     sizes |= {"LABELS": labels.first, "EVENTS": labels.events, "ROWS": labels.rows}
     sizes |= {"STEPS": len(labels.lasts), "ALWAYS": int(labels.always)}
+    for number, (action, lasts) in enumerate(zip(layout.model.actions, labels.lasts, strict=False)):
+        if lasts and isinstance(action.trigger, Ticked):
+            sizes["LASTING_TICK"] = number
     main = (
         _array("const u64 first_state[W]", _words(layout, layout.pack(layout.start)))
         + _array("const u64 awaited[W]", _words(layout, labels.awaited))
@@ -327,6 +331,7 @@ def _files(
         "SYMBOLS": len(layout.cells),
         "RANGES": len(layout.ranged),
         "ZONE": layout.zone,
+        "LASTING_TICK": -1,
         **(layout.zones.sizes if layout.zones else {}),
         **sizes,
     }

@@ -9,6 +9,11 @@
    A comparison that can come out either way splits the zone. So whatever compares readings runs
    once for each *case*: a path of decisions, in depth-first order.
 
+   For liveness, no execution is left out (LOOSE). A reading for which there is no instant left
+   becomes *vague*: it is only known to be earlier than all instants. A value that is no reading plus
+   an offset is vague too, and of NO_CLOCK. A comparison with a vague value goes either way, unless
+   that knowledge decides it. Vague values have three ages; at the last they are LONG_AGO.
+
    Written for the instance: INSTANTS, CLOCKS, ZONE (the first word of the zone in a state), CAP, and
    the rates. A clock gains its rate in milliseconds in PERIOD units of real time. */
 
@@ -19,6 +24,13 @@
 
 #define READING(clock, instant) ((Int)(1 + (clock) * (NEXT + 1) + (instant)) << 40)
 INLINE int tag_of(Int value) { return ((value + (1ll << 39)) >> 40) - 1; }  /* -1: no reading */
+
+#define VAGUE_TAGS (CLOCKS * (NEXT + 1))
+#define VAGUE(clock, age) ((Int)(1 + VAGUE_TAGS + 3 * (clock) + (age)) << 40)
+#define NO_CLOCK CLOCKS
+#define LONG_AGO (1ll << 38)
+#define AGING (1u << 30)                        /* among instants: a vague value is not yet LONG_AGO */
+INLINE Int offset_of(Int value) { return value - (Int)(tag_of(value) + 1) * (1ll << 40); }
 
 /* A bound is twice a difference, plus one if it may be reached. Stored, NO_BOUND is zero. */
 #define NO_BOUND (1ll << 62)
@@ -38,11 +50,11 @@ typedef struct Case {
     struct Case *outer;
     u64 path, flags, guesses[MOST_DECISIONS];
     u32 depth, number;
-    int loaded, changed;
+    int loaded, changed, passes;
     Int bound[VARIABLES][VARIABLES];
 } Case;
 
-INLINE void begin_case(Case *c) { c->depth = c->loaded = c->changed = 0, c->flags = c->s[ZONE]; }
+INLINE void begin_case(Case *c) { c->depth = c->loaded = c->changed = c->passes = 0, c->flags = c->s[ZONE]; }
 
 /* Go on to the next path; whether there is one. */
 static int next_case(Worker *w, Case *c) {
@@ -138,14 +150,14 @@ static Int rate_of(Case *c, int clock) {
 }
 
 /* Decide whether `rest` plus the sum of some values times their factors is at most zero, or is zero. */
-static int compare(Worker *w, int equal, int count, const Int *factors, const Int *values, Int rest) {
+static int compare_exact(Worker *w, int equal, int count, const Int *factors, const Int *values, Int rest) {
     Case *c = w->cases;
     Int own[CLOCKS][NEXT + 1] = {{0}}, whole[CLOCKS] = {0};
     Wide a[VARIABLES] = {0}, limit = -(Wide)rest;
     u32 clocks = 0, origins = 0;
     for (int k = 0; k < count; k++) {
         int tag = tag_of(values[k]);
-        limit -= (Wide)factors[k] * (values[k] - ((Int)(tag + 1) << 40));
+        limit -= (Wide)factors[k] * offset_of(values[k]);
         if (tag >= 0) own[tag / (NEXT + 1)][tag % (NEXT + 1)] += factors[k];
     }
     for (int n = 0; n < CLOCKS; n++) {
@@ -153,6 +165,7 @@ static int compare(Worker *w, int equal, int count, const Int *factors, const In
         origins |= (u32)(whole[n] != 0) << n;
     }
     if (!clocks) return equal ? limit == 0 : limit >= 0;
+    if (LOOSE && origins & (origins - 1)) return decide(c, 0);
     if (equal && origins & (origins - 1)) return note_limit(BY_OFFSETS), 0;
     load_zone(c);
     for (int n = 0; n < CLOCKS; n++) {
@@ -180,8 +193,57 @@ static int compare(Worker *w, int equal, int count, const Int *factors, const In
     return holds;
 }
 
+/* The same for `sign` times a sum that may have vague values, by the greatest that they can be. */
+static int compare_vague(Worker *w, int sign, int count, const Int *factors, const Int *values, Int rest) {
+    Int scaled[count + 1], greatest[count + 1];
+    int clock = -1, signs = 0;
+    for (int k = 0; k < count; k++)
+        if (tag_of(values[k]) >= 0 && tag_of(values[k]) < VAGUE_TAGS) clock = tag_of(values[k]) / (NEXT + 1);
+    for (int k = 0; k < count; k++) {
+        int tag = tag_of(values[k]) - VAGUE_TAGS, own = tag / 3;
+        scaled[k] = sign * factors[k], greatest[k] = values[k];
+        if (tag < 0) continue;
+        if (clock < 0 || (own == NO_CLOCK && tag % 3 < 2)) return decide(w->cases, 0);
+        signs |= scaled[k] > 0 ? 1 : 2;
+        greatest[k] = offset_of(values[k]) + (tag % 3 < 2 ? READING(own, EARLIEST(w->cases->flags))
+                                                          : READING(own == NO_CLOCK ? clock : own, 0) - LONG_AGO);
+    }
+    if (signs == 3) return decide(w->cases, 0);
+    int holds = compare_exact(w, 0, count, scaled, greatest, sign * rest);
+    return holds == (signs == 1) ? holds : decide(w->cases, 0);
+}
+
+static int compare(Worker *w, int equal, int count, const Int *factors, const Int *values, Int rest) {
+    for (int k = 0; LOOSE && k < count; k++)
+        if (tag_of(values[k]) >= VAGUE_TAGS)
+            return compare_vague(w, 1, count, factors, values, rest) &&
+                   (!equal || compare_vague(w, -1, count, factors, values, rest));
+    return compare_exact(w, equal, count, factors, values, rest);
+}
+
 /* Begin a tick: there is a later instant. */
 static void begin_tick(Case *c) { load_zone(c), constrain(c, 0, NEXT, 0); }
+
+/* Return the `used` instants for which there is room. If the tick `counts`, decide whether time
+   `passes` in it: the earliest variable that was within CAP of the present is dropped, or no longer
+   is, and vague values get older.
+
+   If time diverges, infinitely many ticks meet the first condition. Some of these are far enough apart
+   that whatever was vague at one is LONG_AGO at the next. So time passes infinitely often. */
+static u32 kept_instants(Case *c, u32 used, int counts) {
+    u32 kept = used & ~AGING;
+    while (LOOSE && __builtin_popcount(kept) >= INSTANTS) kept ^= 1u << (31 - __builtin_clz(kept));
+    int v = VARIABLES - 1;
+    while (v >= 0 && !((v > NEXT ? c->flags & PLACED(v - ORIGIN(0)) : v <= EARLIEST(c->flags)) &&
+                       c->bound[v][0] > -2 * CAP)) v--;
+    c->passes = counts;
+    if (counts && (v > NEXT || kept >> v & 1)) {
+        Wide age[VARIABLES] = {0};
+        age[NEXT] = 1, age[v] = -1, c->passes = !at_most(c, age, CAP);
+    }
+    if (c->passes && used & AGING) c->passes = decide(c, 0);
+    return kept;
+}
 
 /* End a tick. Only the instants in `used` are kept, and `to` gets their new numbers; 0 if they are too
    many. Bounds beyond CAP are given up, which adds executions and leaves finitely many zones. */
@@ -191,7 +253,7 @@ static int end_tick(Case *c, u32 used, int *to) {
     for (int v = 0; v < VARIABLES; v++) from[v] = v > NEXT && c->flags & PLACED(v - ORIGIN(0)) ? v : -1;
     from[0] = NEXT;
     for (int v = 0; v < INSTANTS; v++)
-        if (used >> v & 1) from[to[v] = ++count] = v;
+        if ((to[v] = used >> v & 1 ? ++count : 0)) from[count] = v;
     Int old[VARIABLES][VARIABLES];
     memcpy(old, c->bound, sizeof old);
     for (int i = 0; i < VARIABLES; i++)
@@ -209,11 +271,15 @@ static int end_tick(Case *c, u32 used, int *to) {
     return c->changed = 2;
 }
 
-INLINE u32 instant_bit(Int value) { return tag_of(value) < 0 ? 0 : 1u << tag_of(value) % (NEXT + 1); }
+INLINE u32 instant_bit(Int value) {
+    int tag = tag_of(value);
+    return tag < 0 ? 0 : tag < VAGUE_TAGS ? 1u << tag % (NEXT + 1) : AGING * ((tag - VAGUE_TAGS) % 3 < 2);
+}
 
-INLINE Int renumbered(Int value, const int *to) {
-    int instant = tag_of(value) % (NEXT + 1);
-    return tag_of(value) < 0 ? value : value + (Int)(to[instant] - instant) * (1ll << 40);
+INLINE Int renumbered(const Case *c, Int value, const int *to) {
+    int tag = tag_of(value), clock = tag / (NEXT + 1), instant = tag % (NEXT + 1);
+    if (tag < 0 || tag >= VAGUE_TAGS) return value + ((Int)(c->passes && instant_bit(value)) << 40);
+    return offset_of(value) + (to[instant] ? READING(clock, to[instant]) : VAGUE(clock, 0));
 }
 
 INLINE int has_variable(u64 flags, int v) { return v < NEXT || (v > NEXT && flags & PLACED(v - ORIGIN(0))); }

@@ -12,6 +12,9 @@ The search then covers each execution, with any lengths of ticks and any first r
 - no readings of two clocks are equal, nor two with different offsets where whole options or sets
   are compared, or a variable is looked up in one or in a message.
 
+*Loose* zones, which are for liveness, need only the second and third condition. What they cannot
+hold becomes vague (see zones.h). Only options and messages may then have readings as columns.
+
 It also has executions that are not real, so a violation counts only once it has real times.
 """
 
@@ -105,6 +108,9 @@ class Zones:
     numbered fields for the arguments. `readings`: of each new sort, C for the value at a place and
     for the place of a value. `text` follows zones.h, and `sizes` precede it. `by_form`: whether
     some readings that may be equal are compared only by their clocks, instants and offsets.
+
+    `uneven`: the actions that may act otherwise if all recent readings are later by one amount.
+    `reach`: a distance beyond which other actions compare two stored values by their order alone.
     """
 
     model: Model
@@ -116,6 +122,9 @@ class Zones:
     sizes: Mapping[str, int]
     text: str
     by_form: bool
+    loose: bool
+    uneven: Collection[str]
+    reach: int
 
 
 def compares(action: Action) -> set[Term]:
@@ -128,7 +137,9 @@ def compares(action: Action) -> set[Term]:
     return found | {p for p in parts if TIME in symbols_of(p) or found & free_variables(p)}
 
 
-def with_zones(model: Model, start: Structure, claims: Collection[str] | None, ticks: int) -> Zones:
+def with_zones(
+    model: Model, start: Structure, claims: Collection[str] | None, ticks: int, loose: bool = False
+) -> Zones:
     """Return the instance of `start` with some claims, or all. Raises `TooLarge`."""
     timed = timed_symbols(model)
     model = replace(
@@ -136,7 +147,7 @@ def with_zones(model: Model, start: Structure, claims: Collection[str] | None, t
         properties=tuple(p for p in model.properties if claims is None or p.name in claims),
         actions=tuple(_inlined(action, timed, claims) for action in model.actions),
     )
-    return _Translation(model, start, ticks + 1).zones()
+    return _Translation(model, start, ticks + 1, loose).zones()
 
 
 def _inlined(action: Action, timed: Collection[Symbol], claims: Collection[str] | None) -> Action:
@@ -163,7 +174,7 @@ def _inlined(action: Action, timed: Collection[Symbol], claims: Collection[str] 
 
 
 class _Translation:
-    def __init__(self, model: Model, start: Structure, instants: int) -> None:
+    def __init__(self, model: Model, start: Structure, instants: int, loose: bool) -> None:
         assert model.clocks is not None
         self._model, self._start, self._layout = model, start, model.clocks
         self._instants, self._classes = instants, IntegerClasses(model)
@@ -173,6 +184,8 @@ class _Translation:
         self._first = dict(zip(clocks, firsts, strict=True))
         if self._clocks > _CLOCKS or instants > _INSTANTS:
             raise TooLarge(f"zones have up to {_CLOCKS} clocks and {_INSTANTS - 1} ticks")
+        self._loose, self._uneven = loose, set[str]()
+        self._unknown = self._vague(self._clocks, 0)
         self._amount: Var | None = None
         self._formals: tuple[Var, ...] = ()
         self._refuse_other_uses()
@@ -190,6 +203,15 @@ class _Translation:
 
     # --- what classes hold ----------------------------------------------------------------------
 
+    def _vague(self, clock: int, age: int) -> int:
+        """Return `VAGUE` of zones.h."""
+        return 1 + self._clocks * (self._instants + 1) + 3 * clock + age << 40
+
+    def _is_offset(self, place: Place, term: Arithmetic) -> bool:
+        """Whether a term is a reading plus or minus a plain value."""
+        timed = [self._classes.is_timed(place, side) for side in (term.left, term.right)]
+        return sum(timed) == 1 and term.operator in (("+", "-") if timed[0] else ("+",))
+
     def _refuse_other_uses(self) -> None:
         classes = self._classes
         for owner, column in (slot for whole in classes.timed for slot in classes.slots(whole)):
@@ -198,7 +220,8 @@ class _Translation:
             if isinstance(owner, Symbol) and owner.result != BOOL and column != result_of(owner)[1]:
                 raise Unsupported(f"a reading is a key of {owner}")
         for action in (a for a in self._model.actions if not isinstance(a.trigger, TimedOut)):
-            if any(classes.find((action.name, v)) in classes.timed for v in inputs(action)):
+            given = () if self._loose else inputs(action)  # loose ones can be vague
+            if any(classes.find((action.name, v)) in classes.timed for v in given):
                 raise Unsupported(f"an input of {action.name} stands in for a reading")
         if any(classes.is_timed(*operand) for operand in classes.operands):
             raise Unsupported("a reading is summed or is an index")
@@ -247,6 +270,8 @@ class _Translation:
             case Ite(then=then, otherwise=otherwise):
                 return self._values(held, place, then) | self._values(held, place, otherwise)
             case Arithmetic(operator=operator, left=left, right=right):
+                if self._classes.is_timed(place, term) and not self._is_offset(place, term):
+                    return {(None, 0)}  # it is vague, or refused
                 pairs = product(*(self._values(held, place, side) for side in (left, right)))
                 return {(a or b, calculate(operator, x, y)) for (a, x), (b, y) in pairs}
             case _:
@@ -268,7 +293,8 @@ class _Translation:
 
     def _carrier(self, slot: Slot) -> list[int]:
         """Return the values of a class as zones.h has them. An absent option has the first."""
-        found = {0}
+        ages = range(3 * self._loose)
+        found = {0, *(self._vague(self._clocks, age) for age in ages)}
         for clock, offset in self._held[slot]:
             if abs(offset) >= _OFFSET:
                 raise TooLarge(f"a time of {offset:,} milliseconds is too long for zones")
@@ -277,6 +303,7 @@ class _Translation:
             )
             tags = [1 + n * (self._instants + 1) + i for n in nodes for i in range(self._instants)]
             found.update((tag << 40) + offset for tag in tags or [0])
+            found.update(self._vague(n, age) + offset for n in nodes for age in ages)
         return sorted(found, key=abs)
 
     # --- terms ----------------------------------------------------------------------------------
@@ -374,15 +401,17 @@ class _Translation:
             case Ite(condition=condition, then=then, otherwise=otherwise):
                 branches = (self._value(place, one) for one in (then, otherwise))
                 return ite(self._term(place, condition), *branches)
-            case Arithmetic(operator="+" | "-" as operator, left=left, right=right):
-                timed = [self._classes.is_timed(place, side) for side in (left, right)]
-                if timed == [True, False] or (timed, operator) == ([False, True], "+"):
-                    return arithmetic(operator, self._value(place, left), self._value(place, right))
+            case Arithmetic(operator=operator, left=left, right=right) if self._is_offset(
+                place, term
+            ):
+                return arithmetic(operator, self._value(place, left), self._value(place, right))
             case Var() | Apply() if not is_clock(term):
                 copy = self._term(place, term)
                 return self._call(f"{_name(copy.sort)}[{{0}}]", INT, copy)
             case _:
-                pass
+                self._uneven.add(place)
+        if self._loose:
+            return self._call(f"{self._unknown}ll", INT)
         raise Unsupported("a stored value is computed from readings, and is not one plus an offset")
 
     def _reading(self, place: Place, clock: Apply, later: bool) -> Term:
@@ -438,6 +467,8 @@ class _Translation:
             low, high = low + min(offsets), high + max(offsets)
         common = gcd(literal, *(factor for factor, _ in (*timed, *plain))) or 1
         factors = [factor // common for factor, _ in timed]
+        if factors[2:] or (factors[1:] and sum(factors)):
+            self._uneven.add(place)
         if any(abs(factor) > _FACTOR for factor in factors):
             raise TooLarge("a reading is multiplied by too large a number for zones")
         least = min((abs(factor) for factor, _ in timed if factor), default=common)
@@ -553,15 +584,18 @@ class _Translation:
         }
         first = Structure({**start.carriers, **names}, {TIME: frozenset(), **relations}, functions)
         readings = {s: (f"{_name(s)}[{{0}}]", f"{_name(s)}_place(w,{{0}})") for s in carriers}
-        text = "".join(_tables(sort, values) for sort, values in carriers.items())
+        unknown = self._unknown if self._loose else None
+        text = "".join(_tables(sort, values, unknown) for sort, values in carriers.items())
         words = 1 + (self._instants + self._clocks) ** 2
         by_form = any(
             sum(self._nodes[clock] if clock else 1 for clock, _ in self._held[slot]) > 1
             for slot, sort in self._sorts.items()
             if sort in self._by_form
         )
+        offsets = [0, *(offset for slot in self._sorts for _, offset in self._held[slot])]
+        more = self._loose, self._uneven, self._cap + max(offsets) - min(offsets)
         return Zones(
-            new, first, originals, self._calls, readings, words, self._sizes(), text, by_form
+            new, first, originals, self._calls, readings, words, self._sizes(), text, by_form, *more
         )
 
     def _sizes(self) -> dict[str, int]:
@@ -573,6 +607,7 @@ class _Translation:
         if cap >= _BOUND or period >= _BOUND:
             raise TooLarge("the drift has too many digits for zones with such durations")
         sizes = {"INSTANTS": self._instants, "CLOCKS": self._clocks, "REAL_CLOCK": (*real, -1)[0]}
+        sizes["LOOSE"] = int(self._loose)
         return sizes | {"SLOW_RATE": slow, "FAST_RATE": fast, "PERIOD": period, "CAP": cap}
 
 
@@ -580,12 +615,14 @@ def _name(sort: Sort) -> str:
     return sort.name.replace(" ", "")
 
 
-def _tables(sort: Sort, values: list[int]) -> str:
+def _tables(sort: Sort, values: list[int], unknown: int | None) -> str:
+    other = "note_limit(BY_RANGE);w->lost=1;return 0;"
+    if unknown is not None:
+        other = f"return {values.index(unknown)};"
     cases = "".join(f"case {value}ll:return {place};" for place, value in enumerate(values))
     return (
         f"static const Int {_name(sort)}[]={{{','.join(f'{value}ll' for value in values)}}};\n"
-        f"static int {_name(sort)}_place(Worker*w,Int x){{switch(x){{{cases}}}"
-        "note_limit(BY_RANGE);w->lost=1;return 0;}\n"
+        f"static int {_name(sort)}_place(Worker*w,Int x){{switch(x){{{cases}}}{other}}}\n"
     )
 
 

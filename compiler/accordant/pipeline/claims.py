@@ -656,8 +656,7 @@ class _Verification:
             result = EventualityResult(eventuality, Possible(()), proof)
             if result.status != "proved" or self.options.sizes:
                 seconds = min(most, self.left)
-                check = partial(decide, self.model, eventuality, safe=safe)
-                checked = self._checked(check, seconds)
+                checked = self._checked(partial(decide, self.model, eventuality), seconds)
                 result = structs.replace(checked, proof=proof)
                 confirmed(self.model, result.verdict)
             if result.status == "proved" and isinstance(result.verdict, Reachable):

@@ -23,48 +23,47 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from itertools import islice, starmap
-
-from msgspec import structs
+from itertools import islice
 
 from accordant.cache import Cache
 from accordant.deadline import Deadline
 from accordant.finite.links import compacted
 from accordant.finite.structure import Row
-from accordant.finite.timed import timed_symbols
-from accordant.model.substitute import bound_variables
 from accordant.model.system import Eventuality, Model
-from accordant.model.term import BOOL, TRUE, Sort, Term, conjunction, implication, symbols_of
+from accordant.model.term import Sort
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.initial_states import starts
+from accordant.modelcheck.liveness import timed
 from accordant.modelcheck.liveness.bounds import is_cut_short
 from accordant.modelcheck.liveness.draws import with_draws
-from accordant.modelcheck.liveness.expiry import Expiries, is_mail
 from accordant.modelcheck.liveness.fair_cycles import Step, fair_part, loop
 from accordant.modelcheck.liveness.fairness import FULL, REPEATED, labelled
-from accordant.modelcheck.liveness.instances import TIMED, Survey, Verdict, with_sets, with_ticks
+from accordant.modelcheck.liveness.instances import Survey, Verdict, with_sets, with_ticks
 from accordant.modelcheck.liveness.labelled import STAGE, Instance
 from accordant.modelcheck.liveness.lasso import refutation
+from accordant.modelcheck.liveness.lasso_times import SPURIOUS, Path, with_times
 from accordant.modelcheck.liveness.livelock import find_livelock, raised_sorts, shiftable
 from accordant.modelcheck.liveness.stable.check import StableNetwork
-from accordant.modelcheck.liveness.stable.phases import Resolves
-from accordant.modelcheck.liveness.timing import TURNS, with_times
 from accordant.modelcheck.replay import ReplayError
 from accordant.modelcheck.scope import Scope, size_option
-from accordant.modelcheck.untimed import retimed, untimed
-from accordant.native.build import TooLarge
+from accordant.modelcheck.untimed import untimed
+from accordant.native.build import NoCompiler, TooLarge
+from accordant.native.zones import Unsupported
 from accordant.verdict import (
     Endless,
     EventualityResult,
     Explored,
+    Possible,
     Reachable,
     Skipped,
     Unknown,
 )
 
-_SPURIOUS = Unknown(
-    "it fails if the amounts of time are ignored, but no times were found for that execution; "
-    "if timing excludes it, state that as a `safety` property without clocks"
+_NO_COMPILER = Unknown("it depends on clocks, and zones need a C compiler")
+
+_FORCED = Unknown(
+    "it holds, but perhaps only since `timers late` or `messages within` forces a step that "
+    "`without` excuses; leave out one of the two"
 )
 
 _LIVELOCKS = 4
@@ -81,51 +80,36 @@ def decide(
     cache: Cache | None = None,
     states: int = LIVENESS_STATES,
     sizes: Mapping[str, int] = {},
-    *,
-    safe: bool = False,
 ) -> EventualityResult:
     """Return the verdict on an `eventually`, within about `seconds` and `states` per instance.
 
-    `safe`: whether the model's properties are proved. Raises `ReplayError` if the evaluator does
-    not agree with what was found.
+    Raises `ReplayError` if the evaluator does not agree with what was found.
     """
     deadline = Deadline(seconds)
 
-    def check(plain: Model, claim: Eventuality, resolves: Resolves, turns: int) -> Verdict:
-        given = (with_draws(compacted(plain)), claim, deadline, states, sizes)
-        survey = StableNetwork(*given, resolves) if claim.stable else _LeadsTo(*given)
-        survey.turns = turns
-        return survey.cached(cache, claim, [[*own.items()] for own in resolves.values()])
+    def check(own: Model, claim: Eventuality, exact: Model | None) -> Verdict:
+        kind = StableNetwork if claim.stable else _LeadsTo
+        return kind(own, claim, deadline, states, sizes, exact).cached(cache, claim)
+
+    def with_zones() -> Verdict:
+        exact, claim = timed.prepared(with_draws(compacted(model)), eventuality)
+        coarse = timed.without_deadlines(exact)
+        verdict = check(coarse, claim, exact)
+        if verdict is SPURIOUS and coarse != exact:
+            verdict = check(exact, claim, exact)
+            if isinstance(verdict, Possible) and claim.without and timed.is_bounded(model):
+                return _FORCED
+        return timed.restored(model, verdict) if isinstance(verdict, Reachable) else verdict
 
     if (plain := untimed(model, (eventuality.before, eventuality.after), armed=False)) is not None:
-        return EventualityResult(eventuality, with_ticks(model, check(plain, eventuality, {}, 1)))
-    attempts = [(model, eventuality)]
-    if safe and (known := _untimed_invariant(model)) != TRUE:
-        # Real executions keep it, so the others may as well end there, with the goal.
-        actions = (structs.replace(a, guard=conjunction((a.guard, known))) for a in model.actions)
-        claim = structs.replace(eventuality, after=implication(known, eventuality.after))
-        attempts.append((structs.replace(model, actions=tuple(actions)), claim))
-    verdict: Verdict = TIMED
-    for expiries in starmap(Expiries, attempts):
-        if expiries.model is not None:
-            verdict = check(expiries.model, expiries.claim, expiries.resolves, TURNS)
-        if expiries.model is None or not isinstance(verdict, Reachable):
-            break
-        verdict = with_times(expiries, eventuality, retimed(expiries.model, verdict)) or _SPURIOUS
-        if verdict is not _SPURIOUS:
-            break
-    return EventualityResult(eventuality, verdict)
-
-
-def _untimed_invariant(model: Model) -> Term:
-    """Return the properties that any instance can evaluate without clocks and messages."""
-    timed, exact = timed_symbols(model), {BOOL, *model.enums, *(s for s, _ in model.role_sorts())}
-    return conjunction(
-        formula
-        for formula in (one.formula for one in model.properties)
-        if not any(symbol in timed or is_mail(symbol) for symbol in symbols_of(formula))
-        if all(variable.sort in exact for variable in bound_variables(formula))
-    )
+        found = check(with_draws(compacted(plain)), eventuality, None)
+        return EventualityResult(eventuality, with_ticks(model, found))
+    try:
+        return EventualityResult(eventuality, with_zones())
+    except Unsupported as error:
+        return EventualityResult(eventuality, Unknown(f"{timed.UNSUPPORTED}: {error}"))
+    except NoCompiler:
+        return EventualityResult(eventuality, _NO_COMPILER)
 
 
 class _LeadsTo(Survey):
@@ -136,8 +120,9 @@ class _LeadsTo(Survey):
         deadline: Deadline,
         states: int,
         sizes: Mapping[str, int],
+        exact: Model | None,
     ) -> None:
-        super().__init__(model, labelled(model, claim), deadline, states, sizes, claim)
+        super().__init__(model, labelled(model, claim), deadline, states, sizes, claim, exact)
         self._claim = claim
         self._due, self._comes = set[Scope](), False
 
@@ -186,7 +171,8 @@ class _LeadsTo(Survey):
             known = with_sets(self.model, scope)
             if known is None:
                 continue
-            initial = starts(self.model, known, dict(scope.parameters), deadline=self.deadline)
+            parameters = dict(scope.parameters)
+            initial = starts(self.model, known, parameters, deadline=self.deadline, offsets=False)
             for start in islice(initial, 2):
                 with suppress(TooLarge):
                     instance = self.instance(scope, start)
@@ -263,16 +249,23 @@ class _LeadsTo(Survey):
             raise ReplayError(f"the loop that refutes {self._claim.name} is not found again")
         first = next(state for state in pending if state in part.states)
         again = loop(graph, part, first, graph.can)
+        path, due = instance.stem(pending, first)
+        if self.exact is not None:
+
+            def edges(turns: int) -> Path:
+                return instance.start, [(edge, {}) for edge in (*path, *again * turns)]
+
+            asked = labelled(self.exact, self._claim)
+            return with_times(self, asked, instance, scope, row, edges, Endless(due, len(path)))
         if not _is_fair(instance, first, again):
             raise ReplayError(f"the loop that refutes {self._claim.name} is not fair")
-        path, due = instance.stem(pending, first)
-        steps = [instance.step(edge) for edge in (*path, *again * self.turns)]
+        steps = [instance.step(edge) for edge in (*path, *again)]
         return refutation(
             self.model, self._claim, instance, scope, row, steps, Endless(due, len(path))
         )
 
     def _livelock(self, instance: Instance, scope: Scope, row: Row) -> Reachable | Unknown | None:
-        found = find_livelock(instance, row, self.deadline)
+        found = None if self.exact else find_livelock(instance, row, self.deadline)
         if found is None:
             return None
         steps = (*found.prefix, *found.cycle)

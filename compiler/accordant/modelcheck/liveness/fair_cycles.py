@@ -27,11 +27,15 @@ from dataclasses import dataclass, field
 
 @dataclass(frozen=True, slots=True)
 class Kind:
-    """What steps of one kind do. One that does not `last` is in no loop, as a crash."""
+    """What steps of one kind do. One that does not `last` is in no loop, as a crash.
+
+    Only with zones are steps told apart by the number of their `action`.
+    """
 
     took: int
     sent: int
     lasts: bool = True
+    action: int = 0
 
     def remains(self, unsent: int) -> bool:
         """Whether a loop without some events can have such a step."""

@@ -49,6 +49,7 @@ from accordant.finite.priority import (
     same_event,
 )
 from accordant.finite.ranges import collection_sorts, computed_sorts
+from accordant.finite.timed import has_ticks
 from accordant.model.answers import answers_in
 from accordant.model.forms import numbered, rename
 from accordant.model.layout import leaves
@@ -135,6 +136,11 @@ class Event:
 
 _BEYOND: Final = Event("beyond the range", (), awaited=False)
 """The first event of a model with `has_ranges`. It is set by whatever builds the state graph."""
+
+PASSING: Final = Event("time passes", ())
+"""The second event of a model with clocks. graph.h sets it, so that no Zeno loop is fair."""
+
+TICK: Final = Event("tick", ())
 
 FULL: Final = Event("full link", (), awaited=False)
 """Enabled wherever a full link blocks a step, whose own events stay enabled too."""
@@ -353,7 +359,7 @@ def _ends(link: Event) -> tuple[Var, Var]:
 
 
 def _first_events(model: Model) -> tuple[Event, ...]:
-    return (_BEYOND,) if has_ranges(model) else ()
+    return (_BEYOND, PASSING) if has_ticks(model) else (_BEYOND,) * has_ranges(model)
 
 
 def _lacking(
@@ -480,12 +486,11 @@ def with_timers(model: Model) -> Iterator[Action]:
         if timers[0].crashes and role.name not in crashing:
             lost = tuple(lost_timers(timers, node))
             yield _plain(first, f"{role}.crash", Crashed(), (node,), TRUE, lost)
-        for timer in timers:
+        for timer in () if has_ticks(model) else timers:  # or else the model has such steps
             formals = _formals(timer.armed.arguments)
             row = (node, *(Var(f"field {n}", f.sort) for n, f in enumerate(formals[1:])))
-            # The timers that stand for expiries have columns, but no shapes.
             columns = iter(row[1:])
-            widths = [len(leaves(shape)) for shape in timer.fields] or [1] * len(row[1:])
+            widths = [len(leaves(shape)) for shape in timer.fields]
             fields = tuple(FieldParameters(tuple(islice(columns, width))) for width in widths)
             same = conjunction(equal(f, v) for f, v in zip(formals, row, strict=True))
             gone = conjunction((Apply(timer.armed, formals), negation(same)))
@@ -539,7 +544,10 @@ def events_of(model: Model, eventuality: Eventuality, action: Action) -> Iterato
             name, variables = "recover", []
         case Requested(request=request) if request in eventuality.fair:
             name, variables = f"request {request}", event_inputs(action)
-        case Requested() | Crashed() | Forged() | Ticked():
+        case Ticked():
+            yield Taking(TICK, (), TRUE)
+            return
+        case Requested() | Crashed() | Forged():
             return
     terms = (action.node, *variables)
     columns = tuple(variable.sort for variable in terms)

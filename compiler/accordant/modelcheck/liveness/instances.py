@@ -33,6 +33,7 @@ from accordant.modelcheck.initial_states import are_all, starts
 from accordant.modelcheck.liveness.budget import Budget
 from accordant.modelcheck.liveness.fairness import Labelled, labelled
 from accordant.modelcheck.liveness.labelled import Instance
+from accordant.modelcheck.liveness.timed import UNSUPPORTED, coverage
 from accordant.modelcheck.scope import (
     BUDGETS,
     REQUESTS,
@@ -68,7 +69,7 @@ _CUT_LISTS = f"{_CUT} or exceeds the length of lists"
 Verdict: TypeAlias = Possible | Reachable | Unknown
 _Found: TypeAlias = Explored | Skipped | Reachable | Unknown
 
-TIMED = Unknown("it depends on a clock in a way that liveness checking does not support")
+TIMED = Unknown(UNSUPPORTED)
 
 
 def with_ticks(model: Model, verdict: Verdict) -> Verdict:
@@ -83,6 +84,7 @@ class Survey:
     `states`: the limit per instance. `sizes`: those that are fixed, and values of parameters.
     `tested`: the instances in which the property could have failed. `open`: those whose bounds
     leave it undecided. `check` adds to both. Only with a `claim` can an instance have a budget.
+    `exact`: if the model has clocks, the one in which lassos need times; see `timed`.
     """
 
     model: Model
@@ -91,6 +93,7 @@ class Survey:
     states: int
     sizes: Mapping[str, int]
     claim: Eventuality | None = None
+    exact: Model | None = None
     explored: dict[Scope, Explored] = field(default_factory=dict)
     skipped: dict[Scope, Skipped] = field(default_factory=dict)
     required: set[Scope] = field(default_factory=set)
@@ -101,7 +104,6 @@ class Survey:
     _budgeted: bool = False  # whether an instance has needed a budget, and fitted with one
     _within: dict[object, Labelled] = field(default_factory=dict)
     none = "no instance meets the assumptions"
-    turns = 1  # how often a counterexample takes its cycle
     factor = 6  # of the states of one stage to those of the last
 
     def check(
@@ -330,7 +332,8 @@ class Survey:
         if not are_all(model, known, dict(scope.parameters), deadline=self.deadline):
             return Skipped(sizes, "the constants have too many possible values")
         count, lacks, left, cut = 0, set[str](), self.states, False
-        for start in starts(model, known, dict(scope.parameters), deadline=self.deadline):
+        parameters = dict(scope.parameters)
+        for start in starts(model, known, parameters, deadline=self.deadline, offsets=False):
             try:
                 instance = self.instance(scope, start)
             except TooLarge as error:
@@ -359,7 +362,7 @@ class Survey:
             return Skipped(sizes, _CUT_LISTS if model.sorts_of(ListSort) else _CUT, count)
         if model.positions is not None:
             lacks = {_FULL if name == model.positions.name else name for name in lacks}
-        return Explored(sizes, count, tuple(sorted(lacks)))
+        return Explored(sizes + coverage(self.asked.model), count, tuple(sorted(lacks)))
 
 
 def _is_cut(found: _Found) -> bool:

@@ -14,12 +14,14 @@ from accordant.finite.priority import Rivals
 from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure
 from accordant.finite.successors import machine
-from accordant.model.system import Model
+from accordant.finite.timed import has_ticks
+from accordant.model.system import Model, Ticked
 from accordant.model.term import TRUE, Sort, Symbol
 from accordant.modelcheck.liveness.draws import renewed
 from accordant.modelcheck.liveness.fair_cycles import Kind, Step
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled, has_ranges, in_range
 from accordant.modelcheck.liveness.state_graph import CompiledGraph, StateGraph
+from accordant.modelcheck.liveness.timed import zoned
 from accordant.modelcheck.replay import ReplayError, replay, with_positions
 from accordant.native.build import NoCompiler
 from accordant.native.layout import Layout
@@ -46,12 +48,17 @@ class Instance:
         self.asked, self.large = asked, large
         added = (s for s in asked.model.symbols if s not in start.functions)
         relations = {**dict.fromkeys(added, frozenset[Row]()), **start.relations}
-        check_size(Layout(asked.model, replace(start, relations=relations), asked.kept))
+        if not has_ticks(asked.model):
+            check_size(Layout(asked.model, replace(start, relations=relations), asked.kept))
         for sort in computed_sorts(asked.model):
             if in_range(sort) in relations:
                 relations[in_range(sort)] = frozenset((value,) for value in start.carriers[sort])
-        self.start = replace(start, relations=relations)
-        self.layout = Layout(asked.model, self.start, asked.kept)
+        self.start, zones = replace(start, relations=relations), None
+        if has_ticks(asked.model):
+            asked, zones = zoned(asked, self.start)
+            self.asked, self.start, self.large = asked, zones.start, True
+        self.layout = Layout(asked.model, self.start, asked.kept, zones=zones)
+        check_size(self.layout)
         self._first = first = self.layout.cells[asked.labels[0]].start
         before = self.layout.cells[asked.before]
         awaited = sum(self.rows_of(event.symbol("can")) for event in asked.events if event.awaited)
@@ -68,6 +75,15 @@ class Instance:
     def compiled(self) -> bool:
         """Whether the native engine builds the graph."""
         return isinstance(self.space, CompiledGraph)
+
+    @cached_property
+    def timeless(self) -> int:
+        """The bits of a state that no tick changes."""
+        actions, cells = self.asked.model.actions, self.layout.cells
+        timed = {s for a in actions if isinstance(a.trigger, Ticked) for s in a.changed}
+        return sum(
+            (1 << c.count * c.width) - 1 << c.start for s, c in cells.items() if s not in timed
+        )
 
     def cut_states(self) -> list[int]:
         """Return the expanded states with a step that would leave the instance's ranges."""
@@ -107,7 +123,7 @@ class Instance:
             self.space.expand(min(limit, _FEW), deadline)
             self.large = not self.space.complete
         if self.large:
-            with suppress(NoCompiler):
+            with suppress(*[NoCompiler] * (self.layout.zones is None)):  # only C has zones
                 self.space = CompiledGraph(self.layout, self.labels)
         limit, stage = limit if self.compiled else max(1, limit // slower), STAGE
         while True:

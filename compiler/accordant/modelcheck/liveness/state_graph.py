@@ -218,7 +218,7 @@ class CompiledGraph(StateGraph):
         self.marks = _View(expanded, lambda s: mark(marked[s]))
         self.graph = Graph(
             self._labels.awaited,
-            [Kind(took, sent, bool(lasts)) for took, sent, lasts in kinds],
+            [Kind(took, sent, bool(lasts), action) for took, sent, lasts, action in kinds],
             _View(expanded, lambda s: mark(marked[s]).can),
             _View(expanded, lambda s: column("targets")[ends[s] : ends[s + 1]]),
             _View(expanded, lambda s: column("by")[ends[s] : ends[s + 1]]),

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace as changed
+from functools import cache
 
 from msgspec.structs import replace
 
@@ -19,15 +20,15 @@ from accordant.deadline import Deadline
 from accordant.finite.links import new_positions
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure
-from accordant.model.clocks import REAL_TIME
 from accordant.model.system import Eventuality, Model, TimedOut
-from accordant.model.term import TRUE, Sort
+from accordant.model.term import Sort
 from accordant.modelcheck.liveness.bounds import lacking_at_first
 from accordant.modelcheck.liveness.budget import Budget
 from accordant.modelcheck.liveness.fairness import FULL, Labelled, labelled
 from accordant.modelcheck.liveness.instances import Survey, Verdict
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.lasso import refutation
+from accordant.modelcheck.liveness.lasso_times import SPURIOUS, Path, with_times
 from accordant.modelcheck.liveness.livelock import (
     can_shift_all,
     grown,
@@ -42,13 +43,13 @@ from accordant.modelcheck.liveness.stable.phases import (
     RISING,
     SUFFIX,
     Phases,
-    Resolves,
     early,
     echoing,
+    punctual,
     rising,
     timer_event,
 )
-from accordant.modelcheck.liveness.stable.search import Search, Stall
+from accordant.modelcheck.liveness.stable.search import Move, Search, Stall
 from accordant.modelcheck.replay import ReplayError, take
 from accordant.modelcheck.scope import Scope, size_option
 from accordant.native.build import TooLarge
@@ -85,28 +86,18 @@ class StableNetwork(Survey):
         deadline: Deadline,
         states: int,
         sizes: Mapping[str, int],
-        resolves: Resolves,
+        exact: Model | None,
     ) -> None:
-        self._resolves = resolves
         plain = labelled(model, claim)
         self._claim, self._raised = claim, raised_sorts(plain)
         self._shifts = can_shift_all(plain)
         self._reaches = {sort: reach(model, claim, sort) for sort in shiftable(plain)}
         arguments = {sort for symbol in constants(model) for sort in symbol.arguments}
         self._arguments = arguments.intersection(self._raised)
-        self._phases = Phases(model, claim, self._raised, Budget(claim, Scope(())), resolves)
-        super().__init__(model, self._phases.labelled(), deadline, states, sizes, claim)
-        assuming = {
-            (action.node.sort, action.trigger.timer)
-            for action in model.actions
-            if isinstance(action.trigger, TimedOut) and action.assumption != TRUE
-        }
-        self._timers = {
-            timer_event(model, claim, timer.role, timer.name): timer
-            for timer in model.timers
-            if timer.name not in claim.without and (timer.role, timer.name) not in assuming
-            if timer.role != REAL_TIME or timer.delay[0]
-        }
+        self._phases = Phases(model, claim, self._raised, Budget(claim, Scope(())))
+        super().__init__(model, self._phases.labelled(), deadline, states, sizes, claim, exact)
+        timers = [] if model.clocks and model.clocks.deadlines else punctual(model, claim)
+        self._timers = {timer_event(model, claim, one.role, one.name): one for one in timers}
         self._further = _FURTHER[0]
         self._due, self._stable, self._comes = set[Scope](), set[Scope](), False
         self._blocked, self._down = False, set[Scope]()
@@ -117,7 +108,7 @@ class StableNetwork(Survey):
 
     def within(self, budget: Budget) -> Labelled:
         """See `Survey`."""
-        return Phases(self.model, self._claim, self._raised, budget, self._resolves).labelled()
+        return Phases(self.model, self._claim, self._raised, budget).labelled()
 
     def plan(self) -> Iterator[tuple[bool, Scope]]:
         """Yield the instances of `Survey`, with the ordered values of each for every owner."""
@@ -259,43 +250,70 @@ class StableNetwork(Survey):
         self, instance: Instance, scope: Scope, row: Row, stall: Stall, faster: Faster | None
     ) -> Reachable | Unknown:
         """Return the lasso of a stall, once the evaluator has repeated its cycle."""
-        prefix = _shortened(instance, [*map(instance.step, instance.space.path_to(stall.entry))])
-        values = {sort: list(range(instance.layout.size(sort))) for sort in self._reaches}
-        evaluated = {move: instance.step(move.step) for move in (*stall.stem, *stall.cycle)}
-        moves = (*stall.stem, *list(stall.cycle) * max(_REPETITIONS, self.turns))
-        start = instance.start
-        for sort in values:
-            more = sum(gap.period for move in moves for gap in move.narrowings if gap.sort == sort)
-            start = grown(instance.asked.model, start, sort, more)
+        stem = instance.space.path_to(stall.entry)
+        raised = dict.fromkeys(gap.sort.name for move in stall.cycle for gap in move.narrowings)
+        if self.exact is not None:
+            if not self._timers and self._has_race(instance, stall):
+                return SPURIOUS
+            first = [*(Move(0, edge, ()) for edge in stem), *stall.stem]
+            asked = Phases(self.exact, self._claim, self._raised, Budget(self._claim, Scope(())))
+            endless = Endless(len(first), len(first), raised=tuple(raised), stable=True)
+
+            def path(turns: int) -> Path:
+                return self._path(instance, [*first, *list(stall.cycle) * turns])
+
+            return with_times(self, asked.labelled(), instance, scope, row, path, endless)
+        prefix = _shortened(instance, [*map(instance.step, stem)])
+        evaluated = cache(instance.step)
+        start, moves = self._path(instance, [*stall.stem, *list(stall.cycle) * _REPETITIONS])
         steps = list(prefix)
-        for move in moves:  # `values` has the true index of each value of the narrowed state
-            step, places = evaluated[move], instance.layout.places
-            arguments = {
-                v: start.carriers[v.sort][values[v.sort][places[v.sort][x]]]
-                if v.sort in values
-                else x
-                for v, x in step.arguments.items()
-            }
+        for edge, names in moves:
+            step = evaluated(edge)
+            arguments = {v: names.get((v.sort, x), x) for v, x in step.arguments.items()}
             steps.append(Step(step.action, arguments))
-            for sort, low, high, turn in move.narrowings:
-                old = values[sort]
-                gap = range(old[low - 1] + 1, old[low - 1] + 1 + high - turn - low)
-                values[sort] = [
-                    *old[:low],
-                    *gap,
-                    *old[high:],
-                    *range(old[-1] + 1, old[-1] + 1 + turn),
-                ]
         if _end(instance, start, steps) is None:
             raise ReplayError(f"the cycle that refutes {self._claim.name} does not repeat")
         again = len(prefix) + len(stall.stem)
         shown = [
             Step(replace(step.action, name=step.action.name.removesuffix(SUFFIX)), step.arguments)
-            for step in steps[: again + len(stall.cycle) * self.turns]
+            for step in steps[: again + len(stall.cycle)]
         ]
-        raised = dict.fromkeys(gap.sort.name for move in stall.cycle for gap in move.narrowings)
         endless = Endless(again, again, raised=tuple(raised), stable=True, faster=faster)
         return refutation(self.model, self._claim, instance, scope, row, shown, endless, start)
+
+    def _path(self, instance: Instance, moves: Sequence[Move]) -> Path:
+        """Return moves with the true names of their values, which narrowings have changed."""
+        values = {sort: list(range(instance.layout.size(sort))) for sort in self._reaches}
+        start, edges = instance.start, []
+        for sort in values:
+            more = sum(gap.period for move in moves for gap in move.narrowings if gap.sort == sort)
+            start = grown(instance.asked.model, start, sort, more)
+        for move in moves:
+            names = {
+                (sort, start.carriers[sort][own]): start.carriers[sort][true]
+                for sort in values
+                for own, true in enumerate(values[sort])
+            }
+            edges.append((move.step, names))
+            for sort, low, high, turn in move.narrowings:
+                old = values[sort]
+                gap = range(old[low - 1] + 1, old[low - 1] + 1 + high - turn - low)
+                more_values = range(old[-1] + 1, old[-1] + 1 + turn)
+                values[sort] = [*old[:low], *gap, *old[high:], *more_values]
+        return start, edges
+
+    def _has_race(self, instance: Instance, stall: Stall) -> bool:
+        """Whether a cycle fires a timer while a faster one is armed, which may be a conspiracy."""
+        timers, space = punctual(self.model, self._claim), instance.space
+        for source, _, kind in (move.step for move in stall.cycle):
+            action = instance.asked.model.actions[space.graph.kinds[kind].action]
+            state = instance.layout.unpack(space.states[source])
+            armed = [t.delay[1] for t in timers if state.relations[t.armed]]
+            name = action.trigger.timer if isinstance(action.trigger, TimedOut) else None
+            fired = (t.delay for t in timers if (t.role, t.name) == (action.node.sort, name))
+            if any(min(armed) < low < high for low, high in fired):
+                return True
+        return False
 
 
 def _end(instance: Instance, state: Structure, steps: Sequence[Step]) -> Structure | None:
@@ -322,8 +340,6 @@ def _shortened(instance: Instance, steps: list[Step]) -> list[Step]:
 
 def _faster(search: Search, stall: Stall) -> Faster | None:
     """Return a timer with which there would be no stall, were it much faster than the others."""
-    if any(timer.role == REAL_TIME for timer in stall.timers):  # its rival may be an expiry
-        return None
     for timer in stall.timers:
         others = [other for other in stall.timers if other != timer]
         if not others:

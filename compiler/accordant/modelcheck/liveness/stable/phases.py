@@ -3,7 +3,7 @@
 An execution that is stable from one instant is so from every later one. So the instant can be put
 after the last recovery, and after the last old message that can be lost has arrived. Those messages
 are then gone, and the second phase counts the copies of each new one that are in flight. Timers
-fire there in any order; `search` applies their delays.
+fire there in any order; `search` applies their delays, unless they have deadlines (see `timed`).
 
 The instant may have to lie inside an endless exchange of messages. So where a message can cause
 another of its own type, one old message of that type may still be in flight.
@@ -20,9 +20,9 @@ and so is what is left of a `budget` of crashes and duplicates.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace as changed
-from itertools import combinations, combinations_with_replacement, pairwise, starmap
+from itertools import combinations, combinations_with_replacement, pairwise
 from typing import Final
 
 from msgspec.structs import replace
@@ -31,14 +31,13 @@ from accordant.finite.links import observed, unblocked
 from accordant.finite.normal import assume
 from accordant.finite.priority import event_inputs, same_event
 from accordant.finite.ranges import computed_sorts
-from accordant.model.forms import instantiate, numbered, rename, transform
+from accordant.model.forms import numbered, rename, transform
 from accordant.model.layout import History, SignatureLayout
 from accordant.model.pending import same_row
 from accordant.model.substitute import exists_conjunction
 from accordant.model.system import (
     Action,
     CallSite,
-    Content,
     Effect,
     Elements,
     Eventuality,
@@ -48,7 +47,9 @@ from accordant.model.system import (
     Recovered,
     Requested,
     Started,
+    Ticked,
     TimedOut,
+    TimerLayout,
     Update,
 )
 from accordant.model.term import (
@@ -57,10 +58,13 @@ from accordant.model.term import (
     TRUE,
     Apply,
     Element,
+    Number,
     Sort,
     Symbol,
     Term,
     Var,
+    arithmetic,
+    at_most,
     conjunction,
     conjuncts,
     disjunction,
@@ -68,6 +72,7 @@ from accordant.model.term import (
     equivalence,
     exists,
     forall,
+    implication,
     ite,
     negation,
     symbols_of,
@@ -79,6 +84,7 @@ from accordant.modelcheck.liveness.answers import refused_requests
 from accordant.modelcheck.liveness.budget import Budget
 from accordant.modelcheck.liveness.calls import CallStep, call_step, delays, is_late
 from accordant.modelcheck.liveness.fairness import (
+    TICK,
     Event,
     Labelled,
     Taking,
@@ -90,8 +96,9 @@ from accordant.modelcheck.liveness.fairness import (
     with_timers,
 )
 from accordant.modelcheck.liveness.picks import greater_pick
+from accordant.modelcheck.liveness.timed import after_step
 from accordant.modelcheck.scope import CRASHES
-from accordant.modelcheck.untimed import formals, rewritten
+from accordant.modelcheck.untimed import formals
 
 SUFFIX: Final = " when stable"
 """Ends the names of the actions of the second phase."""
@@ -112,9 +119,6 @@ _STABLE, _ENTRY, _CROWDED = (
 
 _Row = Sequence[Term]
 
-Resolves = Mapping[str, Mapping[Var, Term]]
-"""By action, the values that some of its choices have in the second phase; see `expiry`."""
-
 
 def early(sort: Sort) -> Symbol:
     """Return the rigid relation with the values that the first phase and all inputs can use."""
@@ -126,6 +130,17 @@ def timer_event(model: Model, claim: Eventuality, role: Sort, name: str) -> Even
     (armed,) = (timer.armed for timer in model.timers if (timer.role, timer.name) == (role, name))
     awaited = name not in claim.without
     return Event(f"{role}.timeout {name}", armed.arguments, armed if awaited else None, awaited)
+
+
+def punctual(model: Model, claim: Eventuality) -> list[TimerLayout]:
+    """Return the timers that keep their delays."""
+    assuming = {
+        (action.node.sort, action.trigger.timer)
+        for action in model.actions
+        if isinstance(action.trigger, TimedOut) and action.assumption != TRUE
+    }
+    own = (timer for timer in model.timers if timer.name not in claim.without)
+    return [timer for timer in own if (timer.role, timer.name) not in assuming]
 
 
 def rising(model: Model) -> list[Action]:
@@ -161,16 +176,9 @@ class Phases:
     """Builds the model for one claim. `raised`: the ordered sorts whose values grow."""
 
     def __init__(
-        self,
-        model: Model,
-        claim: Eventuality,
-        raised: Collection[Sort],
-        budget: Budget,
-        resolves: Resolves,
+        self, model: Model, claim: Eventuality, raised: Collection[Sort], budget: Budget
     ) -> None:
-        self._resolves = resolves
         read = symbols_of(claim.before) | symbols_of(claim.after)
-        read |= {s for own in resolves.values() for term in own.values() for s in symbols_of(term)}
         model, self._budget = budget.bounded(model), budget
         model = replace(model, actions=tuple(with_timers(model)))
         self._model = model = without_dead_values(model, read)
@@ -240,6 +248,8 @@ class Phases:
             *later_actions,
         )
         whole = links.with_relations(first, symbols, actions)
+        if whole.clocks is not None:  # drift is neglected
+            whole = replace(whole, clocks=replace(whole.clocks, drift=(0, whole.clocks.drift[1])))
         whole = replace(whole, symbols=(*whole.symbols, *map(early, self._raised)))
         taken = {action.name: tuple(self._events(action)) for action in later_actions}
         needy = [action for action in rising(model) if unblocked(model, action).fresh]
@@ -398,9 +408,9 @@ class Phases:
 
     def _later_actions(self) -> Iterator[Action]:
         model, claim, quiet = self._model, self._claim, self._quiet()
-        kinds = Received | TimedOut | Requested | Forged
+        kinds = Received | TimedOut | Requested | Forged | Ticked
         steps = (a for a in model.actions if isinstance(a.trigger, kinds) and not is_late(model, a))
-        own = list(map(self._receiving, map(self._resolved, steps)))
+        own = list(map(self._receiving, steps))
         for handlers in links.channels(replace(model, actions=tuple(own))).values():
             own.append(links.ignoring(model, handlers, self._flying))
         own += refused_requests(model, claim.fair)
@@ -412,6 +422,8 @@ class Phases:
                 may = self._is_owed(action.trigger.sender, action.node)
             elif (step := call_step(model, action)) is not None:
                 may = self._advances(step)
+            elif isinstance(action.trigger, Ticked):
+                may = conjunction((quiet, after_step(action, self._punctual())))
             else:
                 forges = isinstance(action.trigger, Forged)
                 may = conjunction((quiet, TRUE if forges else self._runs(action.node)))
@@ -430,16 +442,16 @@ class Phases:
                 ),
             )
 
-    def _resolved(self, action: Action) -> Action:
-        """Return an action that computes what it would have to guess if messages took time."""
-        if not (values := self._resolves.get(action.name)):
-            return action
-        action = rewritten(action, lambda term: instantiate(term, values))
-        return replace(
-            action,
-            choices=tuple(c for c in action.choices if values.keys().isdisjoint(c.variables)),
-            contents=(*action.contents, *starmap(Content.defining, values.items())),
-        )
+    def _punctual(self) -> Term:
+        """Return that no timer with a deadline has run for longer than its delay."""
+        clocks, parts = self._model.clocks, list[Term]()
+        assert clocks is not None
+        for timer in punctual(self._model, self._claim) if clocks.deadlines else ():
+            row = formals((symbol := clocks.deadline_of(timer)).arguments)
+            last = arithmetic("+", row[-1], Number(timer.delay[1] - timer.delay[0]))
+            running = conjunction((Apply(symbol, row), self._runs(row[0])))
+            parts.append(forall(row, implication(running, at_most(clocks.reading(row[0]), last))))
+        return conjunction(parts)
 
     def _flying(self, history: Symbol, row: _Row) -> Term:
         return Apply(self._flights[history][0], tuple(row))
@@ -513,6 +525,8 @@ class Phases:
         match action.trigger:
             case TimedOut(timer=name):
                 yield Taking(timer_event(self._model, self._claim, node.sort, name), terms, TRUE)
+            case Ticked():
+                yield Taking(TICK, (), TRUE)
             case Requested() if step := call_step(self._model, action):
                 yield call_event(step, step.outcome)
             case Requested(request=name) if name in claim.fair and not waits(claim, action):

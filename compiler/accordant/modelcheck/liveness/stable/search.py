@@ -21,9 +21,9 @@ from itertools import product
 from typing import Final, NamedTuple
 
 from accordant.deadline import Deadline
-from accordant.model.clocks import REAL_TIME, TimerLayout
+from accordant.model.clocks import TimerLayout
 from accordant.modelcheck.liveness.fair_cycles import Graph, Kind, Step, fair_part, fair_parts, loop
-from accordant.modelcheck.liveness.fairness import CHOICES, FULL, Event
+from accordant.modelcheck.liveness.fairness import CHOICES, FULL, PASSING, TICK, Event
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.stable import zones
 from accordant.modelcheck.liveness.stable.gaps import Gaps, Narrowing
@@ -121,6 +121,10 @@ class Search:
         self._timed = sum(self._timers)
         self._clocks = cache(lambda can: tuple(bit for bit in self._timers if bit & can))
         self._narrowed_timer = cache(self._timer_after)
+        passing, self._tick = (
+            instance.rows_of(e.symbol("can")) if e in instance.asked.events else 0
+            for e in (PASSING, TICK)
+        )
         marks, expanded, narrowed = space.marks, len(space.marks), cache(gaps.narrowed)
         self._nodes = [
             (state, 0)
@@ -136,7 +140,8 @@ class Search:
         for number, (state, windows) in enumerate(self._nodes):
             deadline.check()
             mark, moves = marks[state], []
-            self._can.append(mark.can | self._fails * (mark.after >> row & 1))
+            can = mark.can if mark.can & self._is_quiet else mark.can & ~passing
+            self._can.append(can | self._fails * (mark.after >> row & 1))
             self._missing.append(mark.can & ~mark.here & ~self._is_quiet & ~entry)
             for target, kind in space.graph.steps(state):
                 if not self._kinds[kind].lasts or target >= expanded:
@@ -272,10 +277,8 @@ class Search:
         return sorted((part.states for part in fair_parts(graph, self._quiet, graph.can)), key=min)
 
     def _delays(self, node: int, changed: Mapping[TimerLayout, Delay]) -> tuple[Delay, ...]:
-        """Return the delays in half milliseconds. An expiry precedes the timers of its reading."""
         timers = (self._timers[bit][2] for bit in self._armed(node))
-        own = ((*changed.get(timer, timer.delay), timer.role == REAL_TIME) for timer in timers)
-        return tuple((2 * low - early, 2 * high - early) for low, high, early in own)
+        return tuple(changed.get(timer, timer.delay) for timer in timers)
 
     def livelock(self, changed: Mapping[TimerLayout, Delay] = {}) -> Stall | None:
         """Return a stall in which time passes; some timers may have `changed` delays."""
@@ -288,6 +291,12 @@ class Search:
         """Search some quiet nodes for a fair cycle that the delays allow."""
         delays = {node: self._delays(node, changed) for node in nodes}
         inside = {n: [one for one in self._rounds[n] if one.target in nodes] for n in nodes}
+        first_alike, states = dict[tuple[int, int], int](), self._instance.space.states
+        place = {  # of a race, which takes place in a state whatever the clocks read
+            node: first_alike.setdefault((states[s] & self._instance.timeless, windows), node)
+            for node in sorted(nodes)
+            for s, windows in (self._nodes[node],)
+        }
         timed = [(node, zones.anytime(delays[node])) for node in sorted(nodes)]
         numbers = {pair: number for number, pair in enumerate(timed)}
         edges: list[list[tuple[int, Round]]] = []
@@ -317,7 +326,7 @@ class Search:
             @cache
             def marked(node: int, fired: int, kind: Kind) -> Kind:
                 lost = sum(races.get((node, n), 0) for n in zones.faster(delays[node], fired))
-                if fired:
+                if fired or kind.took & self._tick:
                     return Kind(kind.took | lost, kind.sent | races.get((node, fired), 0))
                 interrupted = (
                     bit
@@ -327,7 +336,8 @@ class Search:
                 return Kind(kind.took, kind.sent | sum(interrupted))
 
             for (node, _), own in zip(timed, edges, strict=True):
-                found.add(self._can[node], [(to, marked(node, r.fired, r.kind)) for to, r in own])
+                kinds = [(to, marked(place[node], r.fired, r.kind)) for to, r in own]
+                found.add(self._can[node], kinds)
             return found.finished()
 
         graph = graph_with({})
@@ -335,7 +345,7 @@ class Search:
             n for part in fair_parts(graph, range(len(timed)), graph.can) for n in part.states
         ]
         races = dict.fromkeys(
-            (node, fast)
+            (place[node], fast)
             for node, zone in map(timed.__getitem__, recurring)
             for slow in range(len(zone))
             for fast in zones.faster(delays[node], slow)

@@ -1,0 +1,361 @@
+"""Real times for a lasso that was found with zones, with which it repeats for ever.
+
+Z3 looks for an execution of the exact model with the lasso's actions, events and states, apart from
+readings. Time may pass before each step, in whole milliseconds, and all clocks run slow. The last
+turn of the cycle must end as it began, but later: each stored reading has gained as much as the
+clocks, or is *fixed*. Fixed ones are below a threshold, and the others above it by more than any
+comparison reaches. So each comparison has the same result in the next turn, and in all later ones.
+
+Histories only grow. The last turn therefore starts without some earlier messages, and must send
+the later counterparts of the others.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace as changed
+from functools import cache, partial
+from itertools import product
+from typing import TYPE_CHECKING, Final, TypeAlias, cast
+
+from msgspec.structs import replace
+
+from accordant.deadline import Deadline, OutOfTime
+from accordant.finite.evaluate import carrier
+from accordant.finite.priority import Rivals, refused
+from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.successors import initial_structure
+from accordant.model.clocks import REAL_TIME, ClockLayout
+from accordant.model.forms import rebuild
+from accordant.model.sorts import OpaqueSort, OrderedSort, SetSort
+from accordant.model.system import Action, Ticked, Update
+from accordant.model.term import (
+    BOOL,
+    INT,
+    ONE,
+    ZERO,
+    Apply,
+    Arithmetic,
+    Ite,
+    Number,
+    Sort,
+    Symbol,
+    Term,
+    Var,
+    arithmetic,
+    at_most,
+    conjunction,
+    disjunction,
+    equal,
+    exists,
+    forall,
+    free_variables,
+    implication,
+    ite,
+    negation,
+    subterms,
+)
+from accordant.modelcheck.liveness import fair_cycles
+from accordant.modelcheck.liveness.fairness import Labelled
+from accordant.modelcheck.liveness.instances import Survey
+from accordant.modelcheck.liveness.labelled import Instance
+from accordant.modelcheck.liveness.lasso import refutation
+from accordant.modelcheck.liveness.stable.phases import SUFFIX
+from accordant.modelcheck.liveness.timed import FLAG, projected
+from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.untimed import formals
+from accordant.verdict import Endless, Reachable, Step, Unknown
+
+if TYPE_CHECKING:
+    from accordant.modelcheck.bmc.sat import Literal
+    from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
+
+SPURIOUS: Final = Unknown(
+    "a cycle avoids the goal, but no times were found with which it repeats for ever"
+)
+
+_TURNS: Final = ((0, 1), (2, 2), (12, 1))
+"""How often the cycle is taken before it has to repeat, and in one period, in each attempt."""
+
+_SECONDS, _SHORTENING_SECONDS = 30.0, 2.0
+"""The most time for one attempt, and for making its pauses few and short."""
+
+_Names: TypeAlias = Mapping[tuple[Sort, Value], Value]
+
+Path: TypeAlias = tuple[Structure, Sequence[tuple[fair_cycles.Step, _Names]]]
+"""An initial state, and edges. Each has the true names of the ordered values in its states."""
+
+_Solution: TypeAlias = tuple[Structure, list[list[Step]]]
+
+_LOW, _KEPT, _GAIN, _REAL_LOW, _REAL_GAIN = _UNKNOWNS = tuple(
+    Apply(Symbol(f"lasso's {name}", (), INT, mutable=False), ())
+    for name in ("threshold", "first message", "gain", "real threshold", "real gain")
+)
+
+
+def with_times(
+    survey: Survey,
+    asked: Labelled,
+    instance: Instance,
+    scope: Scope,
+    row: Row,
+    path: Callable[[int], Path],
+    endless: Endless,
+) -> Reachable | Unknown:
+    """Return a lasso of the `exact` model, which `asked` labels. Raises `OutOfTime`.
+
+    `path` returns it with a number of turns.
+    """
+    assert survey.exact is not None
+    assert survey.exact.clocks is not None
+    assert survey.claim is not None
+    times, cycle = _Times(asked, instance, survey.exact.clocks), path(1)[1][endless.again :]
+    if not times.can_repeat([edge for edge, _ in cycle], endless, survey.model is survey.exact):
+        return SPURIOUS
+    for before, period in _TURNS:
+        again = endless.again + before * len(cycle)
+        found, deadline = None, Deadline(min(_SECONDS, survey.deadline.remaining))
+        with suppress(OutOfTime):
+            found = times.solve(scope, path(before + period), again, deadline)
+        survey.deadline.check()
+        if found:
+            start, steps = found
+            since, again = (sum(map(len, steps[:n])) for n in (endless.since, again))
+            endless, flat = (
+                replace(endless, since=since, again=again),
+                [s for o in steps for s in o],
+            )
+            return refutation(
+                survey.exact, survey.claim, instance, scope, row, flat, endless, start
+            )
+    return SPURIOUS
+
+
+class _Times:
+    def __init__(self, asked: Labelled, instance: Instance, clocks: ClockLayout) -> None:
+        assert instance.layout.zones is not None
+        self._instance, self._zones = instance, instance.layout.zones
+        self._asked, self._readings = projected(asked)
+        model = self._asked.model
+        self._clocks = clocks
+        self._amounts = {a.trigger.amount for a in model.actions if isinstance(a.trigger, Ticked)}
+        self._model = replace(
+            model,
+            symbols=(*model.symbols, *(unknown.symbol for unknown in _UNKNOWNS)),
+            initial=tuple(replace(u, value=self._whole(u.value, u.symbol)) for u in model.initial),
+        )
+        self._actions = {action.name: action for action in model.actions}
+        self._earlier = Rivals(model).earlier
+        self._own = {old: new for new, old in self._zones.originals.items()}
+
+    def _whole(self, term: Term, into: Symbol | None = None) -> Term:
+        """Return a term in which the clocks of nodes, and ticks, count milliseconds."""
+        clocks = self._clocks
+        rounds = isinstance(term, Arithmetic) and term.operator == "//"
+        exact = term.left if isinstance(term, Arithmetic) and rounds else term
+        clock, amounts = exact, list[Var]()
+        if isinstance(exact, Arithmetic) and exact.operator == "+":
+            clock, amounts = exact.left, [*self._amounts & free_variables(exact.right)]
+        is_clock = isinstance(clock, Apply) and clock.symbol in (*clocks.clocks, *clocks.starts)
+        if amounts and isinstance(clock, Apply) and clock.symbol == clocks.real:
+            most = -(-clocks.units // clocks.rates[0]) * clocks.drift[1]
+            return arithmetic("+", clock, arithmetic("*", amounts[0], Number(most)))
+        if not is_clock or not (amounts or clock is exact):
+            return rebuild(term, self._whole)
+        reading = arithmetic("+", clock, amounts[0]) if amounts else clock
+        units = 1 if rounds or into in clocks.clocks else clocks.units
+        return arithmetic("*", reading, Number(units))
+
+    def _action(self, name: str) -> Action:
+        """Return an action in milliseconds, which no earlier handler takes the event from."""
+        action = refused(self._earlier[name], self._actions[name], asking=False)
+        slow = (
+            forall(u.formals, negation(part.condition))
+            for u in action.updates
+            for part in subterms(u.value)
+            if u.symbol.kind == "clock" and isinstance(part, Ite)
+        )
+        return replace(
+            action,
+            guard=conjunction((self._whole(action.guard), *slow)),
+            contents=tuple(replace(c, formula=self._whole(c.formula)) for c in action.contents),
+            updates=tuple(replace(u, value=self._whole(u.value, u.symbol)) for u in action.updates),
+        )
+
+    def _exactly(self, first: Structure, steps: list[list[Step]]) -> _Solution:
+        """Return an execution in milliseconds as one of the model."""
+        clocks, behind = self._clocks, 0
+        for own in steps:
+            for number, step in enumerate(own):
+                action, arguments = self._actions[step.action.name], dict(step.arguments)
+                for amount in self._amounts.intersection(arguments):
+                    behind += cast(int, arguments[amount]) * clocks.units
+                    arguments[amount] = nanoseconds = -(-behind // clocks.rates[0])
+                    behind -= nanoseconds * clocks.rates[0]
+                own[number] = Step(
+                    replace(action, name=action.name.removesuffix(SUFFIX)), arguments
+                )
+        starts: dict[Symbol, Mapping[Row, Value]] = {
+            start: {row: cast(int, n) * clocks.units for row, n in first.functions[start].items()}
+            for start in clocks.starts
+        }
+        first = changed(first, functions={**first.functions, **starts})
+        return initial_structure(self._asked.model, first), steps
+
+    def can_repeat(self, cycle: Sequence[fair_cycles.Step], endless: Endless, exact: bool) -> bool:
+        """Whether a cycle is fair, and repeats, if `solve` finds times for it."""
+        instance, took, sent = self._instance, 0, 0
+        for kind in (instance.space.graph.kinds[number] for _, _, number in cycle):
+            name = instance.asked.model.actions[kind.action].name
+            if any(
+                a.name in self._zones.uneven for a in (self._actions[name], *self._earlier[name])
+            ):
+                return False
+            took, sent = took | kind.took, sent | kind.sent
+        if exact and self._clocks.stamps and sent & ~took & instance.labels.finite:
+            return False  # the message may only have expired, each time
+        sets = {declaration.sort for declaration in self._model.sorts_of(SetSort)}
+        return all(sets.isdisjoint(s.arguments) for s in instance.layout.cells) and not any(
+            sort.name in endless.raised for symbol in self._readings for sort in symbol.arguments
+        )
+
+    def solve(self, scope: Scope, path: Path, again: int, deadline: Deadline) -> _Solution | None:
+        """Return an initial state, and the steps for each edge. Those from `again` on repeat."""
+        from accordant.modelcheck.bmc.sat import TRUE_LITERAL  # these load Z3
+        from accordant.modelcheck.bmc.symbolic_unrolling import Layer, SymbolicUnrolling
+
+        (start, edges), model, instance = path, self._model, self._instance
+        sizes = dict(scope.sizes) | {d.sort.name: 4 for d in model.sorts_of(SetSort)}
+        for sort in (d.sort for d in model.sorts if isinstance(d, OpaqueSort | OrderedSort)):
+            sizes[sort.name] = len(start.carriers[sort])
+        unrolling = SymbolicUnrolling(
+            model, Scope((*sizes.items(),), scope.parameters), True, deadline
+        )
+        state = begin = unrolling.first
+        own_action, circuit = cache(self._action), unrolling.circuit
+        fixed = [
+            s for s in model.symbols if not s.mutable and s in self._own and s.kind != "member"
+        ]
+        flags = [symbol for symbol in model.symbols if symbol.name.startswith(FLAG)]
+        kept = [
+            *self._agreeing(state, fixed, start, {}),
+            *self._agreeing(state, flags, instance.start, {}),
+        ]
+        ticks = [own_action(a.name) for a in model.actions if isinstance(a.trigger, Ticked)]
+        layers = list[list[Layer]]()
+        for number, ((source, target, kind), names) in enumerate(edges):
+            if number == again:
+                state = begin = state.updated((TRUE_LITERAL, one) for one in self._forgetting())
+            did = instance.space.graph.kinds[kind]
+            action = own_action(instance.asked.model.actions[did.action].name)
+            first, width = instance.labels.first, instance.labels.events
+            labels = (did.took << width | did.sent << 2 * width) << first
+            before, after = (
+                instance.layout.unpack(instance.space.states[n] | labels) for n in (source, target)
+            )
+            layers.append([Layer(state, ticks)])
+            state = layers[-1][0].after
+            kept += self._agreeing(state, flags, after if action in ticks else before, names)
+            if action not in ticks:
+                layers[-1].append(Layer(state, (action,)))
+                state = layers[-1][1].after
+                pinned = (s for s in action.changed if not s.name.startswith("can "))
+                kept += (
+                    layers[-1][1].active,
+                    *self._agreeing(state, sorted(pinned, key=str), after, names),
+                )
+        kept += self._later(begin, state)
+        if not circuit.solve(kept, deadline):
+            return None
+        with suppress(OutOfTime):
+            deadline, pauses = Deadline(_SHORTENING_SECONDS), [own[0] for own in layers]
+            circuit.prefer(kept, [-pause.active for pause in reversed(pauses)], deadline)
+            amounts = (amount for pause in pauses if (amount := pause.tick()) is not None)
+            circuit.shrink(kept, [*unrolling.first.unknowns, *amounts], deadline)
+        steps = [[step for layer in own if (step := layer.step())] for own in layers]
+        return self._exactly(unrolling.first.solution(), steps)
+
+    def _agreeing(
+        self, ground: SymbolicGrounder, symbols: Sequence[Symbol], state: Structure, names: _Names
+    ) -> Iterator[Literal]:
+        """Yield that symbols mean what they do in a state of the instance, but for readings."""
+        from accordant.modelcheck.bmc.symbolic import plain
+
+        for symbol in symbols:
+            own, timed = self._own.get(symbol), self._readings.get(symbol, ())
+            if own is None or (symbol.mutable and own not in self._instance.layout.cells):
+                continue
+            if timed and (symbol.result != BOOL or symbol.kind == "sent"):
+                continue
+            row = formals((*symbol.arguments, symbol.result))
+            given = [n for n in range(len(symbol.arguments)) if n not in timed]
+            atom = Apply(symbol, row[:-1])
+            if symbol.result == BOOL:
+                formula = exists([row[n] for n in timed], atom)
+                rows = {tuple(one[n] for n in given) for one in state.relations[own]}
+                cases = [
+                    (r, r in rows) for r in product(*(carrier(state, row[n].sort) for n in given))
+                ]
+            else:
+                formula, given = equal(atom, row[-1]), [*given, -1]
+                cases = [((*r, value), True) for r, value in state.functions[own].items()]
+            for values, holds in cases:
+                for variable, value in zip((row[n] for n in given), values, strict=True):
+                    if variable.sort == BOOL:
+                        ground.bind(variable, int(value is True))
+                    else:
+                        true = names.get((variable.sort, value), value)
+                        ground.bind(variable, plain(ground.constant(variable.sort, true)))
+                yield ground.closed(formula) if holds else -ground.closed(formula)
+
+    def _forgetting(self) -> Iterator[Update]:
+        for symbol in (symbol for symbol in self._readings if symbol.kind == "sent"):
+            row = formals(symbol.arguments)
+            recent = (at_most(_KEPT, row[n]) for n in self._readings[symbol])
+            yield Update(symbol, row, conjunction((Apply(symbol, row), *recent)))
+
+    def _later(self, begin: SymbolicGrounder, end: SymbolicGrounder) -> Iterator[Literal]:
+        """Yield that one state is another at a later time."""
+        clocks, both = self._clocks, end.alike()
+        high = arithmetic("+", _LOW, Number(self._zones.reach))
+        parts = [at_most(ZERO, _LOW), at_most(ONE, _GAIN)]
+        for symbol in (s for s in self._model.symbols if s in self._readings or s.kind == "clock"):
+            if symbol.kind != "clock" and symbol not in self._asked.kept:
+                continue
+            copy, row = replace(symbol, name=f"earlier {symbol.name}"), formals(symbol.arguments)
+            both.set_table(copy, partial(begin.cell, symbol))
+            both.keys[copy] = begin.keys[symbol]
+            old, new = Apply(copy, row), Apply(symbol, row)
+            if symbol.kind == "clock":
+                low, gain = arithmetic("+", high, ONE), _GAIN
+                if symbol.arguments == (REAL_TIME,):
+                    expiry = Number((clocks.within or 0) * clocks.units + 1)
+                    low, gain = arithmetic("+", _REAL_LOW, expiry), _REAL_GAIN
+                later = conjunction((at_most(low, old), equal(new, arithmetic("+", old, gain))))
+                parts.append(forall(row, later))
+                continue
+            values: list[Term] = [*row, old]
+            forth, back, apart, both_ways = list(values), list(values), list[Term](), list[Term]()
+            for n in self._readings[symbol]:
+                stamp = symbol in clocks.stamps and n == len(row) - 1
+                low, far, gain = (
+                    (_REAL_LOW, _REAL_LOW, _REAL_GAIN) if stamp else (_LOW, high, _GAIN)
+                )
+                is_fixed = at_most(values[n], low)
+                forth[n], back[n] = (
+                    ite(is_fixed, values[n], arithmetic(sign, values[n], gain)) for sign in "+-"
+                )
+                is_recent = negation(at_most(values[n], far))
+                stays = symbol.result != BOOL or symbol.unique  # a message must not wait for ever
+                apart.append(disjunction((is_fixed, is_recent)) if stays else is_recent)
+                both_ways.append(disjunction((is_fixed, negation(at_most(back[n], low)))))
+            if symbol.result != BOOL:
+                parts.append(forall(row, conjunction((*apart, equal(new, forth[-1])))))
+                continue
+            there = conjunction((*apart, Apply(symbol, tuple(forth[:-1]))))
+            parts.append(forall(row, implication(old, there)))
+            if symbol.kind != "sent":
+                was = conjunction((*both_ways, Apply(copy, tuple(back[:-1]))))
+                parts.append(forall(row, implication(new, was)))
+        return map(both.closed, parts)

@@ -1,0 +1,332 @@
+"""`eventually` where steps or the claim read clocks: the model whose state graph has zones.
+
+The zones are the loose ones of `native.zones`. Each execution in which time diverges is a path of
+their graph that takes the event `PASSING` infinitely often. That path is fair if the execution is,
+because whether an event is enabled does not depend on the times within a zone:
+
+- Comparisons in the claim, in an `assume`, and in the guard of a fair request or a call are *flags*
+  of the state. Each step sets them anew, and so splits the zone where they can go either way.
+- A message on default links is enabled whatever the time is, and has a step that ignores it.
+- Other messages, and timers, have such a step already. A timer counts as enabled where it is due at
+  some time of the zone; if it stays armed, it becomes due at all of them.
+
+Ticks renumber instants, so an event stands for all that differ only in readings. That asks less of
+an execution. The graph also has paths that are not real; see `lasso_times`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator
+from dataclasses import replace as changed
+from math import prod
+from typing import Final
+
+from msgspec.structs import replace
+
+from accordant.finite.evaluate import carrier
+from accordant.finite.integer_classes import IntegerClasses, Place, leaves
+from accordant.finite.ranges import computed_sorts
+from accordant.finite.structure import Structure
+from accordant.finite.timed import timed_parameters, timed_symbols
+from accordant.model import forms
+from accordant.model.system import (
+    Action,
+    Eventuality,
+    Model,
+    Received,
+    Requested,
+    Update,
+)
+from accordant.model.term import (
+    BOOL,
+    INT,
+    ZERO,
+    Apply,
+    Equal,
+    Quantified,
+    Symbol,
+    Term,
+    Var,
+    children,
+    conjunction,
+    conjuncts,
+    exists,
+    free_variables,
+    symbols_of,
+)
+from accordant.modelcheck.cone_of_influence import relevant
+from accordant.modelcheck.liveness import links
+from accordant.modelcheck.liveness.calls import call_step
+from accordant.modelcheck.liveness.fairness import GROUPS, Labelled
+from accordant.modelcheck.untimed import formals, retimed
+from accordant.native.zones import TIME, Unsupported, Zones, with_zones
+from accordant.verdict import Reachable, Step
+
+UNSUPPORTED: Final = "it depends on a clock in a way that liveness checking does not support"
+
+FLAG: Final = "comparison "
+"""Begins the names of the flags."""
+
+_INSTANTS: Final = 6
+"""The most instants that a zone keeps; earlier readings are vague."""
+
+
+def coverage(model: Model) -> str:
+    """Return what a verdict on an instance of a labelled model has to say of its clocks."""
+    if model.clocks is None or not model.clocks.clocks:
+        return ""
+    return f", unrounded clocks {'at steady rates' if model.clocks.drift[0] else 'without drift'}"
+
+
+def is_bounded(model: Model) -> bool:
+    """Whether a model has `timers late` or `messages within`."""
+    return model.clocks is not None and model.clocks.bounded
+
+
+def after_step(action: Action, formula: Term) -> Term:
+    """Return that a formula holds after a step."""
+    return _after(action.updates, formula)
+
+
+def _after(updates: Iterable[Update], formula: Term) -> Term:
+    def value(atom: Apply) -> Term:
+        if (update := own.get(atom.symbol)) is None:
+            return atom
+        given = dict(zip(update.formals, atom.arguments, strict=True))
+        return forms.rename(update.value, fresh, given)
+
+    own, fresh = {update.symbol: update for update in updates}, forms.numbered("later ")
+    return forms.transform(forms.rename(formula, fresh, {}), value)
+
+
+def _is_mail(symbol: Symbol) -> bool:
+    return symbol.kind in ("sent", "pending")
+
+
+def _keeping(model: Model, keeps: Callable[[Symbol], bool]) -> Model:
+    """Return the model in which no other symbols change."""
+    actions = (
+        replace(a, updates=tuple(u for u in a.updates if keeps(u.symbol)), assertions=())
+        for a in model.actions
+    )
+    return replace(model, actions=tuple(actions), properties=())
+
+
+def _without(action: Action, gone: Collection[Symbol | None]) -> Action:
+    """Return an action without the parts of its guard that read some symbols."""
+    guard = conjunction(c for c in conjuncts(action.guard) if symbols_of(c).isdisjoint(gone))
+    return replace(action, guard=guard)
+
+
+def without_deadlines(model: Model) -> Model:
+    """Return the model whose timers and messages take any time. It has all executions, and more."""
+    assert model.clocks is not None
+    gone = {*model.clocks.deadlines, *model.clocks.stamps}
+    clocks = replace(model.clocks, deadlines=(), stamps=(), late=None, within=None)
+    model = replace(model, actions=tuple(_without(a, gone) for a in model.actions), clocks=clocks)
+    return _keeping(model, lambda symbol: symbol not in gone)
+
+
+def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
+    """Return a model and a claim with flags, and with ignoring steps. Raises `Unsupported`."""
+    assert model.clocks is not None
+    timed, computed, flags = timed_symbols(model), computed_sorts(model), dict[Term, Update]()
+    stamps = model.clocks.stamps
+
+    def flagged(term: Term) -> Term:
+        if timed.isdisjoint(symbols_of(term)):
+            return term
+        binds = isinstance(term, Quantified) and any(v.sort in computed for v in term.variables)
+        if term.sort != BOOL or not (binds or any(c.sort == INT for c in children(term))):
+            return forms.rebuild(term, flagged)
+        row = sorted(free_variables(term), key=lambda variable: variable.name)
+        if any(_is_mail(s) or s.kind == "deadline" for s in symbols_of(term)):
+            raise Unsupported("a formula reads a deadline, or a reading in a message")
+        if any(variable.sort in computed for variable in row):
+            raise Unsupported("a formula compares a reading with an integer of its own")
+        own = formals([variable.sort for variable in row])
+        value = forms.rename(term, forms.numbered("flagged "), dict(zip(row, own, strict=True)))
+        symbol = Symbol(f"{FLAG}{len(flags)}", tuple(v.sort for v in row), BOOL, mutable=True)
+        return Apply(flags.setdefault(value, Update(symbol, own, value)).symbol, tuple(row))
+
+    def waiting(action: Action) -> Action:
+        request = action.trigger.request if isinstance(action.trigger, Requested) else None
+        owed = request in claim.fair or call_step(model, action)
+        waits = action.guard if owed else action.assumption if request is None else None
+        new, readings = dict[Term, Term](), timed_parameters(action, timed)
+        for part in () if waits is None else conjuncts(waits):
+            whole = part
+            for variable, value in reversed(action.definitions_in(part).items()):
+                whole = forms.instantiate(whole, {variable: value})
+            if free_variables(whole) & readings:
+                raise Unsupported(f"{action.name} waits for a reading in a message or an option")
+            new[part] = flagged(whole) if timed & symbols_of(whole) else part
+        guard, assumption, above, sets = (
+            conjunction(new.get(part, part) for part in conjuncts(formula))
+            for formula in (action.guard, action.assumption, action.above, action.sets)
+        )
+        return replace(action, guard=guard, assumption=assumption, above=above, sets=sets)
+
+    def setting(action: Action) -> Action:
+        read = (flag for flag in flags.values() if symbols_of(flag.value) & action.changed)
+        updates = (replace(flag, value=after_step(action, flag.value)) for flag in read)
+        return replace(action, updates=(*action.updates, *updates))
+
+    def ignoring(handlers: list[Action]) -> Iterator[Action]:
+        own = [_without(handler, stamps) for handler in handlers]  # to expire is to be lost
+        if any(timed & symbols_of(term) for a in own for term in a.unfolded(a.guard)):
+            step = links.ignoring(model, own, lambda h, row: Apply(h, (*row[: len(h.arguments)],)))
+            yield replace(step, name=f"{step.name} at this time")
+
+    claim = replace(claim, before=flagged(claim.before), after=flagged(claim.after))
+    actions = tuple(map(setting, list(map(waiting, model.actions))))
+    first = (replace(flag, value=_after(model.initial, flag.value)) for flag in flags.values())
+    symbols = (*model.symbols, *(flag.symbol for flag in flags.values()))
+    model = replace(model, symbols=symbols, initial=(*model.initial, *first), actions=actions)
+    kept = relevant(model, symbols_of(claim.before) | symbols_of(claim.after))
+    model = _keeping(
+        model,
+        lambda symbol: (
+            symbol in kept or symbol not in timed or _is_mail(symbol) or symbol.kind == "clock"
+        ),
+    )
+    model = model if stamps else _with_blank_mail(model)
+    timed = timed_symbols(model)
+    ignored = (step for own in links.channels(model).values() for step in ignoring(own))
+    return replace(model, actions=(*model.actions, *(() if claim.stable else ignored))), claim
+
+
+def _with_blank_mail(model: Model) -> Model:
+    """Return the model with zeros for the readings in messages, if nothing depends on them."""
+    classes = IntegerClasses(model)
+    columns = ((s, n) for s in model.symbols if _is_mail(s) for n in range(len(s.arguments)))
+    mail = classes.timed.intersection(map(classes.find, columns))
+    used = [(place, side) for place, test in classes.tests for side in (test.left, test.right)]
+    used += classes.operands
+    used += ((place, term) for slot, place, term in classes.sources if slot not in mail)
+    owners = (owner for whole in mail for owner, _ in classes.slots(whole))
+    if any(classes.of(place, leaf) in mail for place, term in used for leaf in leaves(term)) or any(
+        isinstance(s, Symbol) and s.result == BOOL and not _is_mail(s) for s in owners
+    ):
+        return model
+
+    def zero(place: Place, term: Term) -> Term:
+        reads = term.sort == INT and not isinstance(term, Var) and classes.is_timed(place, term)
+        return ZERO if reads else term
+
+    def blank(place: Place, term: Term) -> Term:
+        bound = classes.bindings.get((place, term))
+        if isinstance(term, Equal) and bound is not None and classes.of(place, bound) in mail:
+            return Equal(zero(place, term.left), zero(place, term.right))
+        if isinstance(term, Apply) and _is_mail(term.symbol):
+            return Apply(term.symbol, tuple(zero(place, one) for one in term.arguments))
+        return forms.rebuild(term, lambda child: blank(place, child))
+
+    def blanked(action: Action) -> Action:
+        at = action.name
+        effects = (
+            replace(
+                effect,
+                fields=tuple(
+                    tuple(zero(at, term) for term in field) if isinstance(field, tuple) else field
+                    for field in effect.fields
+                ),
+            )
+            for effect in action.effects
+        )
+        return replace(
+            action,
+            guard=blank(at, action.guard),
+            above=blank(at, action.above),
+            contents=tuple(replace(c, formula=blank(at, c.formula)) for c in action.contents),
+            updates=tuple(replace(u, value=blank(at, u.value)) for u in action.updates),
+            effects=tuple(effects),
+        )
+
+    return replace(model, actions=tuple(map(blanked, model.actions)))
+
+
+def restored(model: Model, found: Reachable) -> Reachable:
+    """Return a lasso of the `prepared` model as one of the model, whose messages have readings."""
+    timed, actions = timed_symbols(model), {action.name: action for action in model.actions}
+
+    def own(step: Step) -> Step:
+        action = actions.get(step.action.name)
+        if action is None or not isinstance(action.trigger, Received):
+            return step
+        blank = (v for v in timed_parameters(action, timed) if step.arguments.get(v) == 0)
+        unknown = set(blank)
+        return Step(action, {v: x for v, x in step.arguments.items() if v not in unknown})
+
+    trace = replace(found.trace, steps=tuple(map(own, found.trace.steps)))
+    return retimed(model, replace(found, trace=trace))
+
+
+def projected(asked: Labelled) -> tuple[Labelled, dict[Symbol, list[int]]]:
+    """Return a labelled model whose events have no readings, and the columns that have some."""
+    model = _keeping(asked.model, lambda s: s in asked.kept or s.kind == "clock")
+    classes = IntegerClasses(model)
+    columns = {
+        symbol: [
+            n
+            for n in range(len(symbol.arguments) + 1)
+            if classes.find((symbol, n)) in classes.timed
+        ]
+        for symbol in model.symbols
+    }
+    events, new = [], dict[Symbol, tuple[Symbol, set[int]]]()
+    for event in asked.events:
+        gone = {n for group in GROUPS for n in columns.pop(event.symbol(group))}
+        sorts = tuple(sort for n, sort in enumerate(event.columns) if n not in gone)
+        events.append(changed(event, columns=sorts))
+        new |= {event.symbol(g): (events[-1].symbol(g), gone) for g in GROUPS if gone}
+
+    def label(update: Update) -> Update:
+        if update.symbol not in new:
+            return update
+        symbol, gone = new[update.symbol]
+        row = tuple(v for n, v in enumerate(update.formals) if n not in gone)
+        return Update(
+            symbol, row, exists([v for v in update.formals if v not in row], update.value)
+        )
+
+    symbols = tuple(new[s][0] if s in new else s for s in model.symbols)
+    model = replace(
+        model,
+        symbols=symbols,
+        initial=tuple(map(label, model.initial)),
+        actions=tuple(replace(a, updates=tuple(map(label, a.updates))) for a in model.actions),
+    )
+    kept = asked.kept.union(symbol for symbol, _ in new.values())
+    readings = {symbol: own for symbol, own in columns.items() if own}
+    return changed(asked, model=model, events=tuple(events), kept=kept), readings
+
+
+def zoned(asked: Labelled, start: Structure) -> tuple[Labelled, Zones]:
+    """Return an instance of a labelled model with zones in place of clocks. Raises `TooLarge`."""
+    asked, readings = projected(asked)
+    start = changed(
+        start, relations={**dict.fromkeys(asked.labels, frozenset()), **start.relations}
+    )
+    cells = [s for s in readings if s.result != BOOL or s.unique]
+    count = len(cells) < len(readings)  # one instant more for messages
+    sizes = (
+        [len(carrier(start, sort)) for n, sort in enumerate(s.arguments) if n not in readings[s]]
+        for s in cells
+    )
+    try:
+        zones = with_zones(
+            asked.model, start, (), min(count + sum(map(prod, sizes)), _INSTANTS), True
+        )
+        own = [s for s in readings if s.result == BOOL and s.holder and not _is_mail(s)]
+        if any(
+            not s.unique or (readings[s][:-1] if s.kind == "deadline" else zones.by_form)
+            for s in own
+        ):
+            raise Unsupported("a reading is looked up in a set, an option or a timer's fields")
+    except Unsupported as error:
+        raise Unsupported(f"{UNSUPPORTED}: {error},") from None
+    names = zones.originals.items()
+    kept = {TIME, *(new for new, old in names if old in asked.kept or new != old)}
+    monotone = frozenset(new for new, old in names if old in asked.monotone)
+    return changed(asked, model=zones.model, kept=frozenset(kept), monotone=monotone), zones
