@@ -282,10 +282,14 @@ class Skipped(Struct, frozen=True):
 
 
 class Possible(Struct, frozen=True):
-    """It holds in each of these instances, and only of them is this said."""
+    """It holds in each of these instances, and only of them is this said.
+
+    `budget`: in words, the bounds on crashes, requests and duplicates, if some instance has any.
+    """
 
     instances: tuple[Explored, ...]
     skipped: tuple[Skipped, ...] = ()
+    budget: str = ""
 
 
 class PossibilityResult(Struct, frozen=True):

@@ -1,4 +1,4 @@
-"""Specs on which budgets and the abstraction of leases could give a wrong liveness verdict."""
+"""Specs on which budgets and zones could give a wrong liveness verdict."""
 
 from pathlib import Path
 
@@ -15,12 +15,17 @@ from tests.compiling import model_of
 @pytest.mark.parametrize(
     ("name", "sizes", "expected"),
     [
-        ("half_linear", {}, Unknown),  # false: one branch of the lease's length is not linear
+        ("half_linear", {}, Reachable),  # one branch of the lease's length is not linear
+        ("extended", {}, Possible),  # such a lease still ends
         ("rtt_outlast", {}, Reachable),  # a late reply lengthens the lease
-        ("rival_guess", {}, Unknown),  # true: an earlier handler accepts in the end
-        ("zeno", {}, Unknown),  # true, like the next two: no time passes in the only cycle
-        ("zeno2", {}, Unknown),
-        ("zeno3", {}, Unknown),
+        ("fenced", {}, Reachable),  # each lease, with a greater token, ends before its work
+        ("rival_guess", {}, Possible),  # an earlier handler accepts in the end
+        ("zeno", {}, Possible),  # no time passes in the only cycle
+        ("zeno2", {"Client": 1}, Possible),
+        ("zeno3", {}, Unknown),  # true, but only since clocks are rounded
+        ("without_timer", {}, Unknown),  # only `timers late` makes the timer fire
+        ("assumed_answer", {}, Reachable),  # a reliable message waits for ever for its answer
+        ("crowded", {DUPLICATES: 1}, Reachable),  # a timer does not wait for unrelated messages
         ("budget_question", {}, Possible),  # a spent budget is no answer to a fair question
         ("crowded_question", {DUPLICATES: 1}, Possible),  # nor is a crowded link
     ],
@@ -32,3 +37,12 @@ def test_verdict(name, sizes, expected):
         assert isinstance(
             confirmed(model, decide(model, claim, 120, sizes=sizes).verdict), expected
         )
+
+
+@pytest.mark.parametrize(
+    ("clause", "expected"), [(" with fair ok", Possible), (" when stable", Unknown)]
+)
+def test_a_message_that_waits_for_an_answer(clause, expected):
+    text = (Path(__file__).with_name("abstractions") / "assumed_answer.accord").read_text()
+    model = model_of(text.replace("ends:", f"ends{clause}:"))
+    assert isinstance(decide(model, model.eventualities[0], 120).verdict, expected)

@@ -27,6 +27,13 @@ role Client single:
 eventually finishes: true leads to Client.done
 """
 
+ONCE_ONLY = ONE_CALL.replace("role Db", "message Hello\nrole Db").replace(
+    "    on Write: reply Written",
+    "    greeted: bool\n    confused: bool\n    on start: send Hello to self\n"
+    "    on Hello when greeted: confused := true\n    on Hello: greeted := true\n"
+    "    on Write when not confused: reply Written",
+)
+
 TWO_CALLS = """
 protocol TwoCalls
 network fifo, reliable
@@ -96,8 +103,22 @@ def decided(text, sizes=()):
     return [one.sizes for one in found.instances if one.decides]
 
 
-def test_crashes_are_bounded_if_they_fill_every_link():
-    assert decided(ONE_CALL) == ["1 Db, 1 Client, link capacity 4, up to 2 crashes"]
+def test_equal_messages_are_collapsed_if_they_fill_every_link():
+    assert decided(ONE_CALL) == ["1 Db, 1 Client, any link capacity"]
+
+
+def test_crashes_are_bounded_if_the_number_of_copies_matters():
+    assert decided(ONCE_ONLY) == ["1 Db, 1 Client, link capacity 4, up to 2 crashes"]
+
+
+@pytest.mark.parametrize("order", ["at most once", "fifo"])
+def test_collapsing_hides_no_stall_that_needs_many_copies(order):
+    text = ONE_CALL.replace("at most once", order)
+    text = text.replace(
+        "on Write: reply Written", "seen: int\n    on Write: seen := min(5, seen + 1)"
+    )
+    found = verdict(text.replace("Client.done", "always Db.seen < 5"))
+    assert isinstance(found, Reachable) or found.budget
 
 
 def test_no_bound_is_added_where_none_is_needed():
@@ -117,8 +138,10 @@ def test_duplicates_are_bounded_if_they_are_counted():
 @pytest.mark.slow
 @pytest.mark.parametrize("clause", ["", " when stable"])
 def test_resends_wait_so_that_replies_have_room(clause):
-    (sizes,) = decided(TWO_CALLS.replace("finishes:", f"finishes{clause}:"))
-    assert sizes.endswith("up to 2 crashes and 1 duplicate")
+    text = TWO_CALLS.replace("finishes:", f"finishes{clause}:")
+    assert decided(text) == ["1 Db, 1 Client, any link capacity"]
+    budget = verdict(text, {CRASHES: 2}).budget
+    assert budget == "up to 2 crashes and 1 duplicate, and timers that wait for crowded links"
 
 
 @pytest.mark.parametrize("clause", ["", " when stable"])
@@ -168,6 +191,10 @@ def test_only_liveness_takes_a_budget(tmp_path):
     result = accordant.verify(spec, size="crashes=1", jobs=1)
     assert result.claim("finishes").status == "holds"
     assert "up to 1 crash\n" in str(result)
+    assert "holds in these instances with up to 1 crash;" in str(result)
+    assert result.data["eventualities"][0]["budget"] == "up to 1 crash"
+    built = accordant.build(spec, output=tmp_path, size="crashes=1", jobs=1)
+    assert "`finishes` is model checked with up to 1 crash" in built.source
     with pytest.raises(UsageError, match="has no `crashes`"):
         accordant.explore(spec, size="crashes=1")
 

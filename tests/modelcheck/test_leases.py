@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.liveness.eventually import decide
-from accordant.verdict import Possible, Reachable, Unknown
+from accordant.verdict import Possible, Reachable
 
 from tests.compiling import model_of
 
@@ -169,10 +169,7 @@ def test_a_stall_that_the_bounds_exclude_is_no_counterexample():
     )
     text = text.replace("known := true", "twice := known\n        known := true")
     text += "eventually trusts when stable: true leads to Peer is down or Monitor.twice"
-    assert isinstance(verdict(text), Unknown)
-    accurate = "\nsafety accurate: Monitor.suspects implies Peer is down"
-    assert isinstance(verdict(text + accurate), Unknown)
-    assert isinstance(verdict(text + accurate, safe=True), Possible)
+    assert isinstance(verdict(text), Possible)
     assert isinstance(verdict(text.replace(", timers late 20, messages within 50", "")), Reachable)
     assert isinstance(verdict(text.replace("172 to", "90 to")), Reachable)
 

@@ -416,6 +416,7 @@ def _checked(
         warning=warning,
         provisos=claim.provisos if isinstance(claim, Eventuality) else "",
         witness=_witness(model, verdict),
+        budget=verdict.budget or None if isinstance(verdict, Possible) else None,
     )
 
 

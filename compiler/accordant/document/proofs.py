@@ -172,6 +172,7 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     """The verdict on a `possible` or an `eventually`. `endless` is the same as `lasso`.
 
     `next` is a command that may decide it. `provisos`: the clauses after an `eventually`'s name.
+    `budget`: the bounds on the environment with which it holds, such as `up to 2 crashes`.
     """
 
     name: str
@@ -192,6 +193,12 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     proof: LivenessProof | None
     provisos: str
     witness: Witness | None = None
+    budget: str | None = None
+
+    @property
+    def within(self) -> str:
+        """The budget as a clause after `holds`, or nothing."""
+        return f" with {self.budget}" if self.budget else ""
 
     @property
     def title(self) -> str:

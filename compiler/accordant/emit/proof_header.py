@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 
 from accordant.typecheck import checked
 from accordant.typecheck.walk import all_statements
@@ -19,12 +19,15 @@ def claims(protocol: checked.Protocol, model_checked: Collection[str] = ()) -> b
 
 
 def proof_text(
-    protocol: checked.Protocol, model_checked: Collection[str], undecided: Collection[str] = ()
+    protocol: checked.Protocol,
+    model_checked: Collection[str],
+    undecided: Collection[str] = (),
+    budgets: Mapping[str, str] = {},
 ) -> str:
     """Return what is proved of a verified spec, given the claims that were only model checked."""
     proved = claims(protocol, model_checked)
     skipped = [property_.name for property_ in protocol.properties if property_.on_demand]
-    if not (model_checked or undecided or skipped):
+    if not (model_checked or undecided or skipped or budgets):
         return "yes" if proved else "nothing, since the spec claims nothing"
     excepted = ["linearizability"] * bool(model_checked)
     excepted += [f"{len(skipped)} liveness claim{'s' * (len(skipped) > 1)}"] * bool(skipped)
@@ -34,6 +37,7 @@ def proof_text(
         lines.append(
             f"The linearizability of {names} is model checked in small instances, not proved"
         )
+    lines += (f"`{name}` is model checked with {budget}" for name, budget in budgets.items())
     lines += (f"Open: `{name}` is neither confirmed nor refuted" for name in undecided)
     lines += (f"Not checked: `{name}` is `on demand`" for name in skipped)
     return ".\n".join(lines)

@@ -127,16 +127,17 @@ class Scope:
                 names[-1] += f" ({_ranges(self.offered(model))} in requests)"
         names += [f"up to {n} tick{'s' * (n != 1)}" for name, n in self.sizes if name == TICKS]
         names += [f"{name} = {value}" for name, value in self.parameters]
-        limits = [
-            f"{n} {word if n == 1 else name.split()[-1]}"
-            for name, word in BUDGETS.items()
-            if (n := dict(self.sizes).get(name)) is not None
-        ]
-        if limits:
-            names.append(
-                f"up to {' and '.join(filter(None, (', '.join(limits[:-1]), limits[-1])))}"
-            )
-        return ", ".join(names)
+        return ", ".join(filter(None, (*names, budget_words(dict(self.sizes)))))
+
+
+def budget_words(sizes: Mapping[str, int]) -> str:
+    """Return `up to 2 crashes and 3 requests`, or nothing if no size is one of the `BUDGETS`."""
+    given = (
+        (sizes[name], word, name.split()[-1]) for name, word in BUDGETS.items() if name in sizes
+    )
+    limits = [f"{n} {one if n == 1 else several}" for n, one, several in given]
+    listed = " and ".join(filter(None, (", ".join(limits[:-1]), *limits[-1:])))
+    return listed and f"up to {listed}"
 
 
 def _ranges(values: Sequence[int]) -> str:

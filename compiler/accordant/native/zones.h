@@ -75,6 +75,13 @@ static int decide(Case *c, u64 guess) {
     return !(c->path >> c->depth++ & 1);
 }
 
+/* Decide what a zone cannot keep. In one case, equal `keys` other than zero get the same answer. */
+static int guessed(Case *c, u64 key) {
+    for (u32 k = 0; key && k < c->depth; k++)
+        if (c->guesses[k] == (key | 1)) return !(c->path >> k & 1);
+    return decide(c, key ? key | 1 : 0);
+}
+
 static void load_zone(Case *c) {
     if (c->loaded) return;
     c->loaded = 1;
@@ -138,9 +145,7 @@ static int at_most(Case *c, const Wide *a, Wide limit) {
         holds ? constrain(c, i, j, bound) : constrain(c, j, i, 1 - bound);
         return c->changed = 1, holds;
     }
-    for (u32 k = 0; k < c->depth; k++)
-        if (c->guesses[k] == (guess | 1)) return !(c->path >> k & 1);
-    return decide(c, guess | 1);
+    return guessed(c, guess | 1);
 }
 
 static Int rate_of(Case *c, int clock) {
@@ -150,7 +155,7 @@ static Int rate_of(Case *c, int clock) {
 }
 
 /* Decide whether `rest` plus the sum of some values times their factors is at most zero, or is zero. */
-static int compare_exact(Worker *w, int equal, int count, const Int *factors, const Int *values, Int rest) {
+static int compare_exact(Worker *w, u64 key, int equal, int count, const Int *factors, const Int *values, Int rest) {
     Case *c = w->cases;
     Int own[CLOCKS][NEXT + 1] = {{0}}, whole[CLOCKS] = {0};
     Wide a[VARIABLES] = {0}, limit = -(Wide)rest;
@@ -165,7 +170,7 @@ static int compare_exact(Worker *w, int equal, int count, const Int *factors, co
         origins |= (u32)(whole[n] != 0) << n;
     }
     if (!clocks) return equal ? limit == 0 : limit >= 0;
-    if (LOOSE && origins & (origins - 1)) return decide(c, 0);
+    if (LOOSE && origins & (origins - 1)) return guessed(c, key);
     if (equal && origins & (origins - 1)) return note_limit(BY_OFFSETS), 0;
     load_zone(c);
     for (int n = 0; n < CLOCKS; n++) {
@@ -194,7 +199,7 @@ static int compare_exact(Worker *w, int equal, int count, const Int *factors, co
 }
 
 /* The same for `sign` times a sum that may have vague values, by the greatest that they can be. */
-static int compare_vague(Worker *w, int sign, int count, const Int *factors, const Int *values, Int rest) {
+static int compare_vague(Worker *w, u64 key, int sign, int count, const Int *factors, const Int *values, Int rest) {
     Int scaled[count + 1], greatest[count + 1];
     int clock = -1, signs = 0;
     for (int k = 0; k < count; k++)
@@ -203,22 +208,23 @@ static int compare_vague(Worker *w, int sign, int count, const Int *factors, con
         int tag = tag_of(values[k]) - VAGUE_TAGS, own = tag / 3;
         scaled[k] = sign * factors[k], greatest[k] = values[k];
         if (tag < 0) continue;
-        if (clock < 0 || (own == NO_CLOCK && tag % 3 < 2)) return decide(w->cases, 0);
+        if (clock < 0 || (own == NO_CLOCK && tag % 3 < 2)) return guessed(w->cases, key);
         signs |= scaled[k] > 0 ? 1 : 2;
         greatest[k] = offset_of(values[k]) + (tag % 3 < 2 ? READING(own, EARLIEST(w->cases->flags))
                                                           : READING(own == NO_CLOCK ? clock : own, 0) - LONG_AGO);
     }
-    if (signs == 3) return decide(w->cases, 0);
-    int holds = compare_exact(w, 0, count, scaled, greatest, sign * rest);
-    return holds == (signs == 1) ? holds : decide(w->cases, 0);
+    if (signs == 3) return guessed(w->cases, key);
+    int holds = compare_exact(w, 0, 0, count, scaled, greatest, sign * rest);
+    return holds == (signs == 1) ? holds : guessed(w->cases, key);
 }
 
-static int compare(Worker *w, int equal, int count, const Int *factors, const Int *values, Int rest) {
+/* `key`, unless it is zero, stands for the compared terms and the values of their variables. */
+static int compare(Worker *w, u64 key, int equal, int count, const Int *factors, const Int *values, Int rest) {
     for (int k = 0; LOOSE && k < count; k++)
         if (tag_of(values[k]) >= VAGUE_TAGS)
-            return compare_vague(w, 1, count, factors, values, rest) &&
-                   (!equal || compare_vague(w, -1, count, factors, values, rest));
-    return compare_exact(w, equal, count, factors, values, rest);
+            return compare_vague(w, key, 1, count, factors, values, rest) &&
+                   (!equal || compare_vague(w, scrambled(key), -1, count, factors, values, rest));
+    return compare_exact(w, key, equal, count, factors, values, rest);
 }
 
 /* Begin a tick: there is a later instant. */

@@ -31,6 +31,7 @@ from msgspec.structs import replace
 
 from accordant.finite.integer_classes import IntegerClasses, Place, Slot, result_of
 from accordant.finite.integers import inputs
+from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure
 from accordant.finite.timed import timed_symbols
 from accordant.model.clocks import REAL_TIME, Ticked, is_clock, stamp_symbol
@@ -185,6 +186,7 @@ class _Translation:
         if self._clocks > _CLOCKS or instants > _INSTANTS:
             raise TooLarge(f"zones have up to {_CLOCKS} clocks and {_INSTANTS - 1} ticks")
         self._loose, self._uneven = loose, set[str]()
+        self._keys: dict[tuple[Place, bool, _Form], int] = {}
         self._unknown = self._vague(self._clocks, 0)
         self._amount: Var | None = None
         self._formals: tuple[Var, ...] = ()
@@ -482,8 +484,24 @@ class _Translation:
             f"(const Int[]){{{{{items}0}}}}"
             for items in ("".join(f"{f}," for f in factors), fields)
         )
-        text = f"compare(w,{int(same)},{len(timed)},{','.join(arrays)},{{1}})"
-        return self._call(text, BOOL, Apply(TIME, ()), rest, *(term for _, term in timed))
+        key, named = self._key(place, same, form, len(timed) + 2)
+        text = f"compare(w,{key},{int(same)},{len(timed)},{','.join(arrays)},{{1}})"
+        return self._call(text, BOOL, Apply(TIME, ()), rest, *(term for _, term in timed), *named)
+
+    def _key(self, place: Place, same: bool, form: _Form, first: int) -> tuple[str, list[Var]]:
+        """Return C for the key of a comparison, and the variables in its fields from `first` on.
+
+        A bound variable may stand for different readings that have one vague value.
+        """
+        free = sorted({v for _, term in form for v in free_variables(term)}, key=str)
+        fixed = {v for a in self._model.actions if a.name == place for v in a.parameters}
+        named = [v for v in free if v.sort not in computed_sorts(self._model)]
+        if not (self._loose and fixed.issuperset(v for v in free if v not in named)):
+            return "0", []
+        key = f"scrambled({self._keys.setdefault((place, same, form), len(self._keys) + 1)})"
+        for number in range(len(named)):
+            key = f"scrambled({key}+{{{first + number}}})"
+        return key, named
 
     # --- the whole ------------------------------------------------------------------------------
 

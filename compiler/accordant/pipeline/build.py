@@ -34,7 +34,7 @@ from accordant.report.text import independent_checks as rechecks
 from accordant.report.text import validation as wording
 from accordant.typecheck.growth import growing
 from accordant.validation.result import Check
-from accordant.verdict import Report, Status
+from accordant.verdict import Possible, Report, Status
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
@@ -255,6 +255,7 @@ def _validated(
 def _text(one: Compiled, target: Path, proof: _Proof, validation: str) -> str:
     """Return the text of a module."""
     results = () if proof.report is None else proof.report.linearizabilities
+    liveness = () if proof.report is None else proof.report.eventualities
     return emit(
         one.protocol,
         spec_path=_relative(one, target),
@@ -263,6 +264,11 @@ def _text(one: Compiled, target: Path, proof: _Proof, validation: str) -> str:
         upgrades=proof.upgrades,
         validation=validation,
         undecided=() if proof.report is None else proof.report.open_claims,
+        budgets={
+            one.eventuality.name: one.verdict.budget
+            for one in liveness
+            if isinstance(one.verdict, Possible) and one.verdict.budget and one.status == "holds"
+        },
     )
 
 

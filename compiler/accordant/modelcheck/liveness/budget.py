@@ -9,10 +9,10 @@ fair cycle of the bounded model is one of the original:
 - A *duplicate* is the delivery of a message that was not sent since its last delivery. Fair loss
   asks nothing of such a message. Only messages whose handlers can make something grow are counted.
 - A timeout that sends on a link with a capacity waits while some link has more equal messages than
-  there are duplicates, since a resend adds a duplicate too. It waits as for a full link, and so
-  still counts as enabled.
+  there are duplicates, of a type that it sends or that answers one: a resend adds a duplicate too.
+  It waits as for a full link, and so still counts as enabled.
 
-A verdict that rests on a budget holds only within it, and `Scope.describe` states it.
+A verdict that rests on a budget holds only within it, and states it.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ class Budget:
     def choices(self, model: Model) -> list[dict[str, int]]:
         """Return the limits to try on what the environment can add to a model."""
         added = {self._spends(model, action) for action in model.actions}
-        if _growing(model) or (_queues(model) and any(_resends(model, a) for a in model.actions)):
+        if _growing(model) or timers_wait(model):
             added.add(DUPLICATES)
         return [{n: k for n, k in zip(BUDGETS, one, strict=True) if n in added} for one in _CHOICES]
 
@@ -90,9 +90,9 @@ class Budget:
                 asked = {v for choice in action.choices for v in choice.variables}
                 small = [Apply(_OFFERED, (v,)) for v in given if v not in asked]
                 action = self._spending(action, name, FALSE, small)
-            elif DUPLICATES in self.limits and _resends(model, action):
+            elif DUPLICATES in self.limits and (queues := _queues(model, action)):
                 position = new_positions(model, action)[0]  # no position is free for it
-                waits = implication(self._crowded(model), earlier_position(position, position))
+                waits = implication(self._crowded(queues), earlier_position(position, position))
                 guard, above = (conjunction((part, waits)) for part in (action.guard, action.above))
                 action = replace(action, guard=guard, above=above)
             actions.append(action)
@@ -141,10 +141,10 @@ class Budget:
         guard = conjunction((action.guard, disjunction((free, left[0])), *also))
         return replace(action, guard=guard, updates=(*action.updates, *updates))
 
-    def _crowded(self, model: Model) -> Term:
+    def _crowded(self, queues: Mapping[Symbol, int]) -> Term:
         """Return that some link has too many equal messages."""
         cases = []
-        for symbol, column in _queues(model).items():
+        for symbol, column in queues.items():
             row = formals(symbol.arguments)
             at = [Var(f"copy {n}", row[column].sort) for n in range(self.limits[DUPLICATES] + 1)]
             copies = (Apply(symbol, (*row[:column], one, *row[column + 1 :])) for one in at)
@@ -154,14 +154,19 @@ class Budget:
         return disjunction(cases)
 
 
-def _resends(model: Model, action: Action) -> bool:
-    return isinstance(action.trigger, TimedOut) and bool(new_positions(model, action))
+def timers_wait(model: Model) -> bool:
+    """Whether a limit on duplicates makes some timer wait for a crowded link."""
+    return any(_queues(model, action) for action in model.actions)
 
 
-def _queues(model: Model) -> Mapping[Symbol, int]:
-    """Return the pending relations that cannot lose a copy, each with its column of positions."""
+def _queues(model: Model, action: Action) -> Mapping[Symbol, int]:
+    """Return the pending relations that a timeout can fill, each with its column of positions."""
+    if not (isinstance(action.trigger, TimedOut) and new_positions(model, action)):
+        return {}
+    sent = {effect.name for effect in action.effects if effect.kind == "send"}
+    sent |= {last for first, last in links.causes(model) if first in sent}
     own = (link for link in model.links if link.reliable or link.order == "fifo")
-    return {one.symbol: one.position for link in own for one in link.pending}
+    return {p.symbol: p.position for link in own if link.message in sent for p in link.pending}
 
 
 def _growing(model: Model) -> list[Action]:

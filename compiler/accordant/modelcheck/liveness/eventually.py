@@ -25,6 +25,8 @@ from contextlib import suppress
 from dataclasses import replace
 from itertools import islice
 
+from msgspec import structs
+
 from accordant.cache import Cache
 from accordant.deadline import Deadline
 from accordant.finite.links import compacted
@@ -42,10 +44,11 @@ from accordant.modelcheck.liveness.instances import Survey, Verdict, with_sets, 
 from accordant.modelcheck.liveness.labelled import STAGE, Instance
 from accordant.modelcheck.liveness.lasso import refutation
 from accordant.modelcheck.liveness.lasso_times import SPURIOUS, Path, with_times
+from accordant.modelcheck.liveness.links import collapsed
 from accordant.modelcheck.liveness.livelock import find_livelock, raised_sorts, shiftable
 from accordant.modelcheck.liveness.stable.check import StableNetwork
 from accordant.modelcheck.replay import ReplayError
-from accordant.modelcheck.scope import Scope, size_option
+from accordant.modelcheck.scope import BUDGETS, Scope, size_option
 from accordant.modelcheck.untimed import untimed
 from accordant.native.build import NoCompiler, TooLarge
 from accordant.native.zones import Unsupported
@@ -65,6 +68,9 @@ _FORCED = Unknown(
     "it holds, but perhaps only since `timers late` or `messages within` forces a step that "
     "`without` excuses; leave out one of the two"
 )
+
+_COLLAPSED = 5
+"""The limit on states is divided by this for the further attempt with `collapsed` links."""
 
 _LIVELOCKS = 4
 """How many instances are searched for a livelock again, with more ordered values."""
@@ -87,9 +93,9 @@ def decide(
     """
     deadline = Deadline(seconds)
 
-    def check(own: Model, claim: Eventuality, exact: Model | None) -> Verdict:
+    def check(own: Model, claim: Eventuality, exact: Model | None, most: int = states) -> Verdict:
         kind = StableNetwork if claim.stable else _LeadsTo
-        return kind(own, claim, deadline, states, sizes, exact).cached(cache, claim)
+        return kind(own, claim, deadline, most, sizes, exact).cached(cache, claim)
 
     def with_zones() -> Verdict:
         exact, claim = timed.prepared(with_draws(compacted(model)), eventuality)
@@ -103,6 +109,16 @@ def decide(
 
     if (plain := untimed(model, (eventuality.before, eventuality.after), armed=False)) is not None:
         found = check(with_draws(compacted(plain)), eventuality, None)
+        is_open = isinstance(found, Unknown) or (isinstance(found, Possible) and found.budget)
+        fixed = {*BUDGETS, plain.positions and plain.positions.name}.intersection(sizes)
+        if is_open and not fixed and (few := collapsed(plain, eventuality)):
+            wider = check(with_draws(few), eventuality, None, states // _COLLAPSED)
+            if isinstance(wider, Possible) and _is_stronger(wider, found):
+                own = (
+                    structs.replace(i, sizes=f"{i.sizes}, any link capacity")
+                    for i in wider.instances
+                )
+                found = structs.replace(wider, instances=tuple(own))
         return EventualityResult(eventuality, with_ticks(model, found))
     try:
         return EventualityResult(eventuality, with_zones())
@@ -110,6 +126,13 @@ def decide(
         return EventualityResult(eventuality, Unknown(f"{timed.UNSUPPORTED}: {error}"))
     except NoCompiler:
         return EventualityResult(eventuality, _NO_COMPILER)
+
+
+def _is_stronger(one: Possible, other: Verdict) -> bool:
+    """Whether a pass is to be reported in place of an open verdict, or of a pass with a budget."""
+    return not isinstance(other, Possible) or (
+        not one.budget and len(one.skipped) <= len(other.skipped)
+    )
 
 
 class _LeadsTo(Survey):

@@ -394,8 +394,8 @@ def _enabled(
     model: Model, claim: Eventuality, action: Action, taken: tuple[Taking, ...]
 ) -> tuple[Taking, ...]:
     """Return the events that are enabled wherever the action is."""
-    # Whatever the answers are, some step takes the event, if only to ignore it.
-    if taken and (link_of(model, action) is not None or not waits(claim, action)):
+    # Unless an `assume` waits for an answer, some step takes the event, if only to ignore it.
+    if taken and not waits(claim, action):
         return taken
     if not unblocked(model, action).fresh:
         return ()

@@ -30,14 +30,16 @@ from accordant.model.term import INT, Sort
 from accordant.modelcheck import MORE_TIME
 from accordant.modelcheck.enumeration import LIVENESS_CAPACITY, small_instances
 from accordant.modelcheck.initial_states import are_all, starts
-from accordant.modelcheck.liveness.budget import Budget
+from accordant.modelcheck.liveness.budget import Budget, timers_wait
 from accordant.modelcheck.liveness.fairness import Labelled, labelled
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.timed import UNSUPPORTED, coverage
 from accordant.modelcheck.scope import (
     BUDGETS,
+    DUPLICATES,
     REQUESTS,
     Scope,
+    budget_words,
     carriers,
     drawn_sorts,
     size_option,
@@ -218,13 +220,19 @@ class Survey:
                 return overriding
             deciding = self.deciding
             instances = (replace(one, decides=s in deciding) for s, one in self.explored.items())
-            return Possible(tuple(instances), tuple(self.skipped.values()))
+            return Possible(tuple(instances), tuple(self.skipped.values()), self._budget())
         except OutOfTime:
             return Unknown(
                 f"out of time {stage}; raise --search and --timeout", (*self._given(), *MORE_TIME)
             )
         except MemoryError:
             return Unknown(f"out of memory {stage}; lower --liveness-states")
+
+    def _budget(self) -> str:
+        """Return in words the least budget of the instances that were checked."""
+        sizes = sorted((pair for scope in self.explored for pair in scope.sizes), reverse=True)
+        waits = DUPLICATES in dict(sizes) and timers_wait(self.model)
+        return budget_words(dict(sizes)) + ", and timers that wait for crowded links" * waits
 
     def _more_range(self, scope: Scope) -> tuple[str, ...]:
         lists = (d.sort.name for d in self.model.sorts_of(ListSort))

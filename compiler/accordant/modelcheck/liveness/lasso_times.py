@@ -200,7 +200,8 @@ class _Times:
             start: {row: cast(int, n) * clocks.units for row, n in first.functions[start].items()}
             for start in clocks.starts
         }
-        first = changed(first, functions={**first.functions, **starts})
+        functions = {s: own for s, own in first.functions.items() if Apply(s, ()) not in _UNKNOWNS}
+        first = changed(first, functions=functions | starts)
         return initial_structure(self._asked.model, first), steps
 
     def can_repeat(self, cycle: Sequence[fair_cycles.Step], endless: Endless, exact: bool) -> bool:
@@ -318,7 +319,8 @@ class _Times:
     def _later(self, begin: SymbolicGrounder, end: SymbolicGrounder) -> Iterator[Literal]:
         """Yield that one state is another at a later time."""
         clocks, both = self._clocks, end.alike()
-        high = arithmetic("+", _LOW, Number(self._zones.reach))
+        late = (timer.delay[1] + (clocks.late or 0) for timer in self._model.timers)
+        high = arithmetic("+", _LOW, Number(max(self._zones.reach, *late, 0)))
         parts = [at_most(ZERO, _LOW), at_most(ONE, _GAIN)]
         for symbol in (s for s in self._model.symbols if s in self._readings or s.kind == "clock"):
             if symbol.kind != "clock" and symbol not in self._asked.kept:

@@ -56,10 +56,12 @@ from accordant.model.term import (
     disjunction,
     equal,
     exists,
+    free_among,
     negation,
     subterms,
     symbols_of,
 )
+from accordant.modelcheck.liveness.calls import call_step
 from accordant.modelcheck.untimed import formals
 
 DEAFENING: Final = "become deaf"
@@ -114,6 +116,30 @@ def channels(model: Model) -> dict[tuple[str, Sort, Sort], list[Action]]:
         if isinstance(trigger, Received) and (link is None or link.order == "any"):
             channel = (trigger.message, trigger.sender.sort, action.node.sort)
             found.setdefault(channel, []).append(action)
+    return found
+
+
+def causes(model: Model) -> set[tuple[str, str]]:
+    """Return the pairs of messages of which the first can lead to the second, by deliveries alone.
+
+    Calls count as messages, and have the names of their outputs.
+    """
+    found = {
+        (action.trigger.message, effect.name)
+        for action in model.actions
+        for effect in action.effects
+        if isinstance(action.trigger, Received) and effect.kind == "send"
+    }
+    calls = {site.call for site in model.calls}
+    for action in model.actions if calls else ():
+        step, trigger = call_step(model, action), action.trigger
+        cause = step.site.call if step else trigger.message if isinstance(trigger, Received) else ""
+        if cause and (step is None or step.outcome == "answered"):
+            found |= {
+                (cause, e.name) for e in action.effects if e.kind == "send" or e.name in calls
+            }
+    for middle in (*(message.name for message in model.messages), *calls):
+        found |= {(a, d) for a, b in found if b == middle for c, d in found if c == middle}
     return found
 
 
@@ -210,6 +236,49 @@ def with_endless_copies(model: Model) -> Model:
         updates = tuple(map(growing, action.updates))
         actions.append(replace(free, parameters=action.parameters, guard=guard, updates=updates))
     return replace(model, actions=tuple(actions))
+
+
+def collapsed(model: Model, claim: Eventuality) -> Model | None:
+    """Return the model on default links, where any number of equal messages are one; or None.
+
+    Each fair execution is one there too: a message is delivered only after it was sent, and only
+    finitely often unless it is resent; a reliable one is delivered after each send; and one that is
+    sent for ever is delivered or ignored for ever. So what holds there holds with links of any
+    capacity. The converse is false, since order and the number of copies are forgotten.
+
+    That does not apply if a formula reads pending messages; nor on a stable network if several
+    copies may be exchanged for ever, of which the search would follow only one.
+    """
+    position, pending = model.positions, pending_symbols(model)
+    echoes = claim.stable and any(first == last for first, last in causes(model))
+    if position is None or echoes or observed(model, (claim.before, claim.after)):
+        return None
+    gone = pending | {s for s in model.symbols if position in (*s.arguments, s.result)}
+
+    def plain(action: Action) -> Action:
+        free, trigger = unblocked(model, action), action.trigger
+        copy = trigger.copy if isinstance(trigger, Received) else ()
+        parts = (p for p in conjuncts(free.guard) if gone.isdisjoint(symbols_of(p)))
+        return replace(
+            free,
+            trigger=replace(trigger, copy=()) if isinstance(trigger, Received) else trigger,
+            parameters=tuple(p for p in free.parameters if p not in copy),
+            guard=conjunction(p for p in parts if not free_among(copy, p)),
+            contents=tuple(c for c in free.contents if gone.isdisjoint(symbols_of(c.formula))),
+            updates=tuple(update for update in action.updates if update.symbol not in gone),
+        )
+
+    return replace(
+        model,
+        sorts=tuple(d for d in model.sorts if d.sort != position),
+        symbols=tuple(symbol for symbol in model.symbols if symbol not in gone),
+        axioms=tuple(a for a in model.axioms if gone.isdisjoint(symbols_of(a.formula))),
+        initial=tuple(update for update in model.initial if update.symbol not in gone),
+        actions=tuple(map(plain, model.actions)),
+        properties=(),
+        links=tuple(replace(one, order="any", pending=()) for one in model.links if one.reliable),
+        positions=None,
+    )
 
 
 def with_relations(model: Model, symbols: Collection[Symbol], actions: Sequence[Action]) -> Model:

@@ -75,7 +75,9 @@ def coverage(model: Model) -> str:
     """Return what a verdict on an instance of a labelled model has to say of its clocks."""
     if model.clocks is None or not model.clocks.clocks:
         return ""
-    return f", unrounded clocks {'at steady rates' if model.clocks.drift[0] else 'without drift'}"
+    options = any(s.unique and s.kind == "variable" for s in timed_symbols(model))
+    rates = "at steady rates" if model.clocks.drift[0] else "without drift"
+    return f", unrounded clocks {rates}" + ", no readings that happen to be equal" * options
 
 
 def is_bounded(model: Model) -> bool:
@@ -309,18 +311,18 @@ def zoned(asked: Labelled, start: Structure) -> tuple[Labelled, Zones]:
         start, relations={**dict.fromkeys(asked.labels, frozenset()), **start.relations}
     )
     cells = [s for s in readings if s.result != BOOL or s.unique]
-    count = len(cells) < len(readings)  # one instant more for messages
+    messages = len(cells) < len(readings)  # these get one instant more
     sizes = (
         [len(carrier(start, sort)) for n, sort in enumerate(s.arguments) if n not in readings[s]]
         for s in cells
     )
+    count = messages + sum(map(prod, sizes))
     try:
-        zones = with_zones(
-            asked.model, start, (), min(count + sum(map(prod, sizes)), _INSTANTS), True
-        )
+        zones = with_zones(asked.model, start, (), min(count, _INSTANTS), loose=True)
+        vague = messages or count > _INSTANTS or zones.uneven  # such readings may seem equal
         own = [s for s in readings if s.result == BOOL and s.holder and not _is_mail(s)]
         if any(
-            not s.unique or (readings[s][:-1] if s.kind == "deadline" else zones.by_form)
+            not s.unique or (readings[s][:-1] if s.kind == "deadline" else zones.by_form and vague)
             for s in own
         ):
             raise Unsupported("a reading is looked up in a set, an option or a timer's fields")

@@ -246,7 +246,8 @@ def _liveness(document: Verification, rule: str, one: ModelChecked) -> Outcome:
     elif one.status == "proved":
         message, details = "proved for any number of nodes", ""
     elif one.status == "holds":
-        message = f"holds in these instances; not a proof for every number of nodes{gaps([one])}"
+        message = f"holds in these instances{one.within}; not a proof for every number of nodes"
+        message += gaps([one])
         message += "" if one.proof is None else f"; its proof fails: {one.proof.failure}"
         details = "\n".join((*map(seen, one.instances), *map(skipped, one.skipped), *one.assumes))
     else:

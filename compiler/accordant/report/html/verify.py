@@ -173,6 +173,7 @@ def _claims(data: Verification, executions: _Executions) -> Iterator[Claim]:
             remarks=(
                 *(seen(instance, "state") for instance in goal.instances),
                 *map(skipped, goal.skipped),
+                *_given(goal.budget and f"checked{goal.within}"),
                 *goal.assumes,
                 *(f"proof: {text}" for text in _given(goal.proof.failure if goal.proof else None)),
                 *([f"warning: {goal.warning.text}"] if goal.warning else []),

@@ -192,7 +192,7 @@ def _model_checked(one: ModelChecked, details: bool) -> Iterator[str]:
         name = one.title
         words = one.status if one.reason is None else f"{one.status}: {one.reason}"
         if one.status == "holds":
-            words = "holds in these instances; not a proof for every number of nodes"
+            words = f"holds in these instances{one.within}; not a proof for every number of nodes"
         remarks = [*_instances(one, details)]
         if one.proof is not None and one.proof.failure is None:
             words = f"proved ({plural(one.proof.obligations, 'obligation')})"

@@ -149,27 +149,8 @@ def rising(model: Model) -> list[Action]:
 
 
 def echoing(model: Model) -> set[str]:
-    """Return the messages whose delivery can lead, by deliveries alone, to one of the same type.
-
-    Calls count as messages, and have the names of their outputs.
-    """
-    causes = {
-        (action.trigger.message, effect.name)
-        for action in model.actions
-        for effect in action.effects
-        if isinstance(action.trigger, Received) and effect.kind == "send"
-    }
-    calls = {site.call for site in model.calls}
-    for action in model.actions if calls else ():
-        step, trigger = call_step(model, action), action.trigger
-        cause = step.site.call if step else trigger.message if isinstance(trigger, Received) else ""
-        if cause and (step is None or step.outcome == "answered"):
-            causes |= {
-                (cause, e.name) for e in action.effects if e.kind == "send" or e.name in calls
-            }
-    for middle in (*(message.name for message in model.messages), *calls):
-        causes |= {(a, d) for a, b in causes if b == middle for c, d in causes if c == middle}
-    return {first for first, last in causes if first == last}
+    """Return the messages whose delivery can lead, by deliveries alone, to one of their type."""
+    return {first for first, last in links.causes(model) if first == last}
 
 
 class Phases:
@@ -522,14 +503,14 @@ class Phases:
 
     def _events(self, action: Action) -> Iterator[Taking]:
         claim, node, terms = self._claim, action.node, (action.node, *event_inputs(action))
-        match action.trigger:
+        match None if waits(claim, action) else action.trigger:
             case TimedOut(timer=name):
                 yield Taking(timer_event(self._model, self._claim, node.sort, name), terms, TRUE)
             case Ticked():
                 yield Taking(TICK, (), TRUE)
             case Requested() if step := call_step(self._model, action):
                 yield call_event(step, step.outcome)
-            case Requested(request=name) if name in claim.fair and not waits(claim, action):
+            case Requested(request=name) if name in claim.fair:
                 columns = tuple(term.sort for term in terms)
                 yield Taking(Event(f"{action.role}.request {name}", columns), terms, TRUE)
             case Received(sender=sender):
