@@ -41,9 +41,8 @@ from accordant.modelcheck.liveness.draws import with_draws
 from accordant.modelcheck.liveness.fair_cycles import Step, fair_part, loop
 from accordant.modelcheck.liveness.fairness import FULL, REPEATED, labelled
 from accordant.modelcheck.liveness.instances import Survey, Verdict, with_sets, with_ticks
-from accordant.modelcheck.liveness.labelled import STAGE, Instance
+from accordant.modelcheck.liveness.labelled import STAGE, Instance, Path
 from accordant.modelcheck.liveness.lasso import refutation
-from accordant.modelcheck.liveness.lasso_times import SPURIOUS, Path, with_times
 from accordant.modelcheck.liveness.links import collapsed
 from accordant.modelcheck.liveness.livelock import find_livelock, raised_sorts, shiftable
 from accordant.modelcheck.liveness.stable.check import StableNetwork
@@ -61,8 +60,6 @@ from accordant.verdict import (
     Skipped,
     Unknown,
 )
-
-_NO_COMPILER = Unknown("it depends on clocks, and zones need a C compiler")
 
 _FORCED = Unknown(
     "it holds, but perhaps only since `timers late` or `messages within` forces a step that "
@@ -93,46 +90,51 @@ def decide(
     """
     deadline = Deadline(seconds)
 
-    def check(own: Model, claim: Eventuality, exact: Model | None, most: int = states) -> Verdict:
+    def survey(own: Model, claim: Eventuality, exact: Model | None, most: int = states) -> Survey:
         kind = StableNetwork if claim.stable else _LeadsTo
-        return kind(own, claim, deadline, most, sizes, exact).cached(cache, claim)
+        return kind(own, claim, deadline, most, sizes, exact)
 
     def with_zones() -> Verdict:
+        """Try ever finer graphs, each of which has all executions."""
         exact, claim = timed.prepared(with_draws(compacted(model)), eventuality)
         coarse = timed.without_deadlines(exact)
-        verdict = check(coarse, claim, exact)
-        if verdict is SPURIOUS and coarse is not exact:
-            verdict = check(exact, claim, exact)
-            if isinstance(verdict, Possible) and claim.without and timed.is_bounded(model):
-                return _FORCED
-        return timed.restored(model, verdict) if isinstance(verdict, Reachable) else verdict
+        graphs = [(coarse, 0), (coarse, timed.INSTANTS), (exact, timed.INSTANTS)]
+        for own, instants in graphs[: 2 + (coarse is not exact)]:
+            one = survey(own, claim, exact)
+            one.instants = instants
+            if isinstance(verdict := one.cached(cache, claim), Reachable):
+                return timed.restored(model, verdict)
+            if isinstance(verdict, Possible):
+                forced = own is exact and claim.without and model.clocks and model.clocks.bounded
+                return _FORCED if forced else verdict
+            if instants and verdict is not timed.SPURIOUS:
+                break
+        return verdict
 
-    if (plain := untimed(model, (eventuality.before, eventuality.after), armed=False)) is not None:
-        found = check(with_draws(compacted(plain)), eventuality, None)
-        is_open = isinstance(found, Unknown) or (isinstance(found, Possible) and found.budget)
-        fixed = {*BUDGETS, plain.positions and plain.positions.name}.intersection(sizes)
-        if is_open and not fixed and (few := collapsed(plain, eventuality)):
-            wider = check(with_draws(few), eventuality, None, states // _COLLAPSED)
-            if isinstance(wider, Possible) and _is_stronger(wider, found):
-                own = (
-                    structs.replace(i, sizes=f"{i.sizes}, any link capacity")
-                    for i in wider.instances
-                )
-                found = structs.replace(wider, instances=tuple(own))
-        return EventualityResult(eventuality, with_ticks(model, found))
+    def without_time(plain: Model) -> Verdict:
+        found = survey(with_draws(compacted(plain)), eventuality, None).cached(cache, eventuality)
+        is_full = isinstance(found, Unknown) and FULL.name in found.reason
+        fixed = any(name in BUDGETS or Sort(name) == plain.positions for name in sizes)
+        tight = is_full or (isinstance(found, Possible) and found.budget)
+        if fixed or not tight or (few := collapsed(plain, eventuality)) is None:
+            return with_ticks(model, found)
+        second = survey(with_draws(few), eventuality, None, states // _COLLAPSED)
+        wider = second.cached(cache, eventuality)
+        if not isinstance(wider, Possible) or (
+            isinstance(found, Possible) and (wider.budget or wider.skipped[len(found.skipped) :])
+        ):
+            return found
+        own = (structs.replace(i, sizes=f"{i.sizes}, any link capacity") for i in wider.instances)
+        return structs.replace(wider, instances=tuple(own))
+
+    plain = untimed(model, (eventuality.before, eventuality.after), armed=False)
     try:
-        return EventualityResult(eventuality, with_zones())
+        verdict = with_zones() if plain is None else without_time(plain)
     except Unsupported as error:
-        return EventualityResult(eventuality, Unknown(f"{timed.UNSUPPORTED}: {error}"))
-    except NoCompiler:
-        return EventualityResult(eventuality, _NO_COMPILER)
-
-
-def _is_stronger(one: Possible, other: Verdict) -> bool:
-    """Whether a pass is to be reported in place of an open verdict, or of a pass with a budget."""
-    return not isinstance(other, Possible) or (
-        not one.budget and len(one.skipped) <= len(other.skipped)
-    )
+        verdict = Unknown(f"{timed.UNSUPPORTED}: {error}")
+    except NoCompiler as error:
+        verdict = Unknown(f"it depends on clocks, and zones need a C compiler: {error}")
+    return EventualityResult(eventuality, verdict)
 
 
 class _LeadsTo(Survey):
@@ -274,6 +276,7 @@ class _LeadsTo(Survey):
         again = loop(graph, part, first, graph.can)
         path, due = instance.stem(pending, first)
         if self.exact is not None:
+            from accordant.modelcheck.liveness.lasso_times import with_times  # loads Z3
 
             def edges(turns: int) -> Path:
                 return instance.start, [(edge, {}) for edge in (*path, *again * turns)]

@@ -105,6 +105,7 @@ class Survey:
     _joins: bool = True
     _budgeted: bool = False  # whether an instance has needed a budget, and fitted with one
     _within: dict[object, Labelled] = field(default_factory=dict)
+    instants = 0  # see `Instance`
     none = "no instance meets the assumptions"
     factor = 6  # of the states of one stage to those of the last
 
@@ -326,7 +327,7 @@ class Survey:
             key = frozenset(budget.limits.items())
             asked = self._within[key] = self._within.get(key) or self.within(budget)
             start = budget.prepared(self.model, scope, start)
-        return Instance(asked, self.prepared(start), self._large)
+        return Instance(asked, self.prepared(start), self._large, self.instants)
 
     def scope(
         self, scope: Scope, needed: bool, until_open: bool = False, until_cut: bool = False

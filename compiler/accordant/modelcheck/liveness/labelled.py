@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
@@ -12,7 +12,7 @@ from msgspec import structs
 from accordant.deadline import Deadline
 from accordant.finite.priority import Rivals
 from accordant.finite.ranges import computed_sorts
-from accordant.finite.structure import Row, Structure
+from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
 from accordant.finite.timed import has_ticks
 from accordant.model.system import Model, Ticked
@@ -36,14 +36,21 @@ _FEW = 100
 STAGE = 16_000
 """States of the first stage of a search."""
 
+Names = Mapping[tuple[Sort, Value], Value]
+Path = tuple[Structure, Sequence[tuple[Step, Names]]]
+"""An initial state, and edges. Each has the true names of the ordered values in its states."""
+
 
 class Instance:
     """An instance and the part of its state graph, `space`, that is known so far.
 
     `large`: whether it has enough states to be worth compiling, as a smaller instance may show.
+    `instants`: the most that a zone keeps, if the model has clocks.
     """
 
-    def __init__(self, asked: Labelled, start: Structure, large: bool = False) -> None:
+    def __init__(
+        self, asked: Labelled, start: Structure, large: bool = False, instants: int = 0
+    ) -> None:
         """Raise `TooLarge` if its states are."""
         self.asked, self.large = asked, large
         added = (s for s in asked.model.symbols if s not in start.functions)
@@ -55,7 +62,7 @@ class Instance:
                 relations[in_range(sort)] = frozenset((value,) for value in start.carriers[sort])
         self.start, zones = replace(start, relations=relations), None
         if has_ticks(asked.model):
-            asked, zones = zoned(asked, self.start)
+            asked, zones = zoned(asked, self.start, instants)
             self.asked, self.start, self.large = asked, zones.start, True
         self.layout = Layout(asked.model, self.start, asked.kept, zones=zones)
         check_size(self.layout)

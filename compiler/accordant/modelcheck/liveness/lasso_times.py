@@ -16,8 +16,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace as changed
 from functools import cache, partial
-from itertools import product
-from typing import TYPE_CHECKING, Final, TypeAlias, cast
+from itertools import chain, product
+from typing import Final, TypeAlias, cast
 
 from msgspec.structs import replace
 
@@ -26,10 +26,10 @@ from accordant.finite.evaluate import carrier
 from accordant.finite.priority import Rivals, refused
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import initial_structure
-from accordant.model.clocks import REAL_TIME, ClockLayout
+from accordant.model.clocks import REAL_TIME
 from accordant.model.forms import rebuild
 from accordant.model.sorts import OpaqueSort, OrderedSort, SetSort
-from accordant.model.system import Action, Ticked, Update
+from accordant.model.system import Action, Model, Ticked, Update
 from accordant.model.term import (
     BOOL,
     INT,
@@ -39,7 +39,6 @@ from accordant.model.term import (
     Arithmetic,
     Ite,
     Number,
-    Sort,
     Symbol,
     Term,
     Var,
@@ -56,35 +55,25 @@ from accordant.model.term import (
     negation,
     subterms,
 )
+from accordant.modelcheck.bmc.sat import TRUE_LITERAL, Literal
+from accordant.modelcheck.bmc.symbolic import SymbolicGrounder, plain
+from accordant.modelcheck.bmc.symbolic_unrolling import Layer, SymbolicUnrolling
 from accordant.modelcheck.liveness import fair_cycles
 from accordant.modelcheck.liveness.fairness import Labelled
 from accordant.modelcheck.liveness.instances import Survey
-from accordant.modelcheck.liveness.labelled import Instance
+from accordant.modelcheck.liveness.labelled import Instance, Names, Path
 from accordant.modelcheck.liveness.lasso import refutation
 from accordant.modelcheck.liveness.stable.phases import SUFFIX
-from accordant.modelcheck.liveness.timed import FLAG, projected
+from accordant.modelcheck.liveness.timed import FLAG, SPURIOUS, projected, rewritten
 from accordant.modelcheck.scope import Scope
 from accordant.modelcheck.untimed import formals
 from accordant.verdict import Endless, Reachable, Step, Unknown
-
-if TYPE_CHECKING:
-    from accordant.modelcheck.bmc.sat import Literal
-    from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
-
-SPURIOUS: Final = Unknown(
-    "a cycle avoids the goal, but no times were found with which it repeats for ever"
-)
 
 _TURNS: Final = ((0, 1), (2, 2), (12, 1))
 """How often the cycle is taken before it has to repeat, and in one period, in each attempt."""
 
 _SECONDS, _SHORTENING_SECONDS = 30.0, 2.0
 """The most time for one attempt, and for making its pauses few and short."""
-
-_Names: TypeAlias = Mapping[tuple[Sort, Value], Value]
-
-Path: TypeAlias = tuple[Structure, Sequence[tuple[fair_cycles.Step, _Names]]]
-"""An initial state, and edges. Each has the true names of the ordered values in its states."""
 
 _Solution: TypeAlias = tuple[Structure, list[list[Step]]]
 
@@ -107,39 +96,32 @@ def with_times(
 
     `path` returns it with a number of turns.
     """
-    assert survey.exact is not None
-    assert survey.exact.clocks is not None
-    assert survey.claim is not None
-    times, cycle = _Times(asked, instance, survey.exact.clocks), path(1)[1][endless.again :]
-    is_exact = survey.model is survey.exact
-    if not times.can_repeat([edge for edge, _ in cycle], endless, is_exact):
+    model, claim, again = survey.exact, survey.claim, endless.again
+    assert model is not None
+    assert claim is not None
+    times, cycle = _Times(asked, instance, model), [edge for edge, _ in path(1)[1][again:]]
+    if not times.can_repeat(cycle, endless, survey.model is model):
         return SPURIOUS
-    for before, period in _TURNS if is_exact else _TURNS[:-1]:
-        again = endless.again + before * len(cycle)
-        found, deadline = None, Deadline(min(_SECONDS, survey.deadline.remaining))
+    for before, period in _TURNS if survey.model is model else _TURNS[:-1]:
+        found, last = None, again + before * len(cycle)
         with suppress(OutOfTime):
-            found = times.solve(scope, path(before + period), again, deadline)
+            deadline = Deadline(min(_SECONDS, survey.deadline.remaining))
+            found = times.solve(scope, path(before + period), last, deadline)
         survey.deadline.check()
         if found:
-            start, steps = found
-            since, again = (sum(map(len, steps[:n])) for n in (endless.since, again))
-            endless, flat = (
-                replace(endless, since=since, again=again),
-                [s for o in steps for s in o],
-            )
-            return refutation(
-                survey.exact, survey.claim, instance, scope, row, flat, endless, start
-            )
+            since, again = (sum(map(len, found[1][:n])) for n in (endless.since, last))
+            endless, steps = replace(endless, since=since, again=again), [*chain(*found[1])]
+            return refutation(model, claim, instance, scope, row, steps, endless, found[0])
     return SPURIOUS
 
 
 class _Times:
-    def __init__(self, asked: Labelled, instance: Instance, clocks: ClockLayout) -> None:
+    def __init__(self, asked: Labelled, instance: Instance, exact: Model) -> None:
+        assert exact.clocks is not None
         assert instance.layout.zones is not None
         self._instance, self._zones = instance, instance.layout.zones
         self._asked, self._readings = projected(asked)
-        model = self._asked.model
-        self._clocks = clocks
+        model, self._clocks = self._asked.model, exact.clocks
         self._amounts = {a.trigger.amount for a in model.actions if isinstance(a.trigger, Ticked)}
         self._model = replace(
             model,
@@ -177,12 +159,9 @@ class _Times:
             for part in subterms(u.value)
             if u.symbol.kind == "clock" and isinstance(part, Ite)
         )
-        return replace(
-            action,
-            guard=conjunction((self._whole(action.guard), *slow)),
-            contents=tuple(replace(c, formula=self._whole(c.formula)) for c in action.contents),
-            updates=tuple(replace(u, value=self._whole(u.value, u.symbol)) for u in action.updates),
-        )
+        whole = rewritten(action, self._whole)
+        updates = tuple(replace(u, value=self._whole(u.value, u.symbol)) for u in action.updates)
+        return replace(whole, guard=conjunction((whole.guard, *slow)), updates=updates)
 
     def _exactly(self, first: Structure, steps: list[list[Step]]) -> _Solution:
         """Return an execution in milliseconds as one of the model."""
@@ -194,9 +173,8 @@ class _Times:
                     behind += cast(int, arguments[amount]) * clocks.units
                     arguments[amount] = nanoseconds = -(-behind // clocks.rates[0])
                     behind -= nanoseconds * clocks.rates[0]
-                own[number] = Step(
-                    replace(action, name=action.name.removesuffix(SUFFIX)), arguments
-                )
+                name = action.name.removesuffix(SUFFIX)
+                own[number] = Step(replace(action, name=name), arguments)
         starts: dict[Symbol, Mapping[Row, Value]] = {
             start: {row: cast(int, n) * clocks.units for row, n in first.functions[start].items()}
             for start in clocks.starts
@@ -210,9 +188,7 @@ class _Times:
         instance, took, sent = self._instance, 0, 0
         for kind in (instance.space.graph.kinds[number] for _, _, number in cycle):
             name = instance.asked.model.actions[kind.action].name
-            if any(
-                a.name in self._zones.uneven for a in (self._actions[name], *self._earlier[name])
-            ):
+            if {name, *(one.name for one in self._earlier[name])} & {*self._zones.uneven}:
                 return False
             took, sent = took | kind.took, sent | kind.sent
         if exact and self._clocks.stamps and sent & ~took & instance.labels.finite:
@@ -224,28 +200,21 @@ class _Times:
 
     def solve(self, scope: Scope, path: Path, again: int, deadline: Deadline) -> _Solution | None:
         """Return an initial state, and the steps for each edge. Those from `again` on repeat."""
-        from accordant.modelcheck.bmc.sat import TRUE_LITERAL  # these load Z3
-        from accordant.modelcheck.bmc.symbolic_unrolling import Layer, SymbolicUnrolling
-
         (start, edges), model, instance = path, self._model, self._instance
         sizes = dict(scope.sizes) | {d.sort.name: 4 for d in model.sorts_of(SetSort)}
         for sort in (d.sort for d in model.sorts if isinstance(d, OpaqueSort | OrderedSort)):
             sizes[sort.name] = len(start.carriers[sort])
-        unrolling = SymbolicUnrolling(
-            model, Scope((*sizes.items(),), scope.parameters), True, deadline
-        )
+        scope = Scope(tuple(sizes.items()), scope.parameters)
+        unrolling = SymbolicUnrolling(model, scope, True, deadline)
         state = begin = unrolling.first
         own_action, circuit = cache(self._action), unrolling.circuit
-        fixed = [
-            s for s in model.symbols if not s.mutable and s in self._own and s.kind != "member"
-        ]
+        fixed = [s for s in model.symbols if not s.mutable and s.kind != "member"]
         flags = [symbol for symbol in model.symbols if symbol.name.startswith(FLAG)]
-        kept = [
-            *self._agreeing(state, fixed, start, {}),
-            *self._agreeing(state, flags, instance.start, {}),
-        ]
+        kept = [*self._agreeing(state, fixed, start, {})]
+        kept += self._agreeing(state, flags, instance.start, {})
         ticks = [own_action(a.name) for a in model.actions if isinstance(a.trigger, Ticked)]
-        layers = list[list[Layer]]()
+        layers, waits = list[list[Layer]](), False
+        enabled = {event.symbol("can") for event in self._asked.events}
         for number, ((source, target, kind), names) in enumerate(edges):
             if number == again:
                 state = begin = state.updated((TRUE_LITERAL, one) for one in self._forgetting())
@@ -259,15 +228,13 @@ class _Times:
             layers.append([Layer(state, ticks)])
             state = layers[-1][0].after
             kept += self._agreeing(state, flags, after if action in ticks else before, names)
+            waits |= number >= again and action in ticks  # or else messages go on for ever
             if action not in ticks:
                 layers[-1].append(Layer(state, (action,)))
                 state = layers[-1][1].after
-                pinned = (s for s in action.changed if not s.name.startswith("can "))
-                kept += (
-                    layers[-1][1].active,
-                    *self._agreeing(state, sorted(pinned, key=str), after, names),
-                )
-        kept += self._later(begin, state)
+                pinned = sorted(action.changed - enabled, key=str)
+                kept += (layers[-1][1].active, *self._agreeing(state, pinned, after, names))
+        kept += self._later(begin, state, int(waits))
         if not circuit.solve(kept, deadline):
             return None
         with suppress(OutOfTime):
@@ -279,11 +246,9 @@ class _Times:
         return self._exactly(unrolling.first.solution(), steps)
 
     def _agreeing(
-        self, ground: SymbolicGrounder, symbols: Sequence[Symbol], state: Structure, names: _Names
+        self, ground: SymbolicGrounder, symbols: Sequence[Symbol], state: Structure, names: Names
     ) -> Iterator[Literal]:
         """Yield that symbols mean what they do in a state of the instance, but for readings."""
-        from accordant.modelcheck.bmc.symbolic import plain
-
         for symbol in symbols:
             own, timed = self._own.get(symbol), self._readings.get(symbol, ())
             if own is None or (symbol.mutable and own not in self._instance.layout.cells):
@@ -296,9 +261,8 @@ class _Times:
             if symbol.result == BOOL:
                 formula = exists([row[n] for n in timed], atom)
                 rows = {tuple(one[n] for n in given) for one in state.relations[own]}
-                cases = [
-                    (r, r in rows) for r in product(*(carrier(state, row[n].sort) for n in given))
-                ]
+                every = product(*(carrier(state, row[n].sort) for n in given))
+                cases = [(one, one in rows) for one in every]
             else:
                 formula, given = equal(atom, row[-1]), [*given, -1]
                 cases = [((*r, value), True) for r, value in state.functions[own].items()]
@@ -317,12 +281,12 @@ class _Times:
             recent = (at_most(_KEPT, row[n]) for n in self._readings[symbol])
             yield Update(symbol, row, conjunction((Apply(symbol, row), *recent)))
 
-    def _later(self, begin: SymbolicGrounder, end: SymbolicGrounder) -> Iterator[Literal]:
-        """Yield that one state is another at a later time."""
+    def _later(self, begin: SymbolicGrounder, end: SymbolicGrounder, least: int) -> list[Literal]:
+        """Return that one state is another, at `least` so many milliseconds later."""
         clocks, both = self._clocks, end.alike()
         late = (timer.delay[1] + (clocks.late or 0) for timer in self._model.timers)
         high = arithmetic("+", _LOW, Number(max(self._zones.reach, *late, 0)))
-        parts = [at_most(ZERO, _LOW), at_most(ONE, _GAIN)]
+        parts = [at_most(ZERO, _LOW), at_most(Number(least), _GAIN)]
         for symbol in (s for s in self._model.symbols if s in self._readings or s.kind == "clock"):
             if symbol.kind != "clock" and symbol not in self._asked.kept:
                 continue
@@ -342,14 +306,12 @@ class _Times:
             forth, back, apart, both_ways = list(values), list(values), list[Term](), list[Term]()
             for n in self._readings[symbol]:
                 stamp = symbol in clocks.stamps and n == len(row) - 1
-                low, far, gain = (
-                    (_REAL_LOW, _REAL_LOW, _REAL_GAIN) if stamp else (_LOW, high, _GAIN)
-                )
+                low, gain = (_REAL_LOW, _REAL_GAIN) if stamp else (_LOW, _GAIN)
                 is_fixed = at_most(values[n], low)
                 forth[n], back[n] = (
                     ite(is_fixed, values[n], arithmetic(sign, values[n], gain)) for sign in "+-"
                 )
-                is_recent = negation(at_most(values[n], far))
+                is_recent = negation(at_most(values[n], low if stamp else high))
                 stays = symbol.result != BOOL or symbol.unique  # a message must not wait for ever
                 apart.append(disjunction((is_fixed, is_recent)) if stays else is_recent)
                 both_ways.append(disjunction((is_fixed, negation(at_most(back[n], low)))))
@@ -361,4 +323,4 @@ class _Times:
             if symbol.kind != "sent":
                 was = conjunction((*both_ways, Apply(copy, tuple(back[:-1]))))
                 parts.append(forall(row, implication(new, was)))
-        return map(both.closed, parts)
+        return [both.closed(part) for part in parts]

@@ -19,24 +19,17 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import replace as changed
 from math import prod
-from typing import Final
+from typing import Final, cast
 
 from msgspec.structs import replace
 
 from accordant.finite.evaluate import carrier
 from accordant.finite.integer_classes import IntegerClasses, Place, leaves
 from accordant.finite.ranges import computed_sorts
-from accordant.finite.structure import Structure
+from accordant.finite.structure import Row, Structure
 from accordant.finite.timed import timed_parameters, timed_symbols
 from accordant.model import forms
-from accordant.model.system import (
-    Action,
-    Eventuality,
-    Model,
-    Received,
-    Requested,
-    Update,
-)
+from accordant.model.system import Action, Elements, Eventuality, Model, Requested, Update
 from accordant.model.term import (
     BOOL,
     INT,
@@ -60,14 +53,15 @@ from accordant.modelcheck.liveness.calls import call_step
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled
 from accordant.modelcheck.untimed import formals, retimed
 from accordant.native.zones import TIME, Unsupported, Zones, with_zones
-from accordant.verdict import Reachable, Step
+from accordant.verdict import Reachable, Step, Unknown
 
 UNSUPPORTED: Final = "it depends on a clock in a way that liveness checking does not support"
+SPURIOUS: Final = Unknown("a cycle avoids the goal, but no times were found with which it repeats")
 
 FLAG: Final = "comparison "
 """Begins the names of the flags."""
 
-_INSTANTS: Final = 6
+INSTANTS: Final = 6
 """The most instants that a zone keeps; earlier readings are vague."""
 
 
@@ -80,17 +74,9 @@ def coverage(model: Model) -> str:
     return f", unrounded clocks {rates}" + ", no readings that happen to be equal" * options
 
 
-def is_bounded(model: Model) -> bool:
-    """Whether a model has `timers late` or `messages within`."""
-    return model.clocks is not None and model.clocks.bounded
+def after(updates: Iterable[Update], formula: Term) -> Term:
+    """Return that a formula holds after some updates."""
 
-
-def after_step(action: Action, formula: Term) -> Term:
-    """Return that a formula holds after a step."""
-    return _after(action.updates, formula)
-
-
-def _after(updates: Iterable[Update], formula: Term) -> Term:
     def value(atom: Apply) -> Term:
         if (update := own.get(atom.symbol)) is None:
             return atom
@@ -101,14 +87,20 @@ def _after(updates: Iterable[Update], formula: Term) -> Term:
     return forms.transform(forms.rename(formula, fresh, {}), value)
 
 
+def rewritten(action: Action, change: Callable[[Term], Term]) -> Action:
+    """Return an action with a change to its guard, its contents and its updates."""
+    contents = tuple(replace(c, formula=change(c.formula)) for c in action.contents)
+    updates = tuple(replace(u, value=change(u.value)) for u in action.updates)
+    return replace(action, guard=change(action.guard), contents=contents, updates=updates)
+
+
 def _is_mail(symbol: Symbol) -> bool:
     return symbol.kind in ("sent", "pending")
 
 
-def _keeping(model: Model, keeps: Callable[[Symbol], bool]) -> Model:
-    """Return the model in which no other symbols change."""
+def _without_updates(model: Model, gone: Collection[Symbol]) -> Model:
     actions = (
-        replace(a, updates=tuple(u for u in a.updates if keeps(u.symbol)), assertions=())
+        replace(a, updates=tuple(u for u in a.updates if u.symbol not in gone), assertions=())
         for a in model.actions
     )
     return replace(model, actions=tuple(actions), properties=())
@@ -127,7 +119,7 @@ def without_deadlines(model: Model) -> Model:
         return model
     clocks = replace(model.clocks, deadlines=(), stamps=(), late=None, within=None)
     model = replace(model, actions=tuple(_without(a, gone) for a in model.actions), clocks=clocks)
-    return _keeping(model, lambda symbol: symbol not in gone)
+    return _without_updates(model, gone)
 
 
 def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
@@ -172,7 +164,7 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
 
     def setting(action: Action) -> Action:
         read = (flag for flag in flags.values() if symbols_of(flag.value) & action.changed)
-        updates = (replace(flag, value=after_step(action, flag.value)) for flag in read)
+        updates = (replace(flag, value=after(action.updates, flag.value)) for flag in read)
         return replace(action, updates=(*action.updates, *updates))
 
     def ignoring(handlers: list[Action]) -> Iterator[Action]:
@@ -183,16 +175,12 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
 
     claim = replace(claim, before=flagged(claim.before), after=flagged(claim.after))
     actions = tuple(map(setting, list(map(waiting, model.actions))))
-    first = (replace(flag, value=_after(model.initial, flag.value)) for flag in flags.values())
+    first = (replace(flag, value=after(model.initial, flag.value)) for flag in flags.values())
     symbols = (*model.symbols, *(flag.symbol for flag in flags.values()))
     model = replace(model, symbols=symbols, initial=(*model.initial, *first), actions=actions)
     kept = relevant(model, symbols_of(claim.before) | symbols_of(claim.after))
-    model = _keeping(
-        model,
-        lambda symbol: (
-            symbol in kept or symbol not in timed or _is_mail(symbol) or symbol.kind == "clock"
-        ),
-    )
+    unread = {s for s in timed - kept if not _is_mail(s) and s.kind != "clock"}
+    model = _without_updates(model, unread)
     model = model if stamps else _with_blank_mail(model)
     timed = timed_symbols(model)
     ignored = (step for own in links.channels(model).values() for step in ignoring(own))
@@ -226,40 +214,25 @@ def _with_blank_mail(model: Model) -> Model:
         return forms.rebuild(term, lambda child: blank(place, child))
 
     def blanked(action: Action) -> Action:
+        def sent(field: tuple[Term, ...] | Elements) -> tuple[Term, ...] | Elements:
+            return field if isinstance(field, Elements) else tuple(zero(at, one) for one in field)
+
         at = action.name
-        effects = (
-            replace(
-                effect,
-                fields=tuple(
-                    tuple(zero(at, term) for term in field) if isinstance(field, tuple) else field
-                    for field in effect.fields
-                ),
-            )
-            for effect in action.effects
-        )
-        return replace(
-            action,
-            guard=blank(at, action.guard),
-            above=blank(at, action.above),
-            contents=tuple(replace(c, formula=blank(at, c.formula)) for c in action.contents),
-            updates=tuple(replace(u, value=blank(at, u.value)) for u in action.updates),
-            effects=tuple(effects),
-        )
+        effects = tuple(replace(e, fields=tuple(map(sent, e.fields))) for e in action.effects)
+        action = replace(action, effects=effects, above=blank(at, action.above))
+        return rewritten(action, lambda term: blank(at, term))
 
     return replace(model, actions=tuple(map(blanked, model.actions)))
 
 
 def restored(model: Model, found: Reachable) -> Reachable:
-    """Return a lasso of the `prepared` model as one of the model, whose messages have readings."""
+    """Return a lasso of the `prepared` model as one of the model, in which no reading is blank."""
     timed, actions = timed_symbols(model), {action.name: action for action in model.actions}
 
     def own(step: Step) -> Step:
         action = actions.get(step.action.name)
-        if action is None or not isinstance(action.trigger, Received):
-            return step
-        blank = (v for v in timed_parameters(action, timed) if step.arguments.get(v) == 0)
-        unknown = set(blank)
-        return Step(action, {v: x for v, x in step.arguments.items() if v not in unknown})
+        read = timed_parameters(action, timed) if action else set()
+        return Step(step.action, {v: x for v, x in step.arguments.items() if x or v not in read})
 
     trace = replace(found.trace, steps=tuple(map(own, found.trace.steps)))
     return retimed(model, replace(found, trace=trace))
@@ -267,16 +240,11 @@ def restored(model: Model, found: Reachable) -> Reachable:
 
 def projected(asked: Labelled) -> tuple[Labelled, dict[Symbol, list[int]]]:
     """Return a labelled model whose events have no readings, and the columns that have some."""
-    model = _keeping(asked.model, lambda s: s in asked.kept or s.kind == "clock")
+    unread = {s for s in asked.model.symbols if s not in asked.kept and s.kind != "clock"}
+    model = _without_updates(asked.model, unread)
     classes = IntegerClasses(model)
-    columns = {
-        symbol: [
-            n
-            for n in range(len(symbol.arguments) + 1)
-            if classes.find((symbol, n)) in classes.timed
-        ]
-        for symbol in model.symbols
-    }
+    timed = {slot for whole in classes.timed for slot in classes.slots(whole)}
+    columns = {s: sorted(cast(int, n) for owner, n in timed if owner == s) for s in model.symbols}
     events, new = [], dict[Symbol, tuple[Symbol, set[int]]]()
     for event in asked.events:
         gone = {n for group in GROUPS for n in columns.pop(event.symbol(group))}
@@ -289,9 +257,7 @@ def projected(asked: Labelled) -> tuple[Labelled, dict[Symbol, list[int]]]:
             return update
         symbol, gone = new[update.symbol]
         row = tuple(v for n, v in enumerate(update.formals) if n not in gone)
-        return Update(
-            symbol, row, exists([v for v in update.formals if v not in row], update.value)
-        )
+        return Update(symbol, row, exists([update.formals[n] for n in sorted(gone)], update.value))
 
     symbols = tuple(new[s][0] if s in new else s for s in model.symbols)
     model = replace(
@@ -305,12 +271,11 @@ def projected(asked: Labelled) -> tuple[Labelled, dict[Symbol, list[int]]]:
     return changed(asked, model=model, events=tuple(events), kept=kept), readings
 
 
-def zoned(asked: Labelled, start: Structure) -> tuple[Labelled, Zones]:
+def zoned(asked: Labelled, start: Structure, most: int) -> tuple[Labelled, Zones]:
     """Return an instance of a labelled model with zones in place of clocks. Raises `TooLarge`."""
     asked, readings = projected(asked)
-    start = changed(
-        start, relations={**dict.fromkeys(asked.labels, frozenset()), **start.relations}
-    )
+    relations = dict.fromkeys(asked.labels, frozenset[Row]()) | {**start.relations}
+    start = changed(start, relations=relations)
     cells = [s for s in readings if s.result != BOOL or s.unique]
     messages = len(cells) < len(readings)  # these get one instant more
     sizes = (
@@ -319,14 +284,18 @@ def zoned(asked: Labelled, start: Structure) -> tuple[Labelled, Zones]:
     )
     count = messages + sum(map(prod, sizes))
     try:
-        zones = with_zones(asked.model, start, (), min(count, _INSTANTS), loose=True)
-        vague = messages or count > _INSTANTS or zones.uneven  # such readings may seem equal
-        own = [s for s in readings if s.result == BOOL and s.holder and not _is_mail(s)]
-        if any(
-            not s.unique or (readings[s][:-1] if s.kind == "deadline" else zones.by_form and vague)
-            for s in own
-        ):
-            raise Unsupported("a reading is looked up in a set, an option or a timer's fields")
+        zones = with_zones(asked.model, start, (), min(count, most), loose=True)
+        vague = messages or count > most or zones.uneven  # such readings may seem equal
+        once = (link for link in asked.model.links if link.order == "at most once")
+        if any(one.symbol in readings for link in once for one in link.pending):
+            raise Unsupported("a reading is in a message that arrives at most once")
+        for s in (s for s in readings if s.result == BOOL and s.holder and not _is_mail(s)):
+            if (
+                not s.unique
+                or readings[s][1:]
+                or (s.kind != "deadline" and zones.by_form and vague)
+            ):
+                raise Unsupported("a reading is looked up in a set, an option or a timer's fields")
     except Unsupported as error:
         raise Unsupported(f"{UNSUPPORTED}: {error},") from None
     names = zones.originals.items()

@@ -26,9 +26,8 @@ from accordant.modelcheck.liveness.bounds import lacking_at_first
 from accordant.modelcheck.liveness.budget import Budget
 from accordant.modelcheck.liveness.fairness import FULL, Labelled, labelled
 from accordant.modelcheck.liveness.instances import Survey, Verdict
-from accordant.modelcheck.liveness.labelled import Instance
+from accordant.modelcheck.liveness.labelled import Instance, Path
 from accordant.modelcheck.liveness.lasso import refutation
-from accordant.modelcheck.liveness.lasso_times import SPURIOUS, Path, with_times
 from accordant.modelcheck.liveness.livelock import (
     can_shift_all,
     grown,
@@ -50,6 +49,7 @@ from accordant.modelcheck.liveness.stable.phases import (
     timer_event,
 )
 from accordant.modelcheck.liveness.stable.search import Move, Search, Stall
+from accordant.modelcheck.liveness.timed import SPURIOUS
 from accordant.modelcheck.replay import ReplayError, take
 from accordant.modelcheck.scope import Scope, size_option
 from accordant.native.build import TooLarge
@@ -253,6 +253,8 @@ class StableNetwork(Survey):
         stem = instance.space.path_to(stall.entry)
         raised = dict.fromkeys(gap.sort.name for move in stall.cycle for gap in move.narrowings)
         if self.exact is not None:
+            from accordant.modelcheck.liveness.lasso_times import with_times  # loads Z3
+
             if not self._timers and self._has_race(instance, stall):
                 return SPURIOUS
             first = [*(Move(0, edge, ()) for edge in stem), *stall.stem]

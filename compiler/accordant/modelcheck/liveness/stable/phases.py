@@ -96,7 +96,7 @@ from accordant.modelcheck.liveness.fairness import (
     with_timers,
 )
 from accordant.modelcheck.liveness.picks import greater_pick
-from accordant.modelcheck.liveness.timed import after_step
+from accordant.modelcheck.liveness.timed import after
 from accordant.modelcheck.scope import CRASHES
 from accordant.modelcheck.untimed import formals
 
@@ -404,7 +404,7 @@ class Phases:
             elif (step := call_step(model, action)) is not None:
                 may = self._advances(step)
             elif isinstance(action.trigger, Ticked):
-                may = conjunction((quiet, after_step(action, self._punctual())))
+                may = conjunction((quiet, after(action.updates, self._punctual())))
             else:
                 forges = isinstance(action.trigger, Forged)
                 may = conjunction((quiet, TRUE if forges else self._runs(action.node)))
