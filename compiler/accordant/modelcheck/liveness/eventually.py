@@ -62,8 +62,8 @@ from accordant.verdict import (
 )
 
 _FORCED = Unknown(
-    "it holds, but perhaps only since `timers late` or `messages within` forces a step that "
-    "`without` excuses; leave out one of the two"
+    "it holds, but perhaps only since a delay, `timers late` or `messages within` restricts a step "
+    "that `without` excuses"
 )
 
 _COLLAPSED = 5
@@ -105,8 +105,9 @@ def decide(
             if isinstance(verdict := one.cached(cache, claim), Reachable):
                 return timed.restored(model, verdict)
             if isinstance(verdict, Possible):
-                forced = own is exact and claim.without and model.clocks and model.clocks.bounded
-                return _FORCED if forced else verdict
+                early = claim.stable and any(t.name in claim.without for t in model.timers)
+                forced = early or (claim.without and model.clocks and model.clocks.bounded)
+                return _FORCED if own is exact and forced else verdict
             if instants and verdict is not timed.SPURIOUS:
                 break
         return verdict
