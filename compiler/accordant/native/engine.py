@@ -219,16 +219,6 @@ class Engine:
         for i in range(count):
             yield by[i], int.from_bytes(raw[i * size : (i + 1) * size], "little")
 
-    def walk(
-        self, seed: int, steps: int, states: int, idle: int = 1 << 30, seconds: float = 3600.0
-    ) -> Stop:
-        """Take random executions of up to `steps` steps, the same ones for the same `seed`.
-
-        It stops when a claim is broken, at so many `states` in all, after so many `idle` executions
-        that found no new one (`DONE`), or when time is up.
-        """
-        return Stop(self._library.walk(seed, steps, states, idle, seconds))
-
     def save(self, file: IO[bytes]) -> bool:
         """Write how far the visit is; False if there is no room for it."""
         return bool(self._library.save(file.fileno()))
@@ -237,20 +227,6 @@ class Engine:
         """Go on with a visit of the same program that was saved. Raises `ValueError`."""
         if not self._library.restore(file.fileno()):
             raise ValueError("the saved states are not whole")
-
-    def keep_all(self) -> int:
-        """Keep all states that were found, and return how many; the visit can't go on after it."""
-        count: int = self._library.keep_all()
-        return count
-
-    def columns(self, first: int, count: int, states: int) -> list[int]:
-        """Return, for each of `count` bits from `first` on, in which kept states it is set."""
-        size = -(-states // 8)
-        rows = bytearray(size * count)
-        if size:
-            array = (ctypes.c_uint8 * len(rows)).from_buffer(rows)
-            self._library.columns(first, count, array, size)
-        return [int.from_bytes(rows[i * size : (i + 1) * size], "little") for i in range(count)]
 
     def _array(self, bits: int) -> ctypes.Array[ctypes.c_uint64]:
         return (_U64 * self._words).from_buffer_copy(bits.to_bytes(self._words * 8, "little"))
@@ -267,7 +243,7 @@ def _power(size: int) -> int:
 
 
 def _typed(library: ctypes.CDLL) -> ctypes.CDLL:
-    """Say what the functions of search.h and walks.h take and return."""
+    """Say what the functions of search.h take and return."""
     words, whole = ctypes.POINTER(_U64), ctypes.c_int
     few = ctypes.POINTER(ctypes.c_uint32)
     types: dict[str, tuple[object, ...]] = {
@@ -281,11 +257,8 @@ def _typed(library: ctypes.CDLL) -> ctypes.CDLL:
         "hits_of": (ctypes.c_uint32, ctypes.c_uint32, words, few),
         "go_on": (None, words, words, words),
         "successors": (_U64, words, words, few, _U64, _U64),
-        "walk": (whole, _U64, ctypes.c_uint32, _U64, ctypes.c_uint32, ctypes.c_double),
         "save": (whole, whole),
         "restore": (whole, whole),
-        "keep_all": (_U64,),
-        "columns": (None, *[ctypes.c_uint32] * 2, ctypes.POINTER(ctypes.c_uint8), _U64),
     }
     for name, (result, *arguments) in types.items():
         function = getattr(library, name)

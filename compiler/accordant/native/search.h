@@ -275,7 +275,6 @@ int begin(u64 table_memory, u64 frontier_memory, int threads, int file, int keep
 #endif
     for (int i = 0; i < threads; i++) {
         E.workers[i] = calloc(1, sizeof(Worker) + 256);
-        E.workers[i]->random = i + 1;
         E.workers[i]->least = MANY;
     }
     if (!E.table) return 0;
@@ -374,21 +373,12 @@ void go_on(const u64 *ignored, const u64 *told, const u64 *ends) {
 }
 
 static void other_use(Worker *w, const u64 *t, u64 print, u32 action) {
-    if (w->mode == LIST) {
-        if (w->wanted && print != w->wanted) return;
-        if (w->seen < w->room) {
-            memcpy(w->list + w->seen * W, t, W * 8);
-            w->list_actions[w->seen] = action;
-        }
-        w->seen++;
-        return;
+    if (w->wanted && print != w->wanted) return;
+    if (w->seen < w->room) {
+        memcpy(w->list + w->seen * W, t, W * 8);
+        w->list_actions[w->seen] = action;
     }
-    if (print == w->print) return;
-    w->random ^= w->random << 13, w->random ^= w->random >> 7, w->random ^= w->random << 17;
-    if (w->random % ++w->seen) return;
-    memcpy(w->chosen, t, W * 8);
-    w->chosen_print = print;
-    w->chosen_action = action;
+    w->seen++;
 }
 
 static void set_state(Worker *w, const u64 *s) {

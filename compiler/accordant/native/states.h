@@ -24,7 +24,7 @@ typedef u32 __attribute__((may_alias)) Number;  /* of a word, in a block */
 struct Block { u64 used, size, states, at; int64_t place; u64 *data; };
 typedef struct { Block **all; u64 count, size; } Blocks;
 
-enum { SEARCH, WALK, LIST };                    /* what a worker does with the state after a step */
+enum { SEARCH, LIST };                          /* what a worker does with the state after a step */
 enum { RUNNING, DONE, HIT, MEMORY, DISK, LIMIT };
 
 static struct {

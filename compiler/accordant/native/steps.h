@@ -94,8 +94,7 @@ typedef struct Worker {
     jmp_buf late;
     Waiting waiting[WAITING];
     Block *in, *out;
-    u64 random, seen, chosen[W], chosen_print;  /* walks */
-    u32 chosen_action;
+    u64 random, seen;                           /* random executions */
     u64 *list; u32 *list_actions; u64 room, wanted; /* lists */
     u64 recent[SYMMETRIC ? RECENT : 1];
 } Worker;
