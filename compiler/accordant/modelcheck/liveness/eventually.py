@@ -99,7 +99,9 @@ def decide(
         exact, claim = timed.prepared(with_draws(compacted(model)), eventuality)
         coarse = timed.without_deadlines(exact)
         graphs = [(coarse, 0), (coarse, timed.INSTANTS), (exact, timed.INSTANTS)]
-        for own, instants in graphs[: 2 + (coarse is not exact)]:
+        for own, instants in graphs[
+            claim.stable : 2 + (coarse is not exact)
+        ]:  # `stable` needs times
             one = survey(own, claim, exact)
             one.instants = instants
             if isinstance(verdict := one.cached(cache, claim), Reachable):
