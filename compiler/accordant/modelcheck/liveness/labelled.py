@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
@@ -12,14 +12,16 @@ from msgspec import structs
 from accordant.deadline import Deadline
 from accordant.finite.priority import HandlerPriority
 from accordant.finite.ranges import computed_sorts
-from accordant.finite.structure import Row, Structure
+from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
-from accordant.model.system import Model
+from accordant.finite.timed import has_ticks
+from accordant.model.system import Model, Ticked
 from accordant.model.term import TRUE, Sort, Symbol
 from accordant.modelcheck.liveness.draws import renewed
 from accordant.modelcheck.liveness.fair_cycles import Kind, Step
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled, has_ranges, in_range
 from accordant.modelcheck.liveness.state_graph import CompiledGraph, StateGraph
+from accordant.modelcheck.liveness.timed import zoned
 from accordant.modelcheck.replay import ReplayError, replay, with_positions
 from accordant.native.build import NoCompiler
 from accordant.native.layout import Layout
@@ -34,24 +36,36 @@ _FEW = 100
 STAGE = 16_000
 """States of the first stage of a search."""
 
+Names = Mapping[tuple[Sort, Value], Value]
+Path = tuple[Structure, Sequence[tuple[Step, Names]]]
+"""An initial state, and edges. Each has the true names of the ordered values in its states."""
+
 
 class Instance:
     """An instance and the part of its state graph, `space`, that is known so far.
 
     `large`: whether it has enough states to be worth compiling, as a smaller instance may show.
+    `instants`: the most that a zone keeps, if the model has clocks.
     """
 
-    def __init__(self, asked: Labelled, start: Structure, large: bool = False) -> None:
+    def __init__(
+        self, asked: Labelled, start: Structure, large: bool = False, instants: int = 0
+    ) -> None:
         """Raise `TooLarge` if its states are."""
         self.asked, self.large = asked, large
         added = (s for s in asked.model.symbols if s not in start.functions)
         relations = {**dict.fromkeys(added, frozenset[Row]()), **start.relations}
-        check_size(Layout(asked.model, replace(start, relations=relations), asked.kept))
+        if not has_ticks(asked.model):
+            check_size(Layout(asked.model, replace(start, relations=relations), asked.kept))
         for sort in computed_sorts(asked.model):
             if in_range(sort) in relations:
                 relations[in_range(sort)] = frozenset((value,) for value in start.carriers[sort])
-        self.start = replace(start, relations=relations)
-        self.layout = Layout(asked.model, self.start, asked.kept)
+        self.start, zones = replace(start, relations=relations), None
+        if has_ticks(asked.model):
+            asked, zones = zoned(asked, self.start, instants)
+            self.asked, self.start, self.large = asked, zones.start, True
+        self.layout = Layout(asked.model, self.start, asked.kept, zones=zones)
+        check_size(self.layout)
         self._first = first = self.layout.cells[asked.labels[0]].start
         before = self.layout.cells[asked.before]
         awaited = sum(self.rows_of(event.symbol("can")) for event in asked.events if event.awaited)
@@ -68,6 +82,15 @@ class Instance:
     def compiled(self) -> bool:
         """Whether the native engine builds the graph."""
         return isinstance(self.space, CompiledGraph)
+
+    @cached_property
+    def timeless(self) -> int:
+        """The bits of a state that no tick changes."""
+        actions, cells = self.asked.model.actions, self.layout.cells
+        timed = {s for a in actions if isinstance(a.trigger, Ticked) for s in a.changed}
+        return sum(
+            (1 << c.count * c.width) - 1 << c.start for s, c in cells.items() if s not in timed
+        )
 
     def cut_states(self) -> list[int]:
         """Return the expanded states with a step that would leave the instance's ranges."""
@@ -107,7 +130,7 @@ class Instance:
             self.space.expand(min(limit, _FEW), deadline)
             self.large = not self.space.complete
         if self.large:
-            with suppress(NoCompiler):
+            with suppress(*[NoCompiler] * (self.layout.zones is None)):  # only C has zones
                 self.space = CompiledGraph(self.layout, self.labels)
         limit, stage = limit if self.compiled else max(1, limit // slower), STAGE
         while True:
