@@ -162,7 +162,7 @@ def test_all_is_there_in_an_empty_folder(from_wheel: Path, tmp_path: Path) -> No
             tmp_path, accordant, "verify", "shard_transfer", *page
         )
         assert "</html>" in (tmp_path / "report.html").read_text("utf-8")
-        assert "no violation" in run(tmp_path, accordant, "simulate", "paxos", "--seeds", "2")
+        assert "no violation" in run(tmp_path, accordant, "simulate", "paxos", "--seeds", "8")
         up_and_down(tmp_path, accordant, "raft", "--app", "kv", "--nodes", "3")
         assert "--transfers" in run(tmp_path, accordant, "example", "bank", "--help")
 
@@ -187,6 +187,6 @@ def test_a_projects_own_modules_are_its_own(from_wheel: Path, tmp_path: Path) ->
 @pytest.mark.slow
 def test_a_git_url_will_do(source: Path, tmp_path: Path) -> None:
     programs = install(tmp_path / "environment", f"git+{source.as_uri()}")
-    assert ": Lineage, for any number of " in run(
-        tmp_path, programs / "accordant", "verify", "lineage"
+    assert ": ReliableBroadcast, for any number of " in run(
+        tmp_path, programs / "accordant", "verify", "reliable_broadcast"
     )

@@ -1,4 +1,4 @@
-"""How a model uses its integers.
+"""A union-find analysis of how integers flow through a model.
 
 A *slot* is a column of a symbol, a variable, or the inside of a list or map sort. Slots between
 which a value can be copied form a *class*. Its *sources* are the terms that put other values into
@@ -39,7 +39,7 @@ Slot: TypeAlias = tuple[Hashable, Hashable]
 """A symbol and a column, where the result is the last; a place and a variable; a sort and None."""
 
 Place: TypeAlias = str
-"""What variables belong to: the name of an action, property, initial value or assumption."""
+"""The scope of a variable: the name of an action, property, initial value or assumption."""
 
 
 class IntegerClasses:

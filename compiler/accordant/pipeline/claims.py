@@ -230,7 +230,9 @@ class _Verification:
         instances = self.options.instances and (self.options.search or proved)
         most, safe = self._liveness_seconds(properties), proved and covered is None
         possibilities = tuple(self._possibilities(most)) if instances else ()
-        eventualities = tuple(self._eventualities(most, safe)) if instances else ()
+        unproved = any(result.status != "proved" for result in properties)
+        postponed = unproved and not (self.options.only or self.options.sizes)
+        eventualities = tuple(self._eventualities(most, safe, postponed)) if instances else ()
         scenarios = self.scenarios if instances else ()
         for result in scenarios:
             self.on_verdict(result)
@@ -637,10 +639,13 @@ class _Verification:
             self.on_verdict(result)
             yield result
 
-    def _eventualities(self, most: float, safe: bool) -> Iterator[EventualityResult]:
+    def _eventualities(
+        self, most: float, safe: bool, postponed: bool
+    ) -> Iterator[EventualityResult]:
         """Yield the verdicts on liveness. Its proofs may use the other claims if these are `safe`.
 
-        A proved claim is model checked too only if the options name an instance.
+        A proved claim is model checked too only if the options name an instance. One with a proof
+        is not while it is `postponed`: that can take minutes, and safety has to be repaired first.
         """
         from accordant.modelcheck.liveness.eventually import decide
 
@@ -654,10 +659,12 @@ class _Verification:
             usable = safe and proved.issuperset(eventuality.uses)
             proof = self._liveness_proof(eventuality, usable) if eventuality.proof else None
             result = EventualityResult(eventuality, Possible(()), proof)
-            if result.status != "proved" or self.options.sizes:
+            if proof is not None and postponed:
+                waiting = Unknown(f"only `--only {eventuality.name}` model checks it meanwhile")
+                result = structs.replace(result, verdict=waiting)
+            elif result.status != "proved" or self.options.sizes:
                 seconds = min(most, self.left)
-                check = partial(decide, self.model, eventuality, safe=safe)
-                checked = self._checked(check, seconds)
+                checked = self._checked(partial(decide, self.model, eventuality), seconds)
                 result = structs.replace(checked, proof=proof)
                 confirmed(self.model, result.verdict)
             if result.status == "proved" and isinstance(result.verdict, Reachable):

@@ -1,4 +1,7 @@
-"""The proofs of the bundled claims are confirmed, and fail if an `arm` or a resend is dropped."""
+"""The proofs of the bundled claims are confirmed, and fail if an `arm` or a resend is dropped.
+
+Each such mutant also stalls in simulation, so its claim is really false.
+"""
 
 from __future__ import annotations
 
@@ -7,39 +10,56 @@ from pathlib import Path
 
 import accordant
 import pytest
+from accordant.conformance import Monitor
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
+from accordant.pipeline.modules import emitted
+from accordant.testing.campaign import Plan, simulate_seed, stable_runs
+from accordant_runtime.load import load
 
 from .steps import failures
 
 SPECS = Path(__file__).parents[3] / "specs"
 
-ON_DEMAND = [
-    ("bank_transfer", "settled"),
-    ("flexible_paxos", "every_learner_decides"),
-    ("flexible_paxos", "some_learner_decides"),
-    ("linearizable_register", "answers"),
-    ("multi_paxos", "decides"),
-    ("multi_paxos", "elects"),
-    ("multi_paxos", "learners_catch_up"),
-    ("paxos", "every_learner_decides"),
+CLAIMS = [
+    (path.stem, found["name"], " on demand" in found["clauses"], "\n    proof:" in found["body"])
+    for path in sorted(SPECS.glob("*.accord"))
+    for found in re.finditer(
+        r"(?m)^eventually (?P<name>\w+)(?P<clauses>[^:]*):(?P<body>.*\n(?:(?: .*)?\n)*)",
+        path.read_text("utf-8"),
+    )
 ]
-"""`build` proves those that are not `on demand`, and `test_protocols.py` has some more."""
+"""Spec, name, and whether the claim is `on demand` and has a proof. `build` checks the others."""
+
+UNDECIDED = {("raft", "elects"), ("raft", "commits_everywhere")}
+"""Too large to model check. While they have no proof, they are only simulated."""
 
 
-# Flexible Paxos has the proofs of Paxos, so only the next test repeats them.
 @pytest.mark.slow
-@pytest.mark.parametrize(("spec", "name"), [one for one in ON_DEMAND if one[0] != "flexible_paxos"])
-def test_it_is_proved(spec, name, proofs):
-    result = accordant.verify(spec, only=name, jobs=1, timeout=1800, cache=proofs)
-    assert (result.status, result.claim(name).status) == ("proved", "proved")
+@pytest.mark.parametrize(
+    ("spec", "name", "proof"),
+    [
+        pytest.param(spec, name, proof, id=f"{spec}-{name}")
+        for spec, name, on_demand, proof in CLAIMS
+        if on_demand and (proof or (spec, name) not in UNDECIDED)
+    ],
+)
+def test_a_claim_on_demand_holds(spec, name, proof, proofs):
+    result = accordant.verify(spec, only=name, jobs=1, timeout=1800, cache=proofs, check=proof)
+    assert (result.exit_code, result.claim(name).status) == (0, "proved" if proof else "holds")
+    if proof:
+        checker = result.data["check"]["checker"]
+        assert checker["confirmed"] == checker["obligations"] > 0
 
 
-@pytest.mark.soak("test_it_is_proved")
-@pytest.mark.parametrize(("spec", "name"), ON_DEMAND)
-def test_the_proof_checker_confirms_it(spec, name, proofs):
-    result = accordant.verify(spec, only=name, jobs=1, timeout=1800, cache=proofs, check=True)
-    assert (result.status, result.claim(name).status) == ("proved", "proved")
+def test_the_manual_has_each_claim():
+    """`python -m benchmarks.certificates --liveness` prints the table."""
+    page = (SPECS.parent / "docs" / "protocols.md").read_text("utf-8")
+    rows = re.findall(r"(?m)^\| `(\w+)` \| `(\w+)[^`]*` \| (.*) \|$", page)
+    assert [
+        (spec, name, verdict.endswith("on demand"), verdict.startswith("proved"))
+        for spec, name, verdict in rows
+    ] == CLAIMS
 
 
 MUTANTS = {
@@ -55,9 +75,9 @@ MUTANTS = {
             "armed(b.again(t)) and p",
         ),
         (
-            "            broadcast Rescue(transaction, own) to Participant\n        b",
-            "            pass\n        b",
-            "armed(b.again(t)) and p",
+            "appointed) to Participant\n        arm conclude(transaction)",
+            "appointed) to Participant",
+            "inductive b",
         ),
     ],
     ("map_reduce", "commits"): [
@@ -67,6 +87,10 @@ MUTANTS = {
             "send Idle to Master",
             "inductive forall w",
         ),
+    ],
+    ("lineage", "collects"): [
+        ("to Driver\n        arm ask_for_work", "to Driver", "inductive forall w"),
+        ("to Worker\n        arm missing(partition) if idle", "to Worker", "inductive forall q"),
     ],
     ("consistent_hashing", "routers_catch_up"): [
         ("on recover: arm refresh", "on recover: pass", "inductive r"),
@@ -89,11 +113,7 @@ MUTANTS = {
         ),
     ],
     ("multi_paxos", "learners_catch_up"): [
-        (
-            "        arm scan if idle\n        arm report",
-            "        arm report",
-            "never armed(b.report)",
-        ),
+        ("on recover: arm report", "on recover: pass", "inductive b")
     ],
     ("paxos", "every_learner_decides"): [
         ("to Acceptor\n        arm retry", "to Acceptor", "inductive forall p"),
@@ -114,6 +134,56 @@ MUTANTS = {
     ("timed_lease", "grants"): [
         ("if wanted: send Claim(now) to Server", "pass", "never armed(c.renewal)")
     ],
+    ("money_transfer", "credited"): [
+        (
+            "when payee in unsettled:\n        remit(payee)",
+            "when payee in unsettled: pass",
+            "inductive a",
+        )
+    ],
+    ("causal_broadcast", "delivers"): [
+        (
+            "on recover:\n        arm announce",
+            "on recover: pass",
+            "inductive forall p: Node: p is up",
+        )
+    ],
+    ("vector_clocks", "delivers"): [
+        ("        broadcast Announce(clock) to Node\n", "", "never armed")
+    ],
+    ("safra", "token_returns"): [("on recover: arm forward", "on recover: pass", "inductive")],
+    ("safra", "announces"): [("        black := false\n", "", "shrinks (exists t")],
+    ("job_queue", "ends"): [
+        (
+            "if job in open and attempt = attempts[job]:",
+            "if job in open and attempt < attempts[job]:",
+            "always forall w: Worker: not",
+        )
+    ],
+    ("primary_backup", "stores"): [
+        (
+            "send Copy(view, number, value) to other",
+            "pass",
+            "never armed(s.again) and",
+        )
+    ],
+    ("chain_replication", "stores"): [
+        (
+            "if ready and next is some successor: send Offer",
+            "if first and next is some successor: send Offer",
+            "never armed(q.again)\n",
+        )
+    ],
+    ("viewstamped_replication", "elects"): [
+        (
+            "to self\n            arm silence\n",
+            "to self\n",
+            "always forall p, r: Replica: p.view > top and p.leads()",
+        )
+    ],
+    ("viewstamped_replication", "executes"): [
+        ("        reply PrepareOk(view, len(log))\n", "", "never exists s: Replica: pending Commit")
+    ],
     ("bank_transfer", "settled"): [
         (
             "if found is some (id, owner, owed):",
@@ -125,6 +195,20 @@ MUTANTS = {
 """Each mutant has a text, its replacement, and words of the step of the proof that then fails."""
 
 CHEAP = "shard_transfer", "timed_lease"
+
+SIZES = {"flexible_paxos": {"q1": 2, "q2": 2}}
+
+
+def stalls(one, name, sizes):
+    """Whether some seed is stuck. Unlike `simulate`, this neither shrinks nor repeats the run."""
+    with emitted(one.protocol) as file:
+        module, monitor = load(file), Monitor(one.model, check="end")
+        plan = Plan(str(file), sizes, steps=60, model=one.model)
+        for seed in range(2000):
+            faulty = simulate_seed(plan, module, seed, monitor, record=True).schedule
+            if any(run.stuck for run in stable_runs(plan, module, seed, monitor, faulty, [name])):
+                return True
+    return False
 
 
 @pytest.mark.parametrize(
@@ -144,7 +228,9 @@ def test_a_mutant_is_not_proved(spec, name, old, new, step):
     text = (SPECS / f"{spec}.accord").read_text()
     assert text.count(old) == 1
     text = re.sub(rf"(eventually {name}\b.*) on demand", r"\1", text.replace(old, new))
-    model = compile_source(Source(str(SPECS / f"{spec}.accord"), text)).model
+    mutant = compile_source(Source(str(SPECS / f"{spec}.accord"), text))
+    assert stalls(mutant, name, SIZES.get(spec, {}))
+    model = mutant.model
     (claim,) = (one for one in model.eventualities if one.name == name)
     line = text.count("\n", 0, text.index(step, text.index(f"eventually {name}"))) + 1
     number = sum(one.span.line <= line for one in claim.proof)

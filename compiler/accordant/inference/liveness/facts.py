@@ -1,4 +1,4 @@
-"""The steps of a proof in the making, and the lemmas that are conjectured for them.
+"""The steps of an unfinished liveness proof, and the lemmas that are conjectured for them.
 
 A counterexample to an obligation is first taken to be unreachable: the shortest clause that all
 samples satisfy and that excludes it becomes a lemma. Only the lemmas that the finished argument
@@ -63,7 +63,7 @@ class Layer:
 
 
 class Facts:
-    """What is believed so far. A lemma has at most `size` literals."""
+    """The steps and lemmas conjectured so far. A lemma has at most `size` literals."""
 
     def __init__(
         self, instance: Instance, layers: Sequence[Layer], claimed: Mapping[Var, Term], size: int

@@ -1,4 +1,4 @@
-"""Excluding a state: the fewest literals that are together in it, and in no sample.
+"""Separation by implicit hitting sets: the fewest literals of a state that no sample satisfies.
 
 A *row* has the truth of each atom for one value of the variables. The literals must differ from
 every sampled row somewhere, so they are a hitting set. Rows join that problem as they are missed.
@@ -56,7 +56,7 @@ class Frame:
         self._seen.update(row for row, _ in self.rows(state))
 
     def exclude(self, row: int, among: int, size: int) -> list[Term] | None:
-        """Return so many literals of a row that no sample has, if they are found `among` some."""
+        """Return up to `size` literals of a row, from `among`, that no sample satisfies."""
         if self._least.get((row & among, among), 0) > size:
             return None
         differences = sorted({(row ^ other) & among for other in self._seen}, key=int.bit_count)

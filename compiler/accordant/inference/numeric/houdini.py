@@ -1,4 +1,4 @@
-"""Selecting candidates about integers, lists and clocks: which hypotheses to try, and how."""
+"""Houdini for candidates about integers, lists and clocks: its hypotheses and solver attempts."""
 
 from __future__ import annotations
 
@@ -33,13 +33,13 @@ _FOR_LISTS = (
     MATCHING._replace(laws=Strength.EXTENSIONAL, budget=2 * MATCHING.budget),
     _PAIRS,
 )
-"""What is thorough with lists. The solver's own instantiation runs away with their laws."""
+"""The thorough attempts with lists, on whose axioms the solver's own instantiation diverges."""
 
 _RELATIONS = 16
 """The guarded candidates about the contents of lists in one of several batches."""
 
 _EQUALITIES, _BATCH, _BATCHES = 8, 4, 4
-"""Lemmas relate sums in pairs, so one query has few candidates with sums: at most so many
+"""The prover relates sums in pairs, so a query has few candidates with sums: a limited number of
 equalities, and one of several batches of the others."""
 
 
@@ -51,7 +51,8 @@ class Houdini(Selection[Lemma]):
         self.hints: list[Lemma] = []
         """Lemmas that come before the candidates."""
         self.supports: dict[Claim, list[Claim]] = {}
-        """What some claims are likely to need. Their proofs may take all of the prover's ways."""
+        """The likely hypotheses of some claims, for which all of the prover's strategies are
+        tried."""
         self._corollary_tasks: dict[str, Task] = {}
         """For a task that was discharged as a corollary, the task of deriving its property."""
         self._pool: list[Claim] = []
@@ -213,4 +214,4 @@ class Houdini(Selection[Lemma]):
 
 
 def _is_equality(claim: Claim) -> bool:
-    return isinstance(claim, Lemma) and isinstance(claim.parts[-1].word.term, Equal)
+    return isinstance(claim, Lemma) and isinstance(claim.parts[-1].atom.term, Equal)

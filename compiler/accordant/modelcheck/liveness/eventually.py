@@ -23,7 +23,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from itertools import islice, starmap
+from itertools import islice
 
 from msgspec import structs
 
@@ -31,41 +31,43 @@ from accordant.cache import Cache
 from accordant.deadline import Deadline
 from accordant.finite.links import compacted
 from accordant.finite.structure import Row
-from accordant.finite.timed import timed_symbols
-from accordant.model.substitute import bound_variables
 from accordant.model.system import Eventuality, Model
-from accordant.model.term import BOOL, TRUE, Sort, Term, conjunction, implication, symbols_of
+from accordant.model.term import Sort
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.initial_states import starts
+from accordant.modelcheck.liveness import timed
 from accordant.modelcheck.liveness.bounds import is_cut_short
 from accordant.modelcheck.liveness.draws import with_draws
-from accordant.modelcheck.liveness.expiry import Expiries, is_mail
 from accordant.modelcheck.liveness.fair_cycles import Step, fair_part, loop
 from accordant.modelcheck.liveness.fairness import FULL, REPEATED, labelled
-from accordant.modelcheck.liveness.instances import TIMED, Survey, Verdict, with_sets, with_ticks
-from accordant.modelcheck.liveness.labelled import STAGE, Instance
+from accordant.modelcheck.liveness.instances import Survey, Verdict, with_sets, with_ticks
+from accordant.modelcheck.liveness.labelled import STAGE, Instance, Path
 from accordant.modelcheck.liveness.lasso import refutation
+from accordant.modelcheck.liveness.links import collapsed
 from accordant.modelcheck.liveness.livelock import find_livelock, raised_sorts, shiftable
 from accordant.modelcheck.liveness.stable.check import StableNetwork
-from accordant.modelcheck.liveness.stable.phases import Resolves
-from accordant.modelcheck.liveness.timing import TURNS, with_times
 from accordant.modelcheck.replay import ReplayError
-from accordant.modelcheck.scope import Scope, size_option
-from accordant.modelcheck.untimed import retimed, untimed
-from accordant.native.build import TooLarge
+from accordant.modelcheck.scope import BUDGETS, Scope, size_option
+from accordant.modelcheck.untimed import untimed
+from accordant.native.build import NoCompiler, TooLarge
+from accordant.native.zones import Unsupported
 from accordant.verdict import (
     Endless,
     EventualityResult,
     Explored,
+    Possible,
     Reachable,
     Skipped,
     Unknown,
 )
 
-_SPURIOUS = Unknown(
-    "it fails if the amounts of time are ignored, but no times were found for that execution; "
-    "if timing excludes it, state that as a `safety` property without clocks"
+_FORCED = Unknown(
+    "it holds, but perhaps only since a delay, `timers late` or `messages within` restricts a step "
+    "that `without` excuses"
 )
+
+_COLLAPSED = 5
+"""The limit on states is divided by this for the further attempt with `collapsed` links."""
 
 _LIVELOCKS = 4
 """How many instances are searched for a livelock again, with more ordered values."""
@@ -81,51 +83,61 @@ def decide(
     cache: Cache | None = None,
     states: int = LIVENESS_STATES,
     sizes: Mapping[str, int] = {},
-    *,
-    safe: bool = False,
 ) -> EventualityResult:
     """Return the verdict on an `eventually`, within about `seconds` and `states` per instance.
 
-    `safe`: whether the model's properties are proved. Raises `ReplayError` if the evaluator does
-    not agree with what was found.
+    Raises `ReplayError` if the evaluator does not agree with what was found.
     """
     deadline = Deadline(seconds)
 
-    def check(plain: Model, claim: Eventuality, resolves: Resolves, turns: int) -> Verdict:
-        given = (with_draws(compacted(plain)), claim, deadline, states, sizes)
-        survey = StableNetwork(*given, resolves) if claim.stable else _LeadsTo(*given)
-        survey.turns = turns
-        return survey.cached(cache, claim, [[*own.items()] for own in resolves.values()])
+    def survey(own: Model, claim: Eventuality, exact: Model | None, most: int = states) -> Survey:
+        kind = StableNetwork if claim.stable else _LeadsTo
+        return kind(own, claim, deadline, most, sizes, exact)
 
-    if (plain := untimed(model, (eventuality.before, eventuality.after), armed=False)) is not None:
-        return EventualityResult(eventuality, with_ticks(model, check(plain, eventuality, {}, 1)))
-    attempts = [(model, eventuality)]
-    if safe and (known := _untimed_invariant(model)) != TRUE:
-        # Real executions keep it, so the others may as well end there, with the goal.
-        actions = (structs.replace(a, guard=conjunction((a.guard, known))) for a in model.actions)
-        claim = structs.replace(eventuality, after=implication(known, eventuality.after))
-        attempts.append((structs.replace(model, actions=tuple(actions)), claim))
-    verdict: Verdict = TIMED
-    for expiries in starmap(Expiries, attempts):
-        if expiries.model is not None:
-            verdict = check(expiries.model, expiries.claim, expiries.resolves, TURNS)
-        if expiries.model is None or not isinstance(verdict, Reachable):
-            break
-        verdict = with_times(expiries, eventuality, retimed(expiries.model, verdict)) or _SPURIOUS
-        if verdict is not _SPURIOUS:
-            break
+    def with_zones() -> Verdict:
+        """Try ever finer graphs, each of which has all executions."""
+        exact, claim = timed.prepared(with_draws(compacted(model)), eventuality)
+        coarse = timed.without_deadlines(exact)
+        graphs = [(coarse, 0), (coarse, timed.INSTANTS), (exact, timed.INSTANTS)]
+        for own, instants in graphs[
+            claim.stable : 2 + (coarse is not exact)
+        ]:  # `stable` needs times
+            one = survey(own, claim, exact)
+            one.instants = instants
+            if isinstance(verdict := one.cached(cache, claim), Reachable):
+                return timed.restored(model, verdict)
+            if isinstance(verdict, Possible):
+                early = claim.stable and any(t.name in claim.without for t in model.timers)
+                forced = early or (claim.without and model.clocks and model.clocks.bounded)
+                return _FORCED if own is exact and forced else verdict
+            if instants and verdict is not timed.SPURIOUS:
+                break
+        return verdict
+
+    def without_time(plain: Model) -> Verdict:
+        found = survey(with_draws(compacted(plain)), eventuality, None).cached(cache, eventuality)
+        is_full = isinstance(found, Unknown) and FULL.name in found.reason
+        fixed = any(name in BUDGETS or Sort(name) == plain.positions for name in sizes)
+        tight = is_full or (isinstance(found, Possible) and found.budget)
+        if fixed or not tight or (few := collapsed(plain, eventuality)) is None:
+            return with_ticks(model, found)
+        second = survey(with_draws(few), eventuality, None, states // _COLLAPSED)
+        wider = second.cached(cache, eventuality)
+        if not isinstance(wider, Possible) or (
+            isinstance(found, Possible) and (wider.budget or wider.skipped[len(found.skipped) :])
+        ):
+            return found
+        own = (structs.replace(i, sizes=f"{i.sizes}, any link capacity") for i in wider.instances)
+        return structs.replace(wider, instances=tuple(own))
+
+    plain = untimed(model, (eventuality.before, eventuality.after), armed=False)
+    try:
+        verdict = with_zones() if plain is None else without_time(plain)
+    except Unsupported as error:
+        verdict = Unknown(f"{timed.UNSUPPORTED}: {error}")
+    except NoCompiler as error:
+        verdict = Unknown(f"it depends on clocks, and zones need a C compiler: {error}")
     return EventualityResult(eventuality, verdict)
-
-
-def _untimed_invariant(model: Model) -> Term:
-    """Return the properties that any instance can evaluate without clocks and messages."""
-    timed, exact = timed_symbols(model), {BOOL, *model.enums, *(s for s, _ in model.role_sorts())}
-    return conjunction(
-        formula
-        for formula in (one.formula for one in model.properties)
-        if not any(symbol in timed or is_mail(symbol) for symbol in symbols_of(formula))
-        if all(variable.sort in exact for variable in bound_variables(formula))
-    )
 
 
 class _LeadsTo(Survey):
@@ -136,8 +148,9 @@ class _LeadsTo(Survey):
         deadline: Deadline,
         states: int,
         sizes: Mapping[str, int],
+        exact: Model | None,
     ) -> None:
-        super().__init__(model, labelled(model, claim), deadline, states, sizes, claim)
+        super().__init__(model, labelled(model, claim), deadline, states, sizes, claim, exact)
         self._claim = claim
         self._due, self._comes = set[Scope](), False
 
@@ -186,7 +199,8 @@ class _LeadsTo(Survey):
             known = with_sets(self.model, scope)
             if known is None:
                 continue
-            initial = starts(self.model, known, dict(scope.parameters), deadline=self.deadline)
+            parameters = dict(scope.parameters)
+            initial = starts(self.model, known, parameters, deadline=self.deadline, offsets=False)
             for start in islice(initial, 2):
                 with suppress(TooLarge):
                     instance = self.instance(scope, start)
@@ -263,16 +277,24 @@ class _LeadsTo(Survey):
             raise ReplayError(f"the loop that refutes {self._claim.name} is not found again")
         first = next(state for state in pending if state in part.states)
         again = loop(graph, part, first, graph.can)
+        path, due = instance.stem(pending, first)
+        if self.exact is not None:
+            from accordant.modelcheck.liveness.lasso_times import with_times  # loads Z3
+
+            def edges(turns: int) -> Path:
+                return instance.start, [(edge, {}) for edge in (*path, *again * turns)]
+
+            asked = labelled(self.exact, self._claim)
+            return with_times(self, asked, instance, scope, row, edges, Endless(due, len(path)))
         if not _is_fair(instance, first, again):
             raise ReplayError(f"the loop that refutes {self._claim.name} is not fair")
-        path, due = instance.stem(pending, first)
-        steps = [instance.step(edge) for edge in (*path, *again * self.turns)]
+        steps = [instance.step(edge) for edge in (*path, *again)]
         return refutation(
             self.model, self._claim, instance, scope, row, steps, Endless(due, len(path))
         )
 
     def _livelock(self, instance: Instance, scope: Scope, row: Row) -> Reachable | Unknown | None:
-        found = find_livelock(instance, row, self.deadline)
+        found = None if self.exact else find_livelock(instance, row, self.deadline)
         if found is None:
             return None
         steps = (*found.prefix, *found.cycle)
