@@ -63,7 +63,7 @@ def liveness_rows(spec: Path, timeout: float) -> Iterator[str]:
     check = any(claim.proof for claim in claims.values())
     data = accordant.verify(spec, only=[*claims], check=check, jobs=1, timeout=timeout).data
     checker = (data.get("check") or {}).get("checker")
-    confirmed = bool(checker) and checker["confirmed"] == checker["obligations"]
+    confirmed = checker is not None and checker["confirmed"] == checker["obligations"]
     for one in data["eventualities"]:
         title = f"{one['name']} {one['provisos']}".strip()
         demand = ", on demand" * bool(claims[one["name"]].on_demand)

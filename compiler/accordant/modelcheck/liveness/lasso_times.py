@@ -308,9 +308,8 @@ class _Times:
                 stamp = symbol in clocks.stamps and n == len(row) - 1
                 low, gain = (_REAL_LOW, _REAL_GAIN) if stamp else (_LOW, _GAIN)
                 is_fixed = at_most(values[n], low)
-                forth[n], back[n] = (
-                    ite(is_fixed, values[n], arithmetic(sign, values[n], gain)) for sign in "+-"
-                )
+                forth[n] = ite(is_fixed, values[n], arithmetic("+", values[n], gain))
+                back[n] = ite(is_fixed, values[n], arithmetic("-", values[n], gain))
                 is_recent = negation(at_most(values[n], low if stamp else high))
                 stays = symbol.result != BOOL or symbol.unique  # a message must not wait for ever
                 apart.append(disjunction((is_fixed, is_recent)) if stays else is_recent)
