@@ -5,6 +5,7 @@
 | `Imports` | split over files, the spec has the same hash and the same verdict |
 | `Scenarios` | one that the interpreter takes is found, and one that it cannot take is not |
 | `Possibility` | the goal of a claim that holds stays possible |
+| `Formulas` | the model and the interpreter agree on safety properties, and no false one is proved |
 | `Objects` | the model and the interpreter judge a history alike, and a proof excludes violations |
 | `Upgrades` | the evaluator, the interpreter, the prover and the checker agree, as in `run` |
 """
@@ -23,14 +24,16 @@ from accordant.emit.identity import spec_hash
 from accordant.finite import successors
 from accordant.frontend import Compiled, compile_file, demanding
 from accordant.interpreter import Machine, search
+from accordant.model.system import Model
 from accordant.modelcheck.linearizability.slots import with_slots
 from accordant.modelcheck.liveness import eventually, possible
+from accordant.modelcheck.replay import broken_assertions
 from accordant.modelcheck.scenarios.search import decide
 from accordant.options.settings import MODES, UpgradeSettings
 from accordant.pipeline.interpreted import replay, spec_of
 from accordant.pipeline.upgrade_plan import plan_of
 from accordant.upgrade import compose
-from accordant.verdict import Impossible, Reachable
+from accordant.verdict import Impossible, Reachable, Trace
 
 from tests.fuzz.cases import compiled
 from tests.fuzz.liveness import holds_inductively
@@ -96,7 +99,9 @@ class Imports(Companion):
         kept.insert(1, self.random.choice(ways[: 2 + bool(names)]) + "\n")
         ignored = "network fifo\nopaque Unused\nrole A stops\nsafety wrong: false\n"
         return {
-            _MAIN: "".join(kept).replace("eventually ends", "eventually ends on demand"),
+            _MAIN: re.sub(
+                "(eventually ends)(.*)", r'\1 on demand\2\n    """Why."""', "".join(kept)
+            ),
             "common.accord": f'protocol Common\n    """Shared."""\nimport lib.types\n{others}',
             "lib/types.accord": f"protocol Types\n{types}{ignored}",
         }
@@ -113,7 +118,7 @@ class Imports(Companion):
 
 class Scenarios(Companion):
     def files(self) -> dict[str, str]:
-        if "clocks" in self.text:
+        if "clocks" in self.text or " by peer" in self.text:
             return {}
         # With several nodes, the search would choose a `favoured` of its own.
         sizes = dict.fromkeys(self.sizes, 1) if "favoured" in self.text else self.sizes
@@ -121,6 +126,8 @@ class Scenarios(Companion):
         if self.random.random() < 0.3:  # a constant that the scenarios set
             text = re.sub(r"(?m)^role .*\n", r"\g<0>    const wary: bool\n", text)
             text = text.replace("done := true", "done := wary")
+        if "message M" in text and not re.search("byzantine|service|A single", text):
+            text += "byzantine at most 1 of A\n" * (Random(text).random() < 0.4)
         execution = Execution(compiled(text), sizes, self.random)
         return {_MAIN: text + execution.scenarios()} if execution.has_started else {}
 
@@ -141,7 +148,9 @@ class Possibility(Companion):
     def files(self) -> dict[str, str]:
         *_, nodes, claim = self.text.splitlines()
         premise, goal = claim.replace("always ", "").split(" leads to ")
-        text = f"{self._unclaimed}possible can_end:\n{nodes}\n{premise} implies {goal}\n"
+        idle = "".join(re.findall(r" without [AB]\b", self.text))
+        head = f'possible can_end{idle}:\n    """It is not stuck."""'
+        text = f"{self._unclaimed}{head}\n{nodes}\n{premise} implies {goal}\n"
         # The goals of several nodes need not hold at the same time.
         return {_MAIN: text} if max(self.sizes.values()) == 1 else {}
 
@@ -154,6 +163,81 @@ class Possibility(Companion):
         if found.status == "refuted":
             outcome.findings.append("the goal is eventually reached, but not possible")
         return found.status
+
+
+def _violates(trace: Trace, name: str, machine: Machine, model: Model, outcome: Outcome) -> bool:
+    """Whether an execution ends in a violation. It is a finding if the interpreter disagrees."""
+    broken = not successors.machine(model).properties[name](trace.states[-1])
+    answer = replay(machine, model, Reachable(name, trace), violates=True)
+    agrees = "the claim holds at its end" in answer.reason
+    if not (answer.status == "confirmed" if broken else agrees):
+        steps = [f"{s.action.name}{tuple(s.arguments.values())}" for s in trace.steps]
+        outcome.findings.append(f"histories differ on {name}: {answer} after {steps}")
+    return broken
+
+
+class Formulas(Companion):
+    """Safety properties about the spec's ghosts, events, links and clocks."""
+
+    def _atoms(self, text: str) -> Iterator[str]:
+        """Yield formulas about `a` and `n`, which are nodes of the first and the last role."""
+        choice = self.random.choice
+        yield from ("a.flag", "lit(n, true)", "was_lit(a, false)", "toggled")
+        events = ["requested Go at a"] * ("on request Go" in text)
+        events += ["requested Poke"] * ("on request Poke" in text)
+        messages = re.findall(r"(?m)^message (M\d)(\(.*\))?(.*)", text)
+        for name, fields, link in messages:
+            message = name + "(_)" * bool(fields)
+            to = "a" if name in re.findall(r" on (M\d)", text.partition("role B")[0]) else "n"
+            events.append(f"sent {message} to {to}")
+            if re.search("fifo|once", link):
+                yield choice((f"repeated(pending {message})", f"size(pending {message}) = 1"))
+                yield from [f"any(x for pending {name}(x))"] * (fields == "(x: bool)")
+            if "role B" not in text:
+                copy = f"pending {message} from a to n"
+                yield from [
+                    f"sent {message} from a to n",
+                    *[f"{copy} before {copy}"] * ("fifo" in link),
+                ]
+            yield from [f"age(sent {message}) > 1"] * 4 * ("messages within" in text)
+        for event in events:
+            yield from (f"repeated({event})", f"{event} before {choice(events)}")
+        if "clocks" in text and "timer t0 " in text:
+            yield from ["deadline(a.t0) is some"] * 3
+
+    def files(self) -> dict[str, str]:
+        text, last = self._unclaimed, max(self.sizes)
+        if "byzantine" in text:
+            return {}
+        if "message M" in text and not re.search("clocks|assume|fifo|reliable", text):
+            text += "clocks drift 0, messages within 5\n" * (self.random.random() < 0.5)
+        atoms = list(self._atoms(text))
+        text = re.sub(r"( +)done := true\n", r"\g<0>\1toggled := not toggled\n", text)
+        text += (
+            "ghost toggled: bool = true for first\n"
+            f"definition lit(m: {last}, x: bool): m.done = x\n"
+            "history was_lit(m: A, x: bool): m.flag != x\n"
+        )
+        ghosts = ["witnessed"] * ("witnessed" in text)
+        for role, node in (("A", "a"), ("B", "n")):
+            own = re.search(rf"(?m)^role {role}.*\n( .*\n)*", text)
+            ghosts += [f"{node}.noted"] * bool(own and "noted" in own[0])
+        formulas = [*ghosts, *self.random.sample(atoms, 3)][:3]
+        for name, formula in zip(("first", "second", "third"), formulas, strict=True):
+            clause = self.random.choice(("{}", "not ({})", "not ({}) or n.done")).format(formula)
+            text += f"{'invariant' if 'age(' in clause else 'safety'} {name}: "
+            text += f"forall a: A, n: {last}: {clause}\n"
+        return {_MAIN: text}
+
+    def compare(self, spec: Compiled, status: str, outcome: Outcome) -> str:
+        machine, model, violated = Machine(spec_of(spec)), spec.model, False
+        for trace in walks(model, outcome.seed, 2):
+            if not any(map(broken_assertions, trace.states, trace.steps)):
+                for name in ("first", "second", "third"):
+                    violated |= _violates(trace, name, machine, model, outcome)
+        proved = holds_inductively(model)
+        outcome.findings += ["a violated property is proved"] * (proved and violated)
+        return "violated" if violated else "proved" if proved else "neither"
 
 
 class Objects(Companion):
@@ -169,10 +253,15 @@ class Objects(Companion):
         value, guard = choice(self._VALUES), often("< when id not in seen>")
         yield from ("protocol Fuzz", "<opaque Id>", "request Write(<id: Id, >x: bool)")
         yield from ("request Read<(id: Id)>", "output Found(<id: Id, >x: bool)")
-        yield from ("object Register:", "    held: bool", "    on request Write(<id, >x):")
-        yield from (f"        held := {value}", "        output Found(<id, >held)")
+        yield from (
+            'object Register:\n    """One bit."""',
+            "    held: bool",
+            "    on request Write(<id, >x):",
+        )
+        yield from ('        """Replaces it."""', f"        held := {value}")
+        yield "        output Found(<id, >held)"
         yield "    on request Read<(id)>: output Found(<id, >held)"
-        yield "linearizable atomic: Register< by id>"
+        yield 'linearizable atomic:\n    """Like one bit."""\n    Register< by id>'
         yield often("", "clocks drift 0, timers late 5, messages within 5")
         yield f"role Node{often(' single')}{choice(('', ' never crashes', ' stops'))}:"
         yield from (f"    {often('durable ')}held: bool", "<    durable seen: set Id>")
@@ -204,13 +293,7 @@ class Objects(Companion):
         derived = with_slots(spec.model, claim, 3)  # which the model checker searches
         violated = search(machine, {"atomic"}, work=1500, seed=outcome.seed).violation is not None
         for trace in walks(derived, outcome.seed, 4):
-            broken = not successors.machine(derived).properties["atomic"](trace.states[-1])
-            answer = replay(machine, derived, Reachable("atomic", trace), violates=True)
-            agrees = "the claim holds at its end" in answer.reason
-            if not (answer.status == "confirmed" if broken else agrees):
-                steps = [f"{s.action.name}{tuple(s.arguments.values())}" for s in trace.steps]
-                outcome.findings.append(f"histories differ: {answer} after {steps}")
-            violated |= broken
+            violated |= _violates(trace, "atomic", machine, derived, outcome)
         proved = holds_inductively(spec.model.with_marks)
         outcome.findings += ["marks prove a violated claim"] * (proved and violated)
         return "violated" if violated else "proved" if proved else "neither"
@@ -242,7 +325,8 @@ class Upgrades(Companion):
 
 
 COMPANIONS = (
-    *[None] * 26,
+    *[None] * 24,
+    *[Formulas] * 2,
     *[Scenarios] * 5,
     *[Possibility] * 6,
     Imports,

@@ -16,12 +16,19 @@ import traceback
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from functools import cache
 from random import Random
+from types import SimpleNamespace
+from unittest.mock import patch
 
+import z3
 from accordant.diagnostics import SpecError
+from accordant.frontend import Compiled
 from accordant.model.liveness_rule import reduced, step_name
 from accordant.model.system import Model, ProofStep
+from accordant.model.term import free_variables
 from accordant.modelcheck.liveness.eventually import decide
+from accordant.prove import engines
 from accordant.prove.assumed import work_of
 from accordant.prove.solve import solve
 from accordant.verdict import Proved
@@ -200,41 +207,55 @@ class Spec:
         yield from (f"eventually ends{clauses}:", f"    forall {variables}:")
         yield f"        {premise} leads to {goal}"
 
-    def with_proof(self, candidates: Sequence[tuple[str, str]]) -> str:
-        """Return the text with a step for each candidate.
+    def _waits(self, event: Event) -> list[str]:
+        """Return the formulas of which one holds from the cause of an event to that of the next."""
+        return [event.atom] * (event.link != "")
 
-        `always` takes any formula, so a candidate in a wrong form does not stop the compiler.
-        """
-        written = "".join(f"        always {formula}\n" for _, formula in candidates)
-        return self.text + f"    proof:\n{written}" * bool(written)
+    def _steps(self, event: Event, waiting: str) -> list[str]:
+        """Return the steps which show that an event leads to the next."""
+        return [f"never {event.atom}{waiting}"]
 
     @property
-    def candidates(self) -> list[tuple[str, str]]:
-        """Kinds and formulas of steps, in the order in which to try them."""
+    def candidates(self) -> list[str]:
+        """Steps of a proof, in the order in which to try them."""
         excuses = [self._done] + ["a is new"] * (not self._requested)
         for role in self.roles:
             recovers = any(head.startswith("recover") for head, _ in self._handlers[role])
             excuses += [f"{role.lower()} is down"] * (recovers or self._failures[role] == " stops")
-        lasting = [event.atom for event in self._events if event.link != ""]
+        lasting = [" or ".join(waits) for waits in map(self._waits, self._events) if waits]
         found = [
-            ("inductive", f"{self._premise} implies {' or '.join((*excuses, *lasting[:n]))}")
+            f"inductive {self._premise} implies {' or '.join((*excuses, *lasting[:n]))}"
             for n in range(1, len(lasting) + 1)
         ]
-        found += [("meanwhile", self._premise), ("meanwhile", "true")]
-        found += [("meanwhile", "b is correct")] * self._byzantine
+        found += [f"meanwhile {self._premise}", "meanwhile true"]
+        found += ["meanwhile b is correct"] * self._byzantine
         waiting = f" and not {self._done}" * self._always
-        found += [("shrinks", f"not {self._done}")] * self._always
+        found += [f"shrinks not {self._done}"] * self._always
         for node in self.roles.lower() if self._chance(0.3) else ():
-            found.append(("shrinks", self._random.choice((f"{node}.flag", f"not {node}.flag"))))
-        events = [event.atom for event in reversed(self._events)]
+            found.append("shrinks " + self._random.choice((f"{node}.flag", f"not {node}.flag")))
         messages = [event.atom for event in self._events if event.link is not None]
-        found += [("always", f"not {atom}") for atom in messages if self._stable]
-        return found + [("never", atom + waiting) for atom in events]
+        found += [f"always not {atom}" for atom in messages if self._stable]
+        found += (step for event in reversed(self._events) for step in self._steps(event, waiting))
+        return list(dict.fromkeys(found))
+
+
+def written(steps: Sequence[str]) -> str:
+    """Return the proof with these steps."""
+    return "".join(("    proof:\n", *(f"        {step}\n" for step in steps))) * bool(steps)
+
+
+def drafted(text: str) -> Compiled:
+    """Compile a spec whose proof may have steps in a wrong form."""
+    with patch("accordant.model.liveness_rule.reduced"):
+        return compiled(text)
 
 
 def _failures(model: Model, proof: Sequence[ProofStep], numbers: Sequence[int]) -> set[int]:
     """Return those of the steps with these `numbers` that are not proved; 0 is the conclusion."""
     claim = replace(model.eventualities[0], proof=tuple(proof))
+    bound = {*claim.variables, *(v for one in proof if one.kind == "choose" for v in one.variables)}
+    if any(free_variables(one.formula) - bound - {*one.variables} for one in proof):
+        return {*numbers}  # its `choose` has failed
     try:
         problem = reduced(model, claim)
     except SpecError:
@@ -252,8 +273,16 @@ def _failures(model: Model, proof: Sequence[ProofStep], numbers: Sequence[int]) 
     return {names[a.obligation.name] for a in answers if not isinstance(a.outcome, Proved)}
 
 
-def proof_from(model: Model, candidates: Sequence[ProofStep]) -> list[ProofStep] | None:
-    """Return a proof of the claim that is made of candidates, if a greedy search finds one."""
+def proof_from(model: Model, candidates: Sequence[str]) -> list[str] | None:
+    """Return a proof of the claim, if a greedy search finds one among the steps of its draft."""
+    lines = dict(zip(model.eventualities[0].proof, candidates, strict=True))
+    # The attempts of one search share a context of Z3. New ones would take half of the time.
+    with patch.object(engines, "z3", SimpleNamespace(**vars(z3) | {"Context": cache(z3.Context)})):
+        proof = _search(model, list(lines))
+    return None if proof is None else [lines[step] for step in proof]
+
+
+def _search(model: Model, candidates: Sequence[ProofStep]) -> list[ProofStep] | None:
     proof = list[ProofStep]()
     for kind in ("inductive", "meanwhile"):  # these may use each other, so drop the failures
         group = [step for step in candidates if step.kind == kind]
@@ -276,11 +305,6 @@ def proof_from(model: Model, candidates: Sequence[ProofStep]) -> list[ProofStep]
         left = rejected
 
 
-def is_proved(model: Model, proof: Sequence[ProofStep]) -> bool:
-    """Whether all obligations hold, without the shortcuts of the search."""
-    return holds_inductively(reduced(model, replace(model.eventualities[0], proof=tuple(proof))))
-
-
 def holds_inductively(model: Model) -> bool:
     """Whether the prover's first attempts prove all properties of a model."""
     answers = solve(work_of(model, ()), effort="quick", first_failure=True)
@@ -289,23 +313,20 @@ def holds_inductively(model: Model) -> bool:
 
 def _compare(spec: Spec, outcome: Outcome) -> None:
     candidates = spec.candidates
-    outcome.text = spec.with_proof(candidates)
+    outcome.text = spec.text + written(candidates)
     with outcome.timed("compiler"):
-        model = compiled(outcome.text).model
+        model = drafted(outcome.text).model
     (claim,) = model.eventualities
-    lines = {
-        replace(step, kind=kind): f"        {kind} {formula}\n"
-        for step, (kind, formula) in zip(claim.proof, candidates, strict=True)
-    }
     with outcome.timed("prover"):
-        proof = proof_from(model, list(lines))
+        proof = proof_from(model, candidates)
     sizes = {role: 1 + (outcome.seed % 5 == n) for n, role in enumerate(spec.roles)}
     with outcome.timed("model checker"):
         status = decide(model, replace(claim, proof=()), 600.0, None, _STATES, sizes).status
     outcome.kind = f"{'proved' if proof is not None else 'not proved'}, {status}"
-    outcome.text = spec.text + ("".join(("    proof:\n", *map(lines.get, proof))) if proof else "")
+    outcome.text = spec.text + written(proof or ())
     if proof is not None and status == "refuted":
-        whole = is_proved(model, proof)
+        model = compiled(outcome.text).model
+        whole = holds_inductively(reduced(model, *model.eventualities))
         outcome.findings.append("false proof" if whole else "the search accepts a wrong step")
 
 

@@ -13,6 +13,7 @@ from accordant.frontend import Compiled
 from accordant.interpreter import Machine, domains
 from accordant.interpreter.machine import Impossible, Step
 from accordant.interpreter.proposals import Proposer
+from accordant.interpreter.spec import OF_CALLS
 from accordant.interpreter.state import PHASE, SHARED, Choose, Instance, State
 from accordant.interpreter.values import NUMBERS, Type, Value, show
 from accordant.pipeline.interpreted import _outcomes, spec_of
@@ -55,9 +56,11 @@ class Execution:
             for role, nodes in elements.items()
             for node in nodes
         }
-        self._instance = Instance(
-            elements | {"Token": (0,)}, {SHARED: {"spare": 0}}, {"Epoch": elements["A"]}
-        )
+        elements |= {name: (next(numbers),) for name in self._spec.roles if name not in sizes}
+        elements |= {"Token": (0,), "Call": (0,), "Id": (0, 1, 2)}
+        parameters = {SHARED: {"spare": 0, "slack": 0}}
+        self._instance = Instance(elements, parameters, {"Epoch": elements["A"]})
+        self._instance.faulty = frozenset(elements[b.role.text][0] for b in self._spec.byzantine)
         proposer = Proposer(random, (0, 1), 0)
         proposer.configure(self._spec, self._instance)
         self.states, self.lines = [self._machine.initial(self._instance)], list[str]()
@@ -79,8 +82,15 @@ class Execution:
         def values(word: str, type_: Type) -> list[Value]:
             if word.startswith("ask"):
                 return list(domains.finite(self._spec, self.states[0], type_) or (0, 2))
+            if word == "lost":  # in a scenario, only a `delayed` call can land
+                return [True]
             return [len(self.lines) + 1] * (type_.name == "Ballot")
 
+        role = self._machine.role_of(self._instance, step.node).name.text
+        if site := self._spec.sites[role].get(step.name):
+            if site.operation is None:
+                return  # the end of a `sleep`
+            step = step._replace(arguments=step.arguments[: len(site.operation.parameters)])
         after = list[State]()
         for state in self.states:
             for one in _outcomes(self._machine, state, step, values):
@@ -91,19 +101,27 @@ class Execution:
             self.lines.append(self._line(step))
 
     def _line(self, step: Step) -> str:
-        words = [f"{self._names[step.node]}:", *[step.kind] * (step.kind != "message")]
+        role, event = self._machine.role_of(self._instance, step.node).name.text, step.name
         if step.name:
-            role = self._machine.role_of(self._instance, step.node).name.text
-            fields = self._spec.event(role, step.kind, step.name).parts
-            shown = [
-                "_" if type_.kind in NUMBERS else show(value, type_)  # no handler reads a number
-                for value, type_ in zip(step.arguments, fields, strict=True)
-            ]
-            words.append(step.name + f"({', '.join(shown)})" * bool(shown))
-        return " ".join(words + ["from", self._names.get(step.peer, "")] * (step.peer is not None))
+            kind = "message" if step.kind == "forge" else step.kind
+            fields = zip(
+                step.arguments, self._spec.event(role, kind, step.name).parts, strict=False
+            )
+            shown = [  # no handler reads a number or an identifier
+                "_" if type_.kind in (*NUMBERS, "opaque") else show(value, type_)
+                for value, type_ in fields
+            ][step.kind == "lands" :]
+            event += f"({', '.join(shown)})" * bool(shown)
+        if step.kind == "lands":
+            caller = next(name for name, sites in self._spec.sites.items() if sites)
+            return f"{self._names[self._instance.elements[caller][0]]}: {role}.{event} lands"
+        if step.kind == "message":
+            return f"{self._names[step.node]}: {event} from {self._names[step.peer]}"
+        words = (event, step.kind) if step.kind in OF_CALLS else (step.kind, event)
+        return f"{self._names[step.node]}: {' '.join(words)}".rstrip()
 
     def _setting(self) -> str:
-        found = ["spare = 0"] * ("spare" in self._spec.declared)
+        found = [f"{name} = 0" for name in ("spare", "slack") if name in self._spec.declared]
         for node, name in self._names.items():
             role = self._machine.role_of(self._instance, node)
             found += [f"{name}: {role.name.text}"] * (not role.single)
@@ -129,12 +147,16 @@ class Execution:
             by = open_[gap].partition(":")[0] if open_[gap:] else name
             open_[gap : gap + 1] = [random.choice(("...", f"... by {by}"))]
         correct = "n is correct and " * any(b.role.text == role for b in self._spec.byzantine)
+        wanted = [formula(name, end), "violation of differs"][
+            : 1 + (node not in self._instance.faulty)
+        ]
         text = f"safety differs: forall n: {role}: not ({correct}{formula('n', end)})\n"
         for title, lines, expected in (
             ("can_end", self.lines, formula(name, end)),
-            ("can_skip", open_, random.choice((formula(name, end), "violation of differs"))),
+            ("can_skip", open_, random.choice(wanted)),
             ("never", self.lines, formula(name, other)),
         ):
             steps = "".join(f"    {line}\n" for line in lines)
-            text += f"scenario {title}:\n{self._setting()}{steps}    expect {expected}\n"
+            text += f'scenario {title}:\n    """A run."""\n{self._setting()}{steps}'
+            text += f"    expect {expected}\n"
         return text
