@@ -5,7 +5,7 @@
 | `Imports` | split over files, the spec has the same hash and the same verdict |
 | `Scenarios` | one that the interpreter takes is found, and one that it cannot take is not |
 | `Possibility` | the goal of a claim that holds stays possible |
-| `Formulas` | the model and the interpreter agree on safety properties, and no false one is proved |
+| `Formulas` | the model and the interpreter agree on properties, and no false one is proved |
 | `Objects` | the model and the interpreter judge a history alike, and a proof excludes violations |
 | `Upgrades` | the evaluator, the interpreter, the prover and the checker agree, as in `run` |
 """
@@ -88,7 +88,7 @@ class Companion:
 class Imports(Companion):
     def files(self) -> dict[str, str]:
         kept, types, others, names = list[str](), "", "", list[str]()
-        for line in self.text.splitlines(keepends=True):
+        for line in re.split(r"(?m)^(?=\w)", self.text)[1:]:
             found = re.match(r"(opaque|ordered|counter|enum|record|union)|func|const|defin", line)
             if not found or self.random.random() < 0.2:
                 kept.append(line)

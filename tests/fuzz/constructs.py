@@ -39,7 +39,7 @@ from tests.fuzz.command import as_command, reported, seed_parser
 from tests.fuzz.companions import STATES
 from tests.fuzz.construct_specs import ConstructSpec
 from tests.fuzz.gated_specs import GatedSpec
-from tests.fuzz.liveness import drafted, holds_inductively, proof_from, written
+from tests.fuzz.liveness import drafted, holds_inductively, hurried, proof_from, written
 from tests.fuzz.opinions import Outcome
 
 _STEPS, _RUNS = 12, 3
@@ -93,7 +93,8 @@ def _others(spec: ConstructSpec, built: Compiled, proved: str, outcome: Outcome)
 
 
 def _is_proved(built: Compiled) -> bool:
-    return holds_inductively(reduced(built.model, built.model.eventualities[-1]))
+    with hurried():
+        return holds_inductively(reduced(built.model, built.model.eventualities[-1]))
 
 
 def _compare(spec: ConstructSpec, outcome: Outcome) -> None:

@@ -15,8 +15,10 @@ import dataclasses
 import traceback
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cache
+from itertools import islice
 from random import Random
 from types import SimpleNamespace
 from unittest.mock import patch
@@ -30,6 +32,7 @@ from accordant.model.term import free_variables
 from accordant.modelcheck.liveness.eventually import decide
 from accordant.prove import engines
 from accordant.prove.assumed import work_of
+from accordant.prove.prover import Prover
 from accordant.prove.solve import solve
 from accordant.verdict import Proved
 from msgspec.structs import replace
@@ -250,8 +253,13 @@ def drafted(text: str) -> Compiled:
         return compiled(text)
 
 
-def _failures(model: Model, proof: Sequence[ProofStep], numbers: Sequence[int]) -> set[int]:
-    """Return those of the steps with these `numbers` that are not proved; 0 is the conclusion."""
+def _failures(
+    model: Model, proof: Sequence[ProofStep], numbers: Sequence[int], strict: bool = True
+) -> set[int]:
+    """Return those of the steps with these `numbers` that are not proved; 0 is the conclusion.
+
+    If a step has a wrong form, these are all, or none if not `strict`.
+    """
     claim = replace(model.eventualities[0], proof=tuple(proof))
     bound = {*claim.variables, *(v for one in proof if one.kind == "choose" for v in one.variables)}
     if any(free_variables(one.formula) - bound - {*one.variables} for one in proof):
@@ -259,7 +267,7 @@ def _failures(model: Model, proof: Sequence[ProofStep], numbers: Sequence[int]) 
     try:
         problem = reduced(model, claim)
     except SpecError:
-        return {*numbers}
+        return {*numbers} if strict else set()
     names = {step_name(claim, number): number for number in numbers}
     inductive = any(one.name in names for one in problem.properties)
     actions = (
@@ -273,11 +281,27 @@ def _failures(model: Model, proof: Sequence[ProofStep], numbers: Sequence[int]) 
     return {names[a.obligation.name] for a in answers if not isinstance(a.outcome, Proved)}
 
 
+@contextmanager
+def hurried() -> Iterator[None]:
+    """Let the prover make one attempt at each obligation, and all in one context of Z3.
+
+    Further attempts and new contexts would take most of the time, and rarely prove more.
+    """
+    attempts, shared = (
+        Prover._attempts,
+        SimpleNamespace(**vars(z3) | {"Context": cache(z3.Context)}),
+    )
+    with (
+        patch.object(Prover, "_attempts", lambda *given: islice(attempts(*given), 1)),
+        patch.object(engines, "z3", shared),
+    ):
+        yield
+
+
 def proof_from(model: Model, candidates: Sequence[str]) -> list[str] | None:
     """Return a proof of the claim, if a greedy search finds one among the steps of its draft."""
     lines = dict(zip(model.eventualities[0].proof, candidates, strict=True))
-    # The attempts of one search share a context of Z3. New ones would take half of the time.
-    with patch.object(engines, "z3", SimpleNamespace(**vars(z3) | {"Context": cache(z3.Context)})):
+    with hurried():
         proof = _search(model, list(lines))
     return None if proof is None else [lines[step] for step in proof]
 
@@ -293,16 +317,18 @@ def _search(model: Model, candidates: Sequence[ProofStep]) -> list[ProofStep] | 
             group = [step for n, step in zip(numbers, group, strict=True) if n not in failed]
         proof += group
     left = [step for step in candidates if step.kind not in ("inductive", "meanwhile")]
-    while True:
-        rejected = list[ProofStep]()
-        for step in left:
-            fails = _failures(model, (*proof, step), (len(proof) + 1,))
-            (rejected if fails else proof).append(step)
+    if _failures(model, (*proof, *left), (0,), strict=False):  # even if all steps were true
+        return None
+    tried = dict.fromkeys(left, -1)  # each with the length of the proof after which it failed
+    while again := [step for step, length in tried.items() if length < len(proof)]:
+        for step in again:
+            tried[step] = before = len(proof)
+            if not _failures(model, (*proof, step), (before + 1,)):
+                proof.append(step)
+                del tried[step]
         if not _failures(model, proof, (0,)):
             return proof
-        if len(rejected) in (0, len(left)):
-            return None
-        left = rejected
+    return None
 
 
 def holds_inductively(model: Model) -> bool:
