@@ -261,4 +261,7 @@ class GatedSpec(ConstructSpec):
 
     @property
     def candidates(self) -> list[str]:
-        return [*(self._random.choice(_CHOICES) if self._chance(0.2) else ()), *super().candidates]
+        found = [*(self._random.choice(_CHOICES) if self._chance(0.2) else ()), *super().candidates]
+        if self._gate is _WATCHDOG:  # the timer must go on after the goal
+            return [re.sub(r"^(inductive .*)\w\.done or ", r"\1", step) for step in found]
+        return found
