@@ -117,7 +117,23 @@ role Driver single:
 safety never_red_then_green: not output Seen(Red, Green)
 """
 
+GIVING_UP = """protocol GivingUp
+service Store:
+    operation ping(): pass
+role Client single never crashes:
+    over: bool
+    async on start:
+        try: await Store.ping()
+        except Unknown: pass
+        over := true
+eventually ends without Store: true leads to Client.over
+"""
+
 TEXTS = {
+    "giving_up": GIVING_UP,
+    "insisting": GIVING_UP.replace(
+        "ping()\n        except", "ping() until answered\n        except"
+    ),
     "picking": PICKING,
     "late": LATE,
     "polling": POLLING.replace("GRANTED", "true"),
@@ -350,6 +366,13 @@ def test_a_stable_phase_answers_every_call(built: Any) -> None:
 def test_polling_lets_time_pass(built: Any, name: str, ending: str) -> None:
     runs = [run for run in phases(built(name), "granted", 2, 20) if run.goals.held]
     assert {run.ending for run in runs} == {ending}
+
+
+@pytest.mark.parametrize(
+    ("name", "ends"), [("giving_up", {"met"}), ("insisting", {"met", "cycling"})]
+)
+def test_a_call_to_a_silent_service_is_unknown(built: Any, name: str, ends: set[str]) -> None:
+    assert {run.ending for run in phases(built(name), "ends", 5, 1)} == ends
 
 
 def test_finished_tasks_leave_no_entries(built: Any) -> None:

@@ -9,7 +9,7 @@ each round, whatever the scale of the delays.
 
 Calls are like messages, and each is answered. Those that were delayed before the phase end as
 unknown at once, and never land. A long series of calls takes time, so that a task that polls
-without sleeping does not stop the clocks.
+without sleeping does not stop the clocks. A call to a silent service ends as unknown, after a time.
 """
 
 from __future__ import annotations
@@ -69,6 +69,9 @@ _OFFERS: Final = 3
 
 _STREAK: Final = 64
 """A call takes one millisecond for every so many calls that its task has made in a row."""
+
+_UNANSWERED: Final = 150
+"""The milliseconds after which a call to a silent service is unknown."""
 
 
 @dataclass(slots=True)
@@ -299,14 +302,12 @@ class StablePhase:
         player = self._player
         if not player.calls.awaited:
             return []
-        found = [
-            one
-            for one in player.calls.awaited.values()
-            if self._absent.isdisjoint((one.call.caller, player.calls.service(one.call)))
-        ]
+        found = [o for o in player.calls.awaited.values() if o.call.caller not in self._absent]
         for one in found:
             if one.call not in self._calls:
-                self._calls[one.call] = player.issued, self.now + one.streak // _STREAK
+                silent = player.calls.service(one.call) in self._absent
+                delay = _UNANSWERED if silent else one.streak // _STREAK
+                self._calls[one.call] = player.issued, self.now + delay
                 player.issued += 1
         return found
 
@@ -315,7 +316,9 @@ class StablePhase:
         due = [one for one in self._awaited() if self._calls[one.call][1] <= self.now]
         while due:
             one = due.pop(self._random.randrange(len(due)))
-            usual = next(self._player.calls.steps(one, None))
+            usual = next(
+                s for s in self._player.calls.steps(one, None) if s.node not in self._absent
+            )
             if not self._steady and self._types.calls.picks(type(usual.request)):
                 usual = replace(usual, pick=self._random.randrange(PICKS))
             if step := self._allowed(usual):
