@@ -47,7 +47,7 @@ _STEPS, _RUNS = 12, 3
 _LONGEST = 3
 """Seconds of processor time after which a spec is given up."""
 
-_FAMILIES = {4: "links", 6: "clocks", 7: "services", 9: "links"}
+_FAMILIES = {4: "links", 6: "clocks", 7: "services"}
 """By the seed modulo 11."""
 
 

@@ -262,6 +262,11 @@ class GatedSpec(ConstructSpec):
     @property
     def candidates(self) -> list[str]:
         found = [*(self._random.choice(_CHOICES) if self._chance(0.2) else ()), *super().candidates]
+        # Each candidate takes time, so leave out those that a proof rarely needs.
+        lasting = [step for step in found if step.startswith(f"inductive {self._premise} implies")]
+        needless = lasting[1:] if self._events[0].link is None else lasting[:-1]
+        needless += (s for s in found if s.startswith("always not") and self._chance(0.7))
+        found = [step for step in found if step not in needless]
         if self._gate is _WATCHDOG:  # the timer must go on after the goal
             return [re.sub(r"^(inductive .*)\w\.done or ", r"\1", step) for step in found]
         return found
