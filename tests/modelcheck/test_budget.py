@@ -121,6 +121,23 @@ def test_resends_wait_so_that_replies_have_room(clause):
     assert sizes.endswith("up to 2 crashes and 1 duplicate")
 
 
+def test_a_resend_that_waits_is_still_due():
+    text = """
+protocol Crowded
+message Ask fifo
+role Node single never crashes:
+    done: bool
+    timer retry
+    on start: arm retry
+    on timeout retry:
+        send Ask to self
+        arm retry
+    on Ask: done := true
+eventually ends: true leads to Node.done
+"""
+    assert decided(text, {DUPLICATES: 0})
+
+
 @pytest.mark.parametrize("clause", ["", " when stable"])
 def test_a_stall_is_found_exactly_if_the_budget_allows_it(clause):
     def needs(text, name, count):

@@ -28,7 +28,7 @@ from accordant.finite.integers import inputs
 from accordant.finite.links import new_positions
 from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure
-from accordant.model.pending import earlier_position
+from accordant.model.pending import POSITIONS, earlier_position
 from accordant.model.system import Action, Crashed, Eventuality, Model, Requested, TimedOut, Update
 from accordant.model.term import (
     BOOL,
@@ -91,8 +91,11 @@ class Budget:
                 small = [Apply(_OFFERED, (v,)) for v in given if v not in asked]
                 action = self._spending(action, name, FALSE, small)
             elif DUPLICATES in self.limits and _resends(model, action):
-                position = new_positions(model, action)[0]  # no position is free for it
-                waits = implication(self._crowded(model), earlier_position(position, position))
+                # No position is free. `FALSE` would not be part of the placement, and so would
+                # disable the timeout.
+                position = new_positions(model, action)[0]
+                nowhere = Apply(POSITIONS.less, (position, position))
+                waits = implication(self._crowded(model), nowhere)
                 guard, above = (conjunction((part, waits)) for part in (action.guard, action.above))
                 action = replace(action, guard=guard, above=above)
             actions.append(action)
