@@ -26,6 +26,7 @@ from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled
 from accordant.model.answers import may_decline
 from accordant.model.liveness_rule import reduced
+from accordant.modelcheck.liveness import labelled
 from accordant.modelcheck.liveness.eventually import decide
 from accordant.modelcheck.liveness.state_graph import CompiledGraph
 from accordant.native.build import NoCompiler
@@ -132,11 +133,20 @@ def texts_of(seed: int) -> list[str]:
     return [spec.text + written(spec.candidates) + spec.sequel(), *files.values()]
 
 
+class _OnlyZones(CompiledGraph):
+    """C is slow to start, so it is used only for what the Python engine cannot search."""
+
+    def __init__(self, layout, labels) -> None:
+        if layout.zones is None:
+            raise NoCompiler("slow to start")
+        super().__init__(layout, labels)
+
+
 def examine(seed: int) -> Outcome:
     """Return the outcome of a seed. Its `kind` has the three results."""
     outcome = Outcome(seed, "failed")
     try:
-        with patch.object(CompiledGraph, "__init__", side_effect=NoCompiler("slow to start")):
+        with patch.object(labelled, "CompiledGraph", _OnlyZones):
             _compare(spec_of(seed), outcome)
     except Exception as error:
         if isinstance(error, TimeoutError) or "TimeoutError" in str(error):  # also while loading
