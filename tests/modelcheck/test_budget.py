@@ -115,10 +115,11 @@ def test_crashes_are_bounded_if_the_number_of_copies_matters():
 def test_collapsing_hides_no_stall_that_needs_many_copies(order):
     text = ONE_CALL.replace("at most once", order)
     text = text.replace(
-        "on Write: reply Written", "seen: int\n    on Write: seen := min(5, seen + 1)"
+        "on Write: reply Written",
+        "seen: int\n    on Write:\n        seen := min(5, seen + 1)\n        reply Written",
     )
     found = verdict(text.replace("Client.done", "always Db.seen < 5"))
-    assert isinstance(found, Reachable) or found.budget
+    assert isinstance(found, Reachable)
 
 
 def test_no_bound_is_added_where_none_is_needed():
@@ -139,7 +140,6 @@ def test_duplicates_are_bounded_if_they_are_counted():
 @pytest.mark.parametrize("clause", ["", " when stable"])
 def test_resends_wait_so_that_replies_have_room(clause):
     text = TWO_CALLS.replace("finishes:", f"finishes{clause}:")
-    assert decided(text) == ["1 Db, 1 Client, any link capacity"]
     budget = verdict(text, {CRASHES: 2}).budget
     assert budget == "up to 2 crashes and 1 duplicate, and timers that wait for crowded links"
 

@@ -16,6 +16,7 @@ from accordant.modelcheck.liveness import eventually, possible
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import is_initial, replay
 from accordant.modelcheck.scenarios import search as scenarios
+from accordant.modelcheck.scope import REQUESTS
 from accordant.modelcheck.search import Search
 from accordant.verdict import Impossible, Possible, Reachable, Unknown
 
@@ -225,17 +226,19 @@ def test_a_lease_expires_because_time_passes() -> None:
     assert isinstance(leads_to(LEASE + claim)[1], Reachable)  # it can be renewed for ever
 
 
-def test_a_goal_that_time_can_undo_is_unknown() -> None:
+def test_a_goal_that_time_can_undo_may_come_too_late() -> None:
     claim = "eventually gets: forall c: Client: Server.holder = some c leads to c.now < c.until\n"
     assert isinstance(
-        leads_to(LEASE.replace("clocks", "network reliable\nclocks") + claim)[1], Unknown
+        leads_to(LEASE.replace("clocks", "network reliable\nclocks") + claim)[1], Reachable
     )
 
 
-def test_a_reading_in_a_message_is_guessed() -> None:
+def test_a_reading_in_a_message_can_decide_something() -> None:
     text = LEASE.replace(" or holder = some client", " and holder is none and asked < 7")
     claim = "eventually expires: Server.holder is some leads to Server.now >= Server.free\n"
-    assert isinstance(leads_to(text + claim)[1], Possible)
+    model, sizes = model_of(text + claim), {"Client": 1, REQUESTS: 1}
+    verdict = eventually.decide(model, model.eventualities[0], 120, sizes=sizes).verdict
+    assert isinstance(verdict, Possible)
 
 
 def test_a_poll_of_the_clock_must_be_repeated() -> None:
@@ -248,7 +251,7 @@ def test_a_poll_of_the_clock_must_be_repeated() -> None:
     polling += "eventually rings: Node.wanted leads to Node.rung\n"
     assert isinstance(leads_to(polling.replace("AGAIN", "arm bell"))[1], Possible)
     model, verdict = leads_to(polling.replace("AGAIN", ""))
-    assert handlers(model, verdict) == ["on_request_set", "tick", "on_timeout_bell", "tick"]
+    assert handlers(model, verdict) == ["on_request_set", "tick", "on_timeout_bell", "tick", "tick"]
 
 
 @pytest.mark.slow

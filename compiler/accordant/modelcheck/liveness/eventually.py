@@ -101,7 +101,7 @@ def decide(
         exact, claim = timed.prepared(with_draws(compacted(model)), eventuality)
         coarse = timed.without_deadlines(exact)
         verdict = check(coarse, claim, exact)
-        if verdict is SPURIOUS and coarse != exact:
+        if verdict is SPURIOUS and coarse is not exact:
             verdict = check(exact, claim, exact)
             if isinstance(verdict, Possible) and claim.without and timed.is_bounded(model):
                 return _FORCED

@@ -111,9 +111,10 @@ def with_times(
     assert survey.exact.clocks is not None
     assert survey.claim is not None
     times, cycle = _Times(asked, instance, survey.exact.clocks), path(1)[1][endless.again :]
-    if not times.can_repeat([edge for edge, _ in cycle], endless, survey.model is survey.exact):
+    is_exact = survey.model is survey.exact
+    if not times.can_repeat([edge for edge, _ in cycle], endless, is_exact):
         return SPURIOUS
-    for before, period in _TURNS:
+    for before, period in _TURNS if is_exact else _TURNS[:-1]:
         again = endless.again + before * len(cycle)
         found, deadline = None, Deadline(min(_SECONDS, survey.deadline.remaining))
         with suppress(OutOfTime):

@@ -123,7 +123,8 @@ def _without(action: Action, gone: Collection[Symbol | None]) -> Action:
 def without_deadlines(model: Model) -> Model:
     """Return the model whose timers and messages take any time. It has all executions, and more."""
     assert model.clocks is not None
-    gone = {*model.clocks.deadlines, *model.clocks.stamps}
+    if not (gone := {*model.clocks.deadlines, *model.clocks.stamps}):
+        return model
     clocks = replace(model.clocks, deadlines=(), stamps=(), late=None, within=None)
     model = replace(model, actions=tuple(_without(a, gone) for a in model.actions), clocks=clocks)
     return _keeping(model, lambda symbol: symbol not in gone)
