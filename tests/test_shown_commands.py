@@ -76,6 +76,7 @@ ARGUMENTS = {
 VALUES = {
     "FILE…": "tests/inference/protocols/election.accord",
     "fuzz.run 2000 20000": "fuzz.run 2000 2",
+    "fuzz.constructs 0 5000": "fuzz.constructs 0 2",
     "fuzz.services 1000 5000": "fuzz.services 1000 2",
     "PATH_OF_ACCORDANT": ".",
     "accordant certs renew": (

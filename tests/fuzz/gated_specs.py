@@ -18,8 +18,9 @@ from tests.fuzz.liveness import Event, Spec
 class Gate:
     """`members` are as the forms of `construct_specs`, and go into the role of the gated event.
 
-    One of `waits` holds until the gate is passed. In those and in `steps`, `n` is the node and
-    `TASK` its task. Everywhere, `[[a|b]]` is any of its parts, and `<<a|b>>` mostly the first.
+    One of `waits` holds until the gate is passed. In those and in `steps`, `n` is the node, and
+    `_about` fills in the words in capitals. Elsewhere, `[[a|b]]` is any of its parts, and `<<a|b>>`
+    mostly the first.
     """
 
     members: str
@@ -85,6 +86,7 @@ _TIMED_LEASE = Gate(
     ("armed(n.lapse)",),
     (
         "inductive deadline(n.lapse) is none or deadline(n.lapse) = some n.until",
+        "inductive not (armed(n.lapse) and ATOM or EARLY and (armed(n.lapse) or ATOM))",
         "never armed(n.lapse)",
     ),
 )
@@ -246,6 +248,7 @@ class GatedSpec(ConstructSpec):
         event = self._gated
         down = "false" if "never" in self._failures[event.role] else "n is down"
         words = {"TASK": event.name, "ATOM": event.atom, "ROLE": event.role, "DOWN": down}
+        words["EARLY"] = "not a.began" if self._requested else "a is new"
         if self._keyed:
             formula = re.sub(r"TASK\.\w+", rf"\g<0>[{event.source.lower()}]", formula)
         formula = re.sub("|".join(words), lambda found: words[found[0]], formula)

@@ -2,49 +2,58 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from itertools import chain
-
 import pytest
-from accordant.diagnostics import Diagnostics, Source
 from accordant.interpreter import operations
+from accordant.model.fairness import Fairness
 from accordant.modelcheck.liveness import fairness
 from accordant.modelcheck.scenarios import search
-from accordant.syntax import parser
-from accordant.syntax.automaton import END
-from lark import Token
 
 from tests.fuzz.constructs import examine, texts_of
-from tests.fuzz.services import spec_of_seed
+from tests.fuzz.coverage import all_constructs, constructs_in
 
 pytestmark = pytest.mark.ci
 
+SEEDS = (
+    *(1, 37, 40, 49, 52, 80, 110, 148, 184, 201, 203, 222, 245, 282, 317, 354, 409, 438, 444),
+    *(458, 502, 553, 688, 726, 728, 845, 887, 910, 1097, 1100, 1103, 1104, 1439, 1666, 1821),
+)
+"""After a change to the language or the generators, `tests.fuzz.coverage` finds new ones."""
 
-def test_every_rule_of_the_grammar_is_generated():
-    lark, _ = parser._parser()
-    inlined = {r for r in lark.rules if r.origin.name.startswith("_") or r.options.expand1}
-    missing = {rule.alias or rule.origin.name for rule in lark.rules if rule not in inlined}
-    missing |= {rule.alias for rule in inlined if rule.alias}
-    missing.remove("mistake")  # error recovery
-    missing.remove("given_call")  # no generator writes a scenario with calls
-    missing.remove("short_operation")  # the same as an operation with a block
-    services = (spec_of_seed(seed, Counter()).source.text for seed in range(60))
-    for text in chain(services, (text for seed in range(1000) for text in texts_of(seed))):
-        feeding = lark.parse_interactive()
-        for token in parser.read(Source("fuzz.accord", text), Diagnostics())[1]:
-            feeding.feed_token(token)
-        missing -= {tree.data for tree in feeding.feed_token(Token(END, "")).iter_subtrees()}
-        if not missing:
-            break
+
+def test_every_construct_is_generated():
+    missing = all_constructs() - constructs_in(text for seed in SEEDS for text in texts_of(seed))
     assert not missing, sorted(missing)
 
 
 def test_the_checks_agree():
-    outcomes = [examine(seed) for seed in range(12)]
+    outcomes = [examine(seed) for seed in range(20, 26)]
     for outcome in outcomes:
         assert not outcome.findings, "\n".join([outcome.text, *outcome.findings])
     kinds = {outcome.kind for outcome in outcomes}
     assert "model checker: holds; prover: proved; simulator: recovers" in kinds
+
+
+PROVED = {
+    " fifo": 61,
+    " at most once": 369,
+    "deadline(a.lapse)": 1821,
+    " by peer": 843,
+    "choose ": 622,
+    "by ends(": 1509,
+}
+
+
+@pytest.mark.parametrize("words", PROVED)
+def test_a_proof_about_links_clocks_or_services_is_confirmed(words):
+    outcome = examine(PROVED[words])
+    assert not outcome.findings, "\n".join([outcome.text, *outcome.findings])
+    assert outcome.kind == "model checker: holds; prover: proved; simulator: recovers"
+    assert words in outcome.text
+
+
+def test_a_proof_that_relies_on_a_stopped_service_is_noticed(monkeypatch):
+    monkeypatch.setattr(Fairness, "_is_answering", lambda *_: True)
+    assert "proved and refuted" in examine(1052).findings
 
 
 def test_a_run_in_which_a_node_stays_down_does_not_refute_a_stable_claim():
