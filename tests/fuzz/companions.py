@@ -118,7 +118,7 @@ class Imports(Companion):
 
 class Scenarios(Companion):
     def files(self) -> dict[str, str]:
-        if "clocks" in self.text or " by peer" in self.text:
+        if re.search("clocks| by peer|const sign", self.text):  # the search would choose `sign`
             return {}
         # With several nodes, the search would choose a `favoured` of its own.
         sizes = dict.fromkeys(self.sizes, 1) if "favoured" in self.text else self.sizes
