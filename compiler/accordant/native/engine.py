@@ -228,6 +228,20 @@ class Engine:
         if not self._library.restore(file.fileno()):
             raise ValueError("the saved states are not whole")
 
+    def keep_all(self) -> int:
+        """Keep all states that were found, and return how many; the visit can't go on after it."""
+        count: int = self._library.keep_all()
+        return count
+
+    def columns(self, first: int, count: int, states: int) -> list[int]:
+        """Return, for each of `count` bits from `first` on, in which kept states it is set."""
+        size = -(-states // 8)
+        rows = bytearray(size * count)
+        if size:
+            array = (ctypes.c_uint8 * len(rows)).from_buffer(rows)
+            self._library.columns(first, count, array, size)
+        return [int.from_bytes(rows[i * size : (i + 1) * size], "little") for i in range(count)]
+
     def _array(self, bits: int) -> ctypes.Array[ctypes.c_uint64]:
         return (_U64 * self._words).from_buffer_copy(bits.to_bytes(self._words * 8, "little"))
 
@@ -259,6 +273,8 @@ def _typed(library: ctypes.CDLL) -> ctypes.CDLL:
         "successors": (_U64, words, words, few, _U64, _U64),
         "save": (whole, whole),
         "restore": (whole, whole),
+        "keep_all": (_U64,),
+        "columns": (None, *[ctypes.c_uint32] * 2, ctypes.POINTER(ctypes.c_uint8), _U64),
     }
     for name, (result, *arguments) in types.items():
         function = getattr(library, name)
