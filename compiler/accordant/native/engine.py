@@ -257,7 +257,7 @@ def _power(size: int) -> int:
 
 
 def _typed(library: ctypes.CDLL) -> ctypes.CDLL:
-    """Say what the functions of search.h and kept.h take and return."""
+    """Say what the functions of search.h take and return."""
     words, whole = ctypes.POINTER(_U64), ctypes.c_int
     few = ctypes.POINTER(ctypes.c_uint32)
     types: dict[str, tuple[object, ...]] = {

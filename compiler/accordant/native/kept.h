@@ -1,4 +1,4 @@
-/* The states of a search: saving them to resume it later, and reading their bits. */
+/* Writing a visit to a file, and going on with it later. */
 
 typedef struct { u64 slots, count, depth, level_states, generated, all, now, next, limited; } Saved;
 
@@ -99,31 +99,4 @@ int restore(int file) {
     E.limited = saved.limited;
     E.workers[0]->generated = saved.generated, E.workers[0]->all = saved.all;
     return 1;
-}
-
-/* Keep all states that were found, and say how many. */
-u64 keep_all(void) {
-    u64 count = 0;
-    while (E.taken < E.now.count) add_block(&E.kept, E.now.all[E.taken++]);
-    next_level();
-    while (E.taken < E.now.count) add_block(&E.kept, E.now.all[E.taken++]);
-    for (u64 i = 0; i < E.kept.count; i++) count += E.kept.all[i]->states;
-    return count;
-}
-
-/* For `count` bits of the state from the bit `first` on: in which of the kept states they are set.
-   Each gets a row of `size` bytes. */
-void columns(u32 first, u32 count, u8 *to, u64 size) {
-    Worker *w = calloc(1, sizeof(Worker));
-    u64 state = 0;
-    for (u64 i = 0; i < E.kept.count; i++) {
-        Block *block = E.kept.all[i];
-        if (!load_block(block)) break;
-        for (u64 at = 0; at < block->used; state++) {
-            at = load(w, block->data + at) - block->data;
-            for (u32 j = first; (j = next_bit(w->s, j, first + count)) < first + count; j++)
-                to[(j - first) * size + state / 8] |= 1 << state % 8;
-        }
-    }
-    free(w);
 }
