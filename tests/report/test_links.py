@@ -33,8 +33,9 @@ LIVE = "eventually arrives: Sender.done leads to Receiver.one"
         (": one := true", "bad := one", SAFE, []),
         (": one := false", "bad := true", SAFE, []),  # skips a message that does nothing
         (": one := true", "pass", LIVE, [("reliable", 1)]),
+        (": bad := true", "one := one and bad", LIVE, []),  # stalls with both delivered too
     ],
-    ids=["duplicate", "reordering", "in order", "harmless gap", "loss"],
+    ids=["duplicate", "reordering", "in order", "harmless gap", "loss", "harmless loss"],
 )
 def test_a_counterexample_names_the_declaration_that_excludes_it(
     tmp_path, one, two, claim, expected
@@ -46,3 +47,38 @@ def test_a_counterexample_names_the_declaration_that_excludes_it(
     assert found["status"] == "refuted"
     assert [(one["declaration"], one["step"]) for one in found["excluded_by"]] == expected
     assert result.text.count("would exclude this execution") == len(expected)
+
+
+RELAYED = """\
+protocol Relayed
+network at most once
+request Go
+message Note
+message Ask
+message Answer
+role Node single never crashes:
+    began: bool
+    noted: bool
+    asked: bool
+    done: bool
+    timer later
+    on request Go when not began:
+        began := true
+        send Note to self
+        send Ask to self
+    on Note: noted := true
+    on Ask:
+        asked := true
+        arm later
+    on timeout later: send Answer to self
+    on Answer: done := true
+eventually ends: Node.began leads to Node.done
+"""
+
+
+def test_the_note_names_the_loss_that_keeps_the_goal_from_being_reached(tmp_path):
+    (path := tmp_path / "relayed.accord").write_text(RELAYED)
+    (found,) = accordant.verify(path, jobs=1).data["eventualities"]
+    assert [one["text"].split(";")[0] for one in found["excluded_by"]] == [
+        "the Ask that was sent in step 1 is lost"
+    ]

@@ -8,15 +8,27 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import Literal, TypeAlias
 
+from msgspec.structs import replace
+
 from accordant.finite.naming import Naming
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
+from accordant.finite.unbounded import Unbounded
 from accordant.model.claims import assertions_of
-from accordant.model.system import Crashed, Model, Received, TimedOut
+from accordant.model.system import (
+    Action,
+    Crashed,
+    Eventuality,
+    Model,
+    Received,
+    Requested,
+    Ticked,
+    TimedOut,
+)
 from accordant.model.term import Sort, Var
-from accordant.modelcheck.armed import unarmed_step
+from accordant.modelcheck.armed import unarmed_step, with_armed_timers
 from accordant.modelcheck.replay import take, violations, with_positions
-from accordant.modelcheck.untimed import Retiming
+from accordant.modelcheck.untimed import Retiming, with_arming
 from accordant.verdict import Reachable, Step, Trace
 
 _Node: TypeAlias = tuple[Sort, Value]
@@ -34,6 +46,9 @@ _CAVEATS = {
 
 _REPAIRS = 24
 """How many variants of an execution are tried, for one that does without a kind of fault."""
+
+_ROUNDS, _WIDTH = 16, 32
+"""For how many rounds a lasso is continued without loss, and the most steps of a kind in each."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,8 +86,7 @@ def exclusions(model: Model, execution: Reachable) -> list[Exclusion]:
     trace = execution.trace
     found = [one for one in _faults(model, trace).values() if _is_needed(model, execution, one)]
     if execution.endless is not None:
-        losses = _losses(model, execution, _traffic(model, trace)[0])
-        found += sorted(losses, key=lambda one: one.step)[:1]
+        found += islice(_needed_losses(model, execution), 1)
     elif (number := unarmed_step(model, trace)) is not None:
         trigger = trace.steps[number - 1].action.trigger
         assert isinstance(trigger, TimedOut)
@@ -168,7 +182,7 @@ def duplicated(model: Model, trace: Trace) -> set[int]:
 
 
 def lost(model: Model, execution: Reachable) -> Iterator[tuple[int, str, str]]:
-    """Yield the step, the name and the receiver of each message whose loss a lasso needs."""
+    """Yield the step, the name and the receiver of each lost message that would have an effect."""
     trace = execution.trace
     naming = Naming.of(model, trace.states[0], trace.named)
     for loss in _losses(model, execution, _traffic(model, trace)[0]):
@@ -218,14 +232,21 @@ def _traffic(model: Model, trace: Trace) -> tuple[Mapping[_Link, list[_Send]], l
             elif equal:  # otherwise it is forged
                 fault = f"step {number} delivers a duplicate of {trigger.message}"
                 duplicates.append(Exclusion("at most once", number, fault, (link, equal[-1])))
-        values = tuple(arguments[parameter] for parameter in action.parameters)
-        for compiled in machine(model).effects(action):
-            if (to := compiled.effect.receiver) is not None:
-                role = to if isinstance(to, Sort) else to.sort
-                for fields, receiver in compiled(state, values):
-                    sent = _Send((compiled.effect.name, fields), number)
-                    links[node, (role, receiver)].append(sent)
+        for link, message in _sent(model, state, step):
+            links[link].append(_Send(message, number))
     return links, duplicates
+
+
+def _sent(model: Model, state: Structure, step: Step) -> Iterator[tuple[_Link, _Message]]:
+    """Yield the messages that a step sends."""
+    action, arguments = step.action, step.arguments
+    node = action.node.sort, arguments[action.node]
+    values = tuple(arguments[parameter] for parameter in action.parameters)
+    for compiled in machine(model).effects(action):
+        if (to := compiled.effect.receiver) is not None:
+            role = to if isinstance(to, Sort) else to.sort
+            for fields, receiver in compiled(state, values):
+                yield (node, (role, receiver)), (compiled.effect.name, fields)
 
 
 def _received(model: Model, trigger: Received, arguments: Mapping[Var, Value]) -> _Message:
@@ -291,6 +312,86 @@ def _losses(
             if _has_effect(model, trace, len(trace.steps), link, send.message):
                 fault = f"the {name} that was sent in step {send.step} is lost"
                 yield Exclusion("reliable", send.step, fault, (link, send))
+
+
+def _needed_losses(model: Model, execution: Reachable) -> Iterator[Exclusion]:
+    """Yield the losses without which a lasso reaches its goal, the earliest first.
+
+    The lasso is continued for a while with its lost messages delivered. If that does not reach the
+    goal, it may stall for another reason, and no loss is blamed.
+    """
+    trace, links = execution.trace, _traffic(model, execution.trace)[0]
+    losses = dict[tuple[_Link, str], Exclusion]()
+    for loss in sorted(_losses(model, execution, links), key=lambda one: one.step):
+        assert loss.other is not None
+        losses.setdefault((loss.other[0], loss.other[1].message[0]), loss)
+    if not losses:
+        return
+    claim = next(one for one in model.eventualities if one.name == execution.name)
+    has_timers = model.clocks is not None or any(t.armed in model.symbols for t in model.timers)
+    timed = model if has_timers else with_armed_timers(model)
+    *_, roomy = with_positions(model, trace.states[0], trace.steps * 2)
+    run, own = Retiming(timed, roomy), {action.name: action for action in model.actions}
+    for step in trace.steps:  # a lasso also has steps that only use a timer
+        action = own.get(step.action.name) or replace(step.action, updates=())
+        if not run.take(Step(action if has_timers else with_arming(model, action), step.arguments)):
+            return
+    waiting = [(k, s.message) for k, sends in links.items() for s in sends if s.delivered is None]
+    end, harmless = run.states[-1], set[tuple[_Link, str]]()
+    if _reaches_goal(timed, claim, execution, end, waiting, harmless):
+        for key in reversed(losses):
+            if _reaches_goal(timed, claim, execution, end, waiting, {*harmless, key}):
+                harmless.add(key)
+        yield from (loss for key, loss in losses.items() if key not in harmless)
+
+
+def _reaches_goal(
+    model: Model,
+    claim: Eventuality,
+    execution: Reachable,
+    end: Structure,
+    waiting: Sequence[tuple[_Link, _Message]],
+    dropped: Collection[tuple[_Link, str]],
+) -> bool:
+    """Whether the goal is reached from the `end` of a lasso if only `dropped` messages are lost.
+
+    Each round delivers the `waiting` messages, or if there are none takes the other fair steps.
+    """
+    assert execution.endless is not None
+    goal, row = Unbounded(model, claim.after, claim.variables), execution.endless.row
+    stopped, states, queue = _stopped(execution.trace), [end], [*waiting]
+
+    def advance(choices: Iterable[Step]) -> None:
+        for step, state in islice(filter(None, (take(model, states[-1], s) for s in choices)), 1):
+            queue.extend(_sent(model, states[-1], step))
+            states.append(state)
+
+    for _ in range(_ROUNDS):
+        arriving, queue[:], states[:] = queue[:_WIDTH], queue[_WIDTH:], states[-1:]
+        for link, message in arriving:
+            excused = any(node in stopped or node[0].name in claim.without for node in link)
+            if not excused and (link, message[0]) not in dropped:
+                advance(_deliveries(model, states[-1], link, message))
+        for action in (a for a in model.actions if not arriving and _is_due(model, claim, a)):
+            for arguments in [
+                *map(dict, islice(machine(model).enabled(action, states[-1], {}), _WIDTH))
+            ]:
+                advance([Step(action, arguments)])
+        if not claim.always and any(goal(state, *row) for state in states):
+            return True
+    return all(goal(state, *row) for state in states)
+
+
+def _is_due(model: Model, claim: Eventuality, action: Action) -> bool:
+    """Whether fairness awaits an action that is not a delivery."""
+    match action.trigger:
+        case TimedOut(timer=name):
+            return {name, action.role}.isdisjoint(claim.without)
+        case Requested(request=name):
+            calls = (site.answered for site in model.calls if site.service not in claim.without)
+            return name in (*claim.fair, *calls)
+        case _:
+            return isinstance(action.trigger, Ticked)
 
 
 def _has_effect(model: Model, trace: Trace, at: int, link: _Link, message: _Message) -> bool:
