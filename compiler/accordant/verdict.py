@@ -312,13 +312,15 @@ class PossibilityResult(Struct, frozen=True):
 class LivenessProof(Struct, frozen=True):
     """A written proof: its `obligations`, all proved; or the first that `failed`; or a `reason`.
 
-    `rests_on` are the assumptions that its own obligations use.
+    `rests_on` are the assumptions that its own obligations use. It was not checked if it
+    `waits_for` other claims, which are not proved.
     """
 
     obligations: tuple[ObligationResult, ...] = ()
     rests_on: tuple[Span, ...] = ()
     failed: ObligationResult | None = None
     reason: str = ""
+    waits_for: tuple[str, ...] = ()
 
 
 class EventualityResult(Struct, frozen=True):

@@ -27,7 +27,8 @@ _CLAIMS = {
 def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> doc.LivenessProof:
     """Return how many obligations are proved, or why the proof does not count."""
     if proof.failed is None:
-        return doc.LivenessProof(len(proof.obligations), proof.reason or None, None, None)
+        count = len(proof.obligations)
+        return doc.LivenessProof(count, proof.reason or None, None, None, [*proof.waits_for])
     from accordant.model.fairness import pending_symbol
     from accordant.model.liveness_rule import EVENT, HELD_UP, step_name
 

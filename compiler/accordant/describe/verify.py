@@ -390,7 +390,8 @@ def _checked(
         lasso = lasso_of(model, verdict, verdict.endless)
         shown = structs.replace(shown, text=f"{shown.text}\n\n{lasso.text}")
     if isinstance(verdict, Unknown) and verdict.options:
-        command = common.command("verify", path, "--only", claim.name, *verdict.options)
+        only = () if "--only" in verdict.options else ("--only", claim.name)
+        command = common.command("verify", path, *only, *verdict.options)
     if isinstance(result, PossibilityResult) and isinstance(stuck := result.with_loss, Reachable):
         text = f"{claim.name} can become unreachable if messages are lost"
         warning = doc.LossWarning(text, _execution(model, stuck), stuck.bound)

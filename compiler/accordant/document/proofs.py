@@ -159,13 +159,20 @@ class LossWarning(Record, frozen=True):
 class LivenessProof(Record, frozen=True):
     """The written proof of an `eventually`: its proved `obligations`, or why it does not count.
 
-    `place` is the step that fails, and `counterexample` a state in which it does, as text.
+    `place` is the step that fails, and `counterexample` a state in which it does, as text. A proof
+    that `waits_for` other claims, which are not proved, was not checked.
     """
 
     obligations: int
     failure: str | None
     place: Place | None
     counterexample: str | None
+    waits_for: list[str] = []
+
+    @property
+    def outcome(self) -> str:
+        """What is said of a proof that does not count."""
+        return "was not checked" if self.waits_for else "fails"
 
 
 class ModelChecked(Record, frozen=True, kw_only=True):

@@ -228,11 +228,15 @@ class _Verification:
         findings = self._findings(results, covered)
         proved = all(isinstance(result.verdict, Proved) for result in results)
         instances = self.options.instances and (self.options.search or proved)
-        most, safe = self._liveness_seconds(properties), proved and covered is None
+        most = self._liveness_seconds(properties)
+        refuted = [result.property.name for result in properties if result.status == "refuted"]
+        safe, missing = proved and covered is None, refuted or sorted(_unproved(results))
         possibilities = tuple(self._possibilities(most)) if instances else ()
         unproved = any(result.status != "proved" for result in properties)
         postponed = unproved and not (self.options.only or self.options.sizes)
-        eventualities = tuple(self._eventualities(most, safe, postponed)) if instances else ()
+        eventualities = tuple(
+            self._eventualities(most, safe, missing, postponed) if instances else ()
+        )
         scenarios = self.scenarios if instances else ()
         for result in scenarios:
             self.on_verdict(result)
@@ -640,12 +644,13 @@ class _Verification:
             yield result
 
     def _eventualities(
-        self, most: float, safe: bool, postponed: bool
+        self, most: float, safe: bool, missing: Sequence[str], postponed: bool
     ) -> Iterator[EventualityResult]:
         """Yield the verdicts on liveness. Its proofs may use the other claims if these are `safe`.
 
-        A proved claim is model checked too only if the options name an instance. One with a proof
-        is not while it is `postponed`: that can take minutes, and safety has to be repaired first.
+        Otherwise the report blames those that are `missing`. A proved claim is model checked too
+        only if the options name an instance. One with a proof is not while it is `postponed`: that
+        can take minutes, and safety has to be repaired first.
         """
         from accordant.modelcheck.liveness.eventually import decide
 
@@ -657,10 +662,12 @@ class _Verification:
                 continue
             self.progress(0, 1, f"checking liveness of {eventuality.name}")
             usable = safe and proved.issuperset(eventuality.uses)
-            proof = self._liveness_proof(eventuality, usable) if eventuality.proof else None
+            blamed = missing or [name for name in eventuality.uses if name not in proved]
+            proof = self._liveness_proof(eventuality, usable, blamed) if eventuality.proof else None
             result = EventualityResult(eventuality, Possible(()), proof)
             if proof is not None and postponed:
-                waiting = Unknown(f"only `--only {eventuality.name}` model checks it meanwhile")
+                reason = "not model checked while safety is unproved, unless `--only` names it"
+                waiting = Unknown(reason, ("--only", eventuality.name))
                 result = structs.replace(result, verdict=waiting)
             elif result.status != "proved" or self.options.sizes:
                 seconds = min(most, self.left)
@@ -690,13 +697,18 @@ class _Verification:
                 return structs.replace(result, verdict=futile)
         return result
 
-    def _liveness_proof(self, claim: Eventuality, safe: bool) -> LivenessProof:
+    def _liveness_proof(
+        self, claim: Eventuality, safe: bool, blamed: Sequence[str]
+    ) -> LivenessProof:
         from accordant.pipeline.liveness_proof import prove
 
         # The solver takes it that there is a quorum of each kind, and does not say where it did.
-        quorums = all(isinstance(f.verdict, FactProved) for f in self.facts if f.kind != "fact")
-        if not (safe and quorums):
-            return LivenessProof(reason="it needs the other claims to be proved first")
+        facts = (f for f in self.facts if f.kind != "fact")
+        quorums = [f.name for f in facts if not isinstance(f.verdict, FactProved)]
+        if quorums or not safe:
+            first, *others = names = tuple(dict.fromkeys(quorums or blamed or ["safety"]))
+            more = f" and {len(others)} more are" if others else " is"
+            return LivenessProof(reason=f"`{first}`{more} not proved", waits_for=names)
 
         def limit() -> Deadline:
             return Deadline(min(self.options.search_seconds, self.left))

@@ -531,4 +531,4 @@ def test_a_claim_counts_only_with_those_that_it_uses(tmp_path):
 
     spec.write_text(edited(TWICE, "at.next\n        arm tick", "at.next"))
     result = accordant.verify(spec, only="passes_both", jobs=1)
-    assert "other claims" in result.data["eventualities"][1]["proof"]["failure"]
+    assert result.data["eventualities"][1]["proof"]["waits_for"] == ["passes"]

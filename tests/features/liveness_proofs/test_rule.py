@@ -207,7 +207,9 @@ def test_selecting_a_proof_infers_the_invariants_that_the_spec_needs(tmp_path):
 
 def test_a_proof_uses_no_unproved_invariant(tmp_path):
     text = FALSE["sent once"] + "invariant wrong: forall c: Client: c.joined\n"
-    assert "other claims" in claim(tmp_path, text)["proof"]["failure"]
+    found = claim(tmp_path, text)
+    assert (found["status"], found["proof"]["failure"]) == ("unknown", "`wrong` is not proved")
+    assert found["next"].endswith("spec.accord --only joins")
 
 
 REFUSED = {

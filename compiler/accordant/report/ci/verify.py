@@ -248,7 +248,7 @@ def _liveness(document: Verification, rule: str, one: ModelChecked) -> Outcome:
     elif one.status == "holds":
         message = f"holds in these instances{one.within}; not a proof for every number of nodes"
         message += gaps([one])
-        message += "" if one.proof is None else f"; its proof fails: {one.proof.failure}"
+        message += f"; its proof {one.proof.outcome}: {one.proof.failure}" if one.proof else ""
         details = "\n".join((*map(seen, one.instances), *map(skipped, one.skipped), *one.assumes))
     else:
         message = f"{name} is not decided: {one.reason}"

@@ -175,7 +175,11 @@ def _claims(data: Verification, executions: _Executions) -> Iterator[Claim]:
                 *map(skipped, goal.skipped),
                 *_given(goal.budget and f"checked{goal.within}"),
                 *goal.assumes,
-                *(f"proof: {text}" for text in _given(goal.proof.failure if goal.proof else None)),
+                *(
+                    f"its proof {proof.outcome}: {proof.failure}"
+                    for proof in (goal.proof,)
+                    if proof and proof.failure
+                ),
                 *([f"warning: {goal.warning.text}"] if goal.warning else []),
                 *_given(goal.reason, goal.next and f"next: {goal.next}"),
             ),

@@ -94,8 +94,9 @@ def limits(document: Verification, status: str) -> str:
         subject = "properties hold" if held[1:] else "property holds"
         other = "other " * (held != liveness)
         text += f"; the {other}liveness {subject} in the checked instances"
-    failed = (one.name for one in held if one.proof is not None and one.status != "refuted")
-    text += "".join(f"; the proof of {name} fails" for name in failed if status != "refuted")
+    for one in held:
+        if one.proof is not None and "refuted" not in (one.status, status):
+            text += f"; the proof of {one.name} {one.proof.outcome}"
     text += gaps(liveness)
     checked = [one for one in document.linearizabilities if one.status == "holds"]
     if checked and status in _PASSING:

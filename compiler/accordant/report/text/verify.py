@@ -197,7 +197,7 @@ def _model_checked(one: ModelChecked, details: bool) -> Iterator[str]:
         if one.proof is not None and one.proof.failure is None:
             words = f"proved ({plural(one.proof.obligations, 'obligation')})"
         elif one.proof is not None and one.status != "refuted":
-            remarks.append(f"its proof fails: {one.proof.failure}")
+            remarks.append(f"its proof {one.proof.outcome}: {one.proof.failure}")
             remarks += (f"  {line}" for line in (one.proof.counterexample or "").splitlines())
     yield f"{name:<42} {words}"
     yield from (f"  {line}" for line in (*remarks, *one.assumes))
