@@ -250,7 +250,8 @@ def test_claims_outside_the_certificate_are_named():
     Path("once.accord").write_text(f"{ONCE}\npossible done: exists s: Store: s.kept is some\n")
     assert run(*CERTIFY).code == 0
     assert accordant.check_proof("once.json", spec="once.accord").uncovered == ("possible done",)
-    assert "not covered by a certificate: possible done" in run(*CHECK).out
+    assert "not covered by a certificate: possible done" in (out := run(*CHECK).out)
+    assert out.splitlines()[-1].endswith("; not covered: possible done")
 
 
 def test_an_upgrade_is_checked():

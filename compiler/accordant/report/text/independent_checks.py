@@ -10,6 +10,9 @@ from typing import Final
 from accordant.document.proofs import Checker, Checks, Interpreter, ProofCheck, Unconfirmed
 from accordant.report.text.plurals import plural
 
+_NAMED: Final = 2
+"""How many of the claims that a certificate lacks are named in the verdict."""
+
 _SHOWN: Final = 5
 _STATEMENT: Final = re.compile(r"(?m)^Proof checked: .*\n(?:  .*\n)*(?=Validated: )")
 
@@ -46,8 +49,11 @@ def proof_lines(data: ProofCheck) -> Iterator[str]:
     failed = (part for part in parts if part != "spec" and not part.startswith("eventually "))
     modes = [*dict.fromkeys(failed)] or data.upgrades
     upgrades = f", and its upgrade ({'; '.join(modes)})" if data.upgrades else ""
+    left = f"; not covered: {', '.join(data.uncovered[:_NAMED])}" if data.uncovered else ""
+    if more := data.uncovered[_NAMED:]:
+        left += f" and {len(more)} more"
     yield ""
-    yield f"{data.status}: the proof of {data.protocol}{upgrades}"
+    yield f"{data.status}: the proof of {data.protocol}{upgrades}{left}"
 
 
 def count(checker: Checker | ProofCheck) -> str:
