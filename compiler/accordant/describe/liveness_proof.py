@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import islice
 
 from accordant.describe.calls import title
 from accordant.describe.common import place
 from accordant.document import proofs as doc
-from accordant.model.system import Eventuality, Model
-from accordant.model.term import Apply, symbols_of
+from accordant.model.system import Eventuality, Model, ProofStep
+from accordant.model.term import Apply, Symbol, symbols_of
 from accordant.verdict import Counterexample, LivenessProof, Refuted
 
 _CLAIMS = {
@@ -78,14 +79,22 @@ def _lines(model: Model, claim: Eventuality, found: Counterexample) -> Iterator[
     problem, state = reduced(model, claim), found.before
     painter = Painter(problem, state)
     name, picture = painter.naming, painter.picture(state)
-    claimed = {f"the {variable.name}" for variable in claim.variables}
-    used = symbols_of(found.step.action.guard) if found.step else frozenset()
+    constants = {symbol.name: symbol for symbol in problem.symbols[len(model.symbols) :]}
+    used = set[Symbol]()
+    if found.step is not None:
+        action = found.step.action
+        used.update(symbols_of(action.guard), *(symbols_of(a.formula) for a in action.assertions))
     yield "where"
     yield from (f"  {line}" for line in painter.elements(state))
-    for symbol in problem.symbols[len(model.symbols) :]:
-        if not (symbol.mutable or symbol.arguments) and (symbol in used or symbol.name in claimed):
-            value = evaluate(Apply(symbol, ()), state, {})
-            yield f"  {symbol.name.removeprefix('the ')} = {name(symbol.result, value)}"
+    binders: list[Eventuality | ProofStep] = [claim]
+    binders += (step for step in claim.proof if step.kind == "choose")
+    for binder in binders:
+        columns = (constants[f"the {variable.name}"] for variable in binder.variables)
+        for written, count in binder.names:
+            own = [*islice(columns, count)]
+            if binder is claim or not used.isdisjoint(own):
+                text = ", ".join(name(s.result, evaluate(Apply(s, ()), state, {})) for s in own)
+                yield f"  {written} = {text if count == 1 else f'({text})'}"
     yield "state"
     yield from (f"  {stated(place, value)}" for place, value in picture.places.items())
     yield from (f"  {line}" for line in (*picture.records, *picture.pending))

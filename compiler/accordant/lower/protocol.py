@@ -250,7 +250,8 @@ def _proof_step(
     numbers = *step.arguments, *(binding.number for binding in step.bindings)
     variables = tuple(column for number in numbers for column in bound[number])
     formula = conjunction((*valid, scope.formula(step.body)))
-    return system.ProofStep(step.kind, variables, formula, step.span, step.name)
+    names = tuple((binding.name, len(bound[binding.number])) for binding in step.bindings)
+    return system.ProofStep(step.kind, variables, formula, step.span, step.name, names)
 
 
 # --- what properties speak of ----------------------------------------------------------------

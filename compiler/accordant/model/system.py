@@ -438,7 +438,7 @@ class ProofStep(Placed, frozen=True):
 
     Its formula mentions its own `variables`, those of the claim, and those of earlier `choose`s.
     `every` has the `name` of an event or task. `by` has that of an earlier claim with a proof, and
-    its `variables` are the arguments.
+    its `variables` are the arguments. `names` are as in `Eventuality`, and only for reports.
     """
 
     kind: Literal["inductive", "meanwhile", "choose", "always", "shrinks", "never", "every", "by"]
@@ -446,6 +446,7 @@ class ProofStep(Placed, frozen=True):
     formula: Term
     span: Span
     name: str = ""
+    names: tuple[tuple[str, int], ...] = ()
 
 
 class Eventuality(Placed, frozen=True):
