@@ -1,6 +1,12 @@
 """What the report says of a step of a liveness proof that fails."""
 
-import accordant
+import pytest
+from accordant.deadline import Deadline
+from accordant.describe.liveness_proof import liveness_proof
+from accordant.diagnostics import Source
+from accordant.frontend import compile_source
+from accordant.pipeline.liveness_proof import prove
+from accordant.prove.solve import solve
 
 SPEC = """\
 protocol Drain
@@ -8,23 +14,44 @@ network fifo, reliable
 request Go
 message Stop
 role Boss single never crashes:
-    on request Go: broadcast Stop to Agent
+    asked: bool
+    on request Go when not asked:
+        asked := true
+        broadcast Stop to Agent
 role Agent never crashes:
     stopped: bool
     timer flush
     on Stop: arm flush
     on timeout flush: stopped := true
 eventually ends:
-    sent Stop leads to forall a: Agent: a.stopped
+    Boss.asked leads to forall a: Agent: a.stopped
     proof:
         choose a: Agent where not a.stopped
 """
 
 
-def failed(folder, *steps):
-    (path := folder / "drain.accord").write_text(SPEC + "".join(f"        {s}\n" for s in steps))
-    return accordant.verify(path, jobs=1, liveness_states=1).data["eventualities"][0]["proof"]
+def failed(*steps):
+    text = SPEC + "".join(f"        {step}\n" for step in steps)
+    model = compile_source(Source("drain.accord", text)).model
+    (claim,) = model.eventualities
+    proof = prove(model, claim, (), lambda work, e: solve(work, effort=e), lambda: Deadline(60))
+    return liveness_proof(model, claim, proof)
 
 
-def test_a_chosen_value_is_shown_under_its_name(tmp_path):
-    assert "\n  a = a1\n" in failed(tmp_path, "never pending Stop to a")["counterexample"]
+def test_a_chosen_value_is_shown_under_its_name():
+    assert "\n  a = a1\n" in failed("never pending Stop to a").counterexample
+
+
+@pytest.mark.parametrize(
+    ("steps", "restarts", "copy"),
+    [
+        (["never pending Stop to a"], False, False),
+        (["never armed(a.flush)"], True, False),
+        (["shrinks pending Stop to a", "never pending Stop to a"], False, True),
+    ],
+    ids=["message", "timer", "second copy"],
+)
+def test_only_the_causes_that_fit_an_event_are_named(steps, restarts, copy):
+    words = failed(*steps).failure
+    assert "has an event that Agent.on_stop" in words
+    assert ("restarts" in words, "a second copy" in words) == (restarts, copy)

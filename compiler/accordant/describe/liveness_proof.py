@@ -46,7 +46,11 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
         elif action and action.name.endswith(f"{EVENT})") and step.kind == "every":
             words = f"need not lose an element when {handler} causes another event"
         elif action and action.name.endswith(f"{EVENT})"):
-            words = f"has an event that {handler} restarts, or takes without a contradiction"
+            timers = (update.symbol for update in action.restarts)
+            restarts = "restarts, or " * (not symbols_of(step.formula).isdisjoint(timers))
+            words = f"has an event that {handler} {restarts}takes without a contradiction"
+            if isinstance(verdict, Refuted) and _has_copy(model, step, verdict.counterexample):
+                words += "; a second copy is pending, which `not repeated(pending …)` excludes"
             with_fields = (
                 pending_symbol(h) for m in model.messages if m.fields for h in m.histories
             )
@@ -66,6 +70,18 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
         return doc.LivenessProof(0, f"{subject} {words}", where, state)
     words = f"{subject} is not proved{handler and f' for {handler}'}"
     return doc.LivenessProof(0, f"{words}, and no small counterexample was found", where, None)
+
+
+def _has_copy(model: Model, step: ProofStep, found: Counterexample) -> bool:
+    """Whether a message that a step mentions is pending twice on an ordered link."""
+    mentioned = symbols_of(step.formula)
+    return any(
+        len({row[: one.position] for row in rows}) < len(rows)
+        for link in model.links
+        for one in link.pending
+        if one.symbol in mentioned
+        for rows in [found.before.relations[one.symbol]]
+    )
 
 
 def _lines(model: Model, claim: Eventuality, found: Counterexample) -> Iterator[str]:
