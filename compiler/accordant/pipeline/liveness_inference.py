@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from itertools import product
 
 from msgspec import structs
 
@@ -15,6 +16,7 @@ from accordant.finite.integers import has_computed_values
 from accordant.frontend import Compiled, compile_source
 from accordant.inference.declaration import Declaration
 from accordant.model.system import Eventuality, Model
+from accordant.model.term import symbols_of
 from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.pipeline.lemmas import extended
 from accordant.prove.facts import prove_facts, usable
@@ -80,10 +82,11 @@ class _Attempt:
         if reason := _unsupported(model, claim):
             return InferredProof(claim.name, "unknown", "", reason)
         facts, reason = usable(model, prove_facts(model, options.cache)), "the search found none"
-        for number, bounds in enumerate(BOUNDS):
+        attempts = [*product(enumerate(BOUNDS), _searched(model, claim))]
+        for count, ((number, bounds), searched) in enumerate(attempts, 1):
             try:
-                with budget(time_left() / (1 + (bounds is not BOUNDS[-1]))):
-                    steps = Search(model, claim, facts, bounds, options.seed + number).steps()
+                with budget(time_left() / (1 + (count < len(attempts)))):
+                    steps = Search(searched, claim, facts, bounds, options.seed + number).steps()
             except OutOfTime:
                 reason = "the time limit was reached"
                 continue
@@ -107,6 +110,20 @@ class _Attempt:
         if [result.status for result in report.eventualities] == ["proved"]:
             return ""
         return "the prover did not confirm the steps that were found in a small instance"
+
+
+def _searched(model: Model, claim: Eventuality) -> Iterator[Model]:
+    """Yield the models to search in. The search awaits messages only on unordered links.
+
+    What it finds there often holds on ordered links too, and the prover judges that.
+    """
+    from accordant.modelcheck.liveness.links import collapsed
+
+    if (unordered := collapsed(model, claim)) is not None:
+        gone = {*model.symbols} - {*unordered.symbols}
+        known = tuple(p for p in model.properties if gone.isdisjoint(symbols_of(p.formula)))
+        yield structs.replace(unordered, properties=known)
+    yield model
 
 
 def _unsupported(model: Model, claim: Eventuality) -> str:

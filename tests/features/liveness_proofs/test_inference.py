@@ -8,7 +8,7 @@ import accordant
 import pytest
 
 from .test_protocols import BROADCAST
-from .test_rule import FALSE, HANDSHAKE
+from .test_rule import FALSE, HANDSHAKE, RELAY, edited
 
 HIGHEST = """\
 protocol Highest
@@ -45,6 +45,13 @@ def test_a_written_proof_is_verified_and_checked(tmp_path):
     assert result.proofs["joins"] in spec.read_text()
     checked = accordant.verify(spec, check=True, jobs=1)
     assert (checked.status, checked.claim("joins").status) == ("proved", "proved")
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("order", ["fifo", "at most once"])
+def test_a_proof_is_found_on_ordered_links(tmp_path, order):
+    spec = bare(tmp_path, edited(RELAY, "network reliable", f"network {order}, reliable"))
+    assert "never" in accordant.infer(spec, jobs=1).proofs["ends"]
 
 
 @pytest.mark.slow
