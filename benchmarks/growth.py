@@ -3,14 +3,14 @@
     python -m benchmarks.growth [--size 2000]
 
 Two nodes are measured in alternating rounds, so that changes in machine speed affect both alike.
-Exit code 1 if any ratio of medians exceeds 1.3.
+A ratio of medians should be near 1. Times are noisy, so the exit code does not depend on them;
+`tests/host/test_growth.py` counts the work instead.
 """
 
 from __future__ import annotations
 
 import argparse
 import asyncio
-import sys
 import tempfile
 import time
 from collections.abc import Iterator
@@ -29,7 +29,7 @@ from accordant_runtime.host.logger import node_logger
 from accordant_runtime.load import load
 
 SPEC = Path(__file__).with_suffix(".accord")
-LIMIT, IN_FLIGHT, ROUNDS = 1.3, 16, 41
+IN_FLIGHT, ROUNDS = 16, 41
 
 
 class Backlog(NoApplication):
@@ -69,11 +69,11 @@ async def measure(module: Module, name: str, size: int, data: Path) -> tuple[flo
     return median(times[small]), median(times[large])
 
 
-def main() -> int:
+def main() -> None:
     """Print a line for each kind of collection."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--size", type=int, default=2000)
-    size, worst = parser.parse_args().size, 0.0
+    size = parser.parse_args().size
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "growth.py")
         text = emit(compile_file(SPEC).protocol, spec_path=SPEC.name, proved=False)
@@ -83,9 +83,7 @@ def main() -> int:
         for name in module.REQUESTS:
             small, large = asyncio.run(measure(module, name, size, Path(folder, name)))
             print(f"{name:14} {small * 1e6:8.1f} {large * 1e6:8.1f} {large / small:6.2f}")
-            worst = max(worst, large / small)
-    return int(worst > LIMIT)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()
