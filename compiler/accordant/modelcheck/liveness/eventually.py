@@ -65,6 +65,9 @@ _FORCED = Unknown(
     "it holds, but perhaps only since a delay, `timers late` or `messages within` restricts a step "
     "that `without` excuses"
 )
+_ALL_RECOVER = Unknown(
+    "it holds in instances if all nodes recover; `without recover` needs a proof"
+)
 
 _COLLAPSED = 5
 """The limit on states is divided by this for the further attempt with `collapsed` links."""
@@ -137,6 +140,8 @@ def decide(
         verdict = Unknown(f"{timed.UNSUPPORTED}: {error}")
     except NoCompiler as error:
         verdict = Unknown(f"it depends on clocks, and zones need a C compiler: {error}")
+    if "recover" in eventuality.without and isinstance(verdict, Possible):
+        verdict = _ALL_RECOVER
     return EventualityResult(eventuality, verdict)
 
 
