@@ -79,6 +79,7 @@ class Finder:
     draft: Draft
     cache: Cache | None
     solver: str
+    uses: tuple[str, ...] = ()  # further hypotheses for every core
 
     def __call__(
         self, obligation: Obligation, encoder: Encoder, until: float
@@ -126,7 +127,7 @@ class Finder:
         """Return the prover's core, and the background that its encodings have built in."""
         step, known = obligation.step, obligation.hypotheses
         action = step.action.name if step.action else None if obligation.after else COROLLARY
-        core = {obligation.claim, *self.draft.cores.get((obligation.claim, action), ())}
+        core = {obligation.claim, *self.uses, *self.draft.cores.get((obligation.claim, action), ())}
         needed = (part for number, part in enumerate(step.enabled) if number not in ignores)
         terms = (obligation.goal, *needed, *(known[name] for name in core if name in known))
         symbols = frozenset().union(*map(symbols_of, terms))

@@ -15,6 +15,7 @@ from accordant.frontend import Compiled
 from accordant.proofcheck import subjects
 from accordant.proofcheck.certificate import (
     FORMAT,
+    LIVENESS_VERSION,
     VERSION,
     Certificate,
     Evidence,
@@ -72,7 +73,8 @@ def certify(
             subject, omitted = subjects.of_liveness(model, name, own.omitted, live)
             draft = drafts.Draft(drafts.cores_of(result.proof.obligations), omitted)
             live[name] = proof(f"eventually {name}", subject, draft).obligations
-    certificate = Certificate(FORMAT, VERSION, version, own, versions, tuple(proved), live)
+    number = LIVENESS_VERSION if live else VERSION
+    certificate = Certificate(FORMAT, number, version, own, versions, tuple(proved), live)
     return certificate, Checked(*options.solver, parts)
 
 

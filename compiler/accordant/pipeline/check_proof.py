@@ -11,6 +11,7 @@ from typing import Final
 from accordant_common.files import drafting
 
 from accordant.cache.store import Store
+from accordant.certify.renewal import Renewed
 from accordant.describe.common import spec_header
 from accordant.describe.independent_checks import checker
 from accordant.document.proofs import ProofCheck, Scripts
@@ -50,6 +51,7 @@ def check_proof(file: Path, settings: CheckProofSettings, call: Call) -> ProofCh
                 plan.mode if plan else None,
                 lambda part, done, total: call.advance(done, total, f"checking the proof ({part})"),
                 plan.earlier if plan else (),
+                Renewed,
             )
         except Refused as error:
             arguments = plan.arguments if plan else one.source.path

@@ -8,6 +8,8 @@ import msgspec
 
 FORMAT: Final = "accordant-certificate"
 VERSION: Final = 1
+LIVENESS_VERSION: Final = 2
+"""The version of a certificate with liveness proofs; those of version 1 had other obligations."""
 
 Mode: TypeAlias = Literal["stop", "rolling", "rollback"]
 
@@ -120,8 +122,8 @@ def parse(text: str) -> Certificate:
         data = msgspec.json.decode(text)
         if not isinstance(data, dict) or data.get("format") != FORMAT:
             raise Refused("it is not a certificate")
-        if data.get("version") != VERSION:
-            raise Refused(f"it has format version {data.get('version')}, not {VERSION}")
+        if (version := data.get("version")) not in (VERSION, LIVENESS_VERSION):
+            raise Refused(f"it has format version {version}, not {VERSION} or {LIVENESS_VERSION}")
         return msgspec.convert(data, Certificate)
     except (msgspec.MsgspecError, RecursionError, UnicodeError) as error:
         raise Refused(f"it is damaged: {error}") from None

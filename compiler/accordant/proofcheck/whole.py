@@ -11,9 +11,10 @@ from typing import TypeAlias, get_args
 from msgspec.structs import replace
 
 from accordant.frontend import Compiled
+from accordant.model.system import Model
 from accordant.proofcheck import counting, subjects
-from accordant.proofcheck.certificate import Certificate, Mode, Proof, Refused, Upgrade
-from accordant.proofcheck.check import Listed, Options, Status, Task, Verdict, check
+from accordant.proofcheck.certificate import VERSION, Certificate, Mode, Proof, Refused, Upgrade
+from accordant.proofcheck.check import Listed, Options, Source, Status, Task, Verdict, check
 from accordant.proofcheck.obligations import Subject
 
 Progress: TypeAlias = Callable[[str, int, int], None]
@@ -59,11 +60,13 @@ def check_certificate(
     mode: Mode | None = None,
     progress: Progress = lambda part, done, total: None,
     declared: Sequence[Mode | None] = (),
+    renewed: Callable[[Model, Proof, str], Source] | None = None,
 ) -> Checked:
     """Check all claims of a spec, and its upgrade from `previous` versions. Raises `Refused`.
 
     That must be proved in `mode`, or in one that includes it; without a mode, in any. `declared`
-    are the modes that the earlier versions name for their own upgrades.
+    are the modes that the earlier versions name for their own upgrades. `renewed` is the source of
+    evidence for the liveness proofs of format version 1.
     """
     new = subjects.extended(spec, certificate.spec)
     if len(previous) != len(certificate.previous):
@@ -92,7 +95,10 @@ def check_certificate(
         work[f"eventually {name}"] = subject, Proof(evidence, omitted), set()
     parts = {}
     for name, (subject, proof, claims) in work.items():
-        task = Task(subject, proof.omitted, proof.corollaries, Listed(proof), options)
+        source: Source = Listed(proof)
+        if renewed and certificate.version == VERSION and name.startswith("eventually "):
+            source = renewed(subject.model, proof, options.solver[0])
+        task = Task(subject, proof.omitted, proof.corollaries, source, options)
         parts[name] = (*_omissions(subject, proof, claims), *check(task, partial(progress, name)))
     if old and modes.isdisjoint(_MODES[_MODES.index(mode or "stop") :]):
         missing = Verdict("the upgrade", "undecided", "the certificate does not prove it")

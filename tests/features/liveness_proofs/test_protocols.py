@@ -71,6 +71,19 @@ def test_a_certificate_covers_the_proof(tmp_path):
         accordant.check_proof(file, spec=spec)
 
 
+def test_a_certificate_of_version_1_gets_new_hints_where_its_own_do_not_fit(tmp_path):
+    spec, file = written(tmp_path, TICKETS), tmp_path / "proof.json"
+    accordant.verify(spec, certificate=file, jobs=1)
+    data = json.loads(file.read_text())
+    evidence = data["eventualities"]["served"]
+    *_, missing, stale = evidence
+    del evidence[missing]
+    evidence[stale]["instances"] = [["a quantifier of the earlier rule"]]
+    for version, status in (data["version"], "rejected"), (1, "confirmed"):
+        file.write_text(json.dumps({**data, "version": version}))
+        assert accordant.check_proof(file, spec=spec, jobs=1).status == status
+
+
 def test_a_failed_proof_leaves_the_finite_verdict_and_shows_a_state(tmp_path):
     text = COMMIT.replace("        inductive p.status[t] = Prepared implies t in p.in_doubt\n", "")
     result = accordant.verify(written(tmp_path, text), size="Participant=1", jobs=1)
