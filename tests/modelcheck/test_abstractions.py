@@ -28,6 +28,7 @@ from tests.compiling import model_of
         ("crowded", {DUPLICATES: 1}, Reachable),  # a timer does not wait for unrelated messages
         ("budget_question", {}, Possible),  # a spent budget is no answer to a fair question
         ("crowded_question", {DUPLICATES: 1}, Possible),  # nor is a crowded link
+        ("stale_option", {}, Reachable),  # two readings that are long ago still differ
     ],
 )
 def test_verdict(name, sizes, expected):

@@ -69,12 +69,14 @@ from accordant.model.term import (
     Var,
     arithmetic,
     calculate,
+    children,
     conjunction,
     conjuncts,
     equal,
     exists,
     free_variables,
     ite,
+    subterms,
     symbols_of,
 )
 from accordant.native.build import TooLarge
@@ -198,6 +200,7 @@ class _Translation:
         self._cap = 0
         self._by_form: set[Sort] = set()
         self._uses: dict[tuple[Place, Var], Term] = {}
+        self._sought: set[tuple[Place, Var]] = set()
         # The invariants that the bounds add only get easier without a row; the spec's own may not.
         own = (p.formula for p in model.properties if p.span != self._layout.span)
         latest = {stamp_symbol(h, False) for message in model.messages for h in message.histories}
@@ -347,6 +350,7 @@ class _Translation:
                 return self._compare(place, isinstance(term, Equal), form, (), branches)
             case Quantified() | Sum() | Join():
                 variables = self._variables(place, term.variables)
+                self._noting_sought(place, term.variables, term.body)
                 self._by_form.update(v.sort for v in variables if isinstance(term, Sum))
                 return replace(term, variables=variables, body=self._term(place, term.body))
             case Apply():
@@ -371,6 +375,10 @@ class _Translation:
             if sort == one.sort or isinstance(one, Var) or len({n for _, n in held}) < 2:
                 row.append(self._as(sort, place, one))
                 self._note_use(place, row[-1], term)
+                sought = not isinstance(one, Var) or (place, one) in self._sought
+                stores = symbol.kind in ("variable", "output", "requested")
+                if self._loose and sought and stores and sort != one.sort:
+                    tests.append(self._same(place, term, row[-1]))
                 continue
             stored = Var(f"stored {len(self._calls)} {column}", INT)
             self._classes.join((term.symbol, column), (place, stored))
@@ -379,6 +387,28 @@ class _Translation:
             tests.append(self._compare(place, True, ((1, stored), (-1, one)), (), [_BRANCHES]))
         atom = Apply(symbol, tuple(row))
         return exists(variables, conjunction((atom, *tests))) if tests else atom
+
+    def _same(self, place: Place, atom: Apply, value: Term) -> Term:
+        """Return that a reading which was found in an option is the one that was looked for.
+
+        Different readings can have one vague value, so that is a guess.
+        """
+        key, named = self._key(place, True, ((1, atom),), 2)
+        text = f"(tag_of({_name(value.sort)}[{{1}}])<VAGUE_TAGS||guessed(w->cases,{key}))"
+        return self._call(text, BOOL, Apply(TIME, ()), value, *named)
+
+    def _noting_sought(self, place: Place, variables: Iterable[Var], *terms: Term) -> None:
+        """Note the variables that do not just name the reading of one row, but are compared."""
+        parts = {part for term in terms for part in subterms(term)}
+        for variable in (v for v in variables if v.sort == INT):
+            uses = sum(
+                variable in part.arguments
+                if isinstance(part, Apply)
+                else self._classes.bindings.get((place, part)) == variable
+                and ZERO not in children(part)
+                for part in parts
+            )
+            self._sought |= {(place, variable)} if uses > 1 else set()
 
     def _as(self, sort: Sort, place: Place, term: Term) -> Term:
         """Translate a term that flows into a slot of a sort."""
@@ -541,6 +571,8 @@ class _Translation:
             updates = (*(self._update(place, u) for u in others), _unchanged(TIME), *moved)
             self._amount = None
             return replace(action, parameters=(action.node,), guard=guard, updates=updates)
+        read = (*(c.formula for c in action.contents), *(u.value for u in action.updates))
+        self._noting_sought(place, action.parameters, action.guard, *read)
         if isinstance(trigger, Received | Requested | TimedOut | Forged):
             fields = (
                 replace(f, variables=self._variables(place, f.variables)) for f in trigger.fields

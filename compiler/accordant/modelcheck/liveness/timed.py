@@ -61,6 +61,9 @@ SPURIOUS: Final = Unknown("a cycle avoids the goal, but no times were found with
 FLAG: Final = "comparison "
 """Begins the names of the flags."""
 
+_STORING: Final = ("variable", "counted", "repeated", "before")
+"""The kinds of relations in which it matters if two rows become one."""
+
 INSTANTS: Final = 6
 """The most instants that a zone keeps; earlier readings are vague."""
 
@@ -289,7 +292,9 @@ def zoned(asked: Labelled, start: Structure, most: int) -> tuple[Labelled, Zones
         once = (link for link in asked.model.links if link.order == "at most once")
         if any(one.symbol in readings for link in once for one in link.pending):
             raise Unsupported("a reading is in a message that arrives at most once")
-        for s in (s for s in readings if s.result == BOOL and s.holder and not _is_mail(s)):
+        armed = [timer.armed for timer in asked.model.timers]
+        own = (s for s in readings if s.holder or s in armed or s.kind in _STORING)
+        for s in (s for s in own if s.result == BOOL and not _is_mail(s)):
             if (
                 not s.unique
                 or readings[s][1:]
