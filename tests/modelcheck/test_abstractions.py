@@ -29,6 +29,7 @@ from tests.compiling import model_of
         ("budget_question", {}, Possible),  # a spent budget is no answer to a fair question
         ("crowded_question", {DUPLICATES: 1}, Possible),  # nor is a crowded link
         ("stale_option", {}, Reachable),  # two readings that are long ago still differ
+        ("ghost_deadline", {}, Unknown),  # false, but true if no timer has a deadline
     ],
 )
 def test_verdict(name, sizes, expected):

@@ -57,6 +57,7 @@ from accordant.verdict import Reachable, Step, Unknown
 
 UNSUPPORTED: Final = "it depends on a clock in a way that liveness checking does not support"
 SPURIOUS: Final = Unknown("a cycle avoids the goal, but no times were found with which it repeats")
+_INEXACT: Final = "a formula reads a deadline, or a reading in a message"
 
 FLAG: Final = "comparison "
 """Begins the names of the flags."""
@@ -139,7 +140,7 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
             return forms.rebuild(term, flagged)
         row = sorted(free_variables(term), key=lambda variable: variable.name)
         if any(_is_mail(s) or s.kind == "deadline" for s in symbols_of(term)):
-            raise Unsupported("a formula reads a deadline, or a reading in a message")
+            raise Unsupported(_INEXACT)
         if any(variable.sort in computed for variable in row):
             raise Unsupported("a formula compares a reading with an integer of its own")
         own = formals([variable.sort for variable in row])
@@ -182,6 +183,12 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
     symbols = (*model.symbols, *(flag.symbol for flag in flags.values()))
     model = replace(model, symbols=symbols, initial=(*model.initial, *first), actions=actions)
     kept = relevant(model, symbols_of(claim.before) | symbols_of(claim.after))
+    inexact = {s for s in timed if _is_mail(s) or s.kind == "deadline"}  # merged, or left out
+    for action in model.actions:
+        stored = (u for u in action.updates if u.symbol in kept and u.symbol.kind == "variable")
+        read = action.unfolded(action.assumption, *(update.value for update in stored))
+        if any(inexact & symbols_of(term) for term in read):
+            raise Unsupported(_INEXACT)
     unread = {s for s in timed - kept if not _is_mail(s) and s.kind != "clock"}
     model = _without_updates(model, unread)
     model = model if stamps else _with_blank_mail(model)
