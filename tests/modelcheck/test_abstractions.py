@@ -48,3 +48,12 @@ def test_a_message_that_waits_for_an_answer(clause, expected):
     text = (Path(__file__).with_name("abstractions") / "assumed_answer.accord").read_text()
     model = model_of(text.replace("ends:", f"ends{clause}:"))
     assert isinstance(decide(model, model.eventualities[0], 120).verdict, expected)
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(("reading", "stated"), [("now", True), ("1", False)])
+def test_a_pass_states_that_new_readings_count_as_repeats(reading, stated):
+    text = (Path(__file__).with_name("abstractions") / "new_readings.accord").read_text()
+    model = model_of(text.replace("Ask(now)", f"Ask({reading})"))
+    (instance,) = decide(model, model.eventualities[0], 120).verdict.instances
+    assert ("fairness that ignores readings" in instance.sizes) is stated

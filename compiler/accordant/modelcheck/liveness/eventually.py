@@ -127,8 +127,7 @@ def decide(
             isinstance(found, Possible) and (wider.budget or wider.skipped[len(found.skipped) :])
         ):
             return found
-        own = (structs.replace(i, sizes=f"{i.sizes}, any link capacity") for i in wider.instances)
-        return structs.replace(wider, instances=tuple(own))
+        return _stating(wider, "any link capacity")
 
     plain = untimed(model, (eventuality.before, eventuality.after), armed=False)
     try:
@@ -137,7 +136,14 @@ def decide(
         verdict = Unknown(f"{timed.UNSUPPORTED}: {error}")
     except NoCompiler as error:
         verdict = Unknown(f"it depends on clocks, and zones need a C compiler: {error}")
+    if isinstance(verdict, Possible) and timed.merges_repeats(model, eventuality):
+        verdict = _stating(verdict, "fairness that ignores readings")
     return EventualityResult(eventuality, verdict)
+
+
+def _stating(verdict: Possible, words: str) -> Possible:
+    own = (structs.replace(one, sizes=f"{one.sizes}, {words}") for one in verdict.instances)
+    return structs.replace(verdict, instances=tuple(own))
 
 
 class _LeadsTo(Survey):

@@ -11,7 +11,8 @@ because whether an event is enabled does not depend on the times within a zone:
   some time of the zone; if it stays armed, it becomes due at all of them.
 
 Ticks renumber instants, so an event stands for all that differ only in readings. That asks less of
-an execution. The graph also has paths that are not real; see `lasso_times`.
+an execution, except that what is sent or asked with ever new readings counts as repeated, which the
+verdict states. The graph also has paths that are not real; see `lasso_times`.
 """
 
 from __future__ import annotations
@@ -25,9 +26,10 @@ from msgspec.structs import replace
 
 from accordant.finite.evaluate import carrier
 from accordant.finite.integer_classes import IntegerClasses, Place, leaves
+from accordant.finite.links import compacted
 from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure
-from accordant.finite.timed import timed_parameters, timed_symbols
+from accordant.finite.timed import has_ticks, timed_parameters, timed_symbols
 from accordant.model import forms
 from accordant.model.system import Action, Elements, Eventuality, Model, Requested, Update
 from accordant.model.term import (
@@ -50,7 +52,7 @@ from accordant.model.term import (
 from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.liveness import links
 from accordant.modelcheck.liveness.calls import call_step
-from accordant.modelcheck.liveness.fairness import GROUPS, Labelled
+from accordant.modelcheck.liveness.fairness import GROUPS, Labelled, labelled
 from accordant.modelcheck.untimed import formals, retimed
 from accordant.native.zones import TIME, Unsupported, Zones, with_zones
 from accordant.verdict import Reachable, Step, Unknown
@@ -76,6 +78,16 @@ def coverage(model: Model) -> str:
     options = any(s.unique and s.kind == "variable" for s in timed_symbols(model))
     rates = "at steady rates" if model.clocks.drift[0] else "without drift"
     return f", unrounded clocks {rates}" + ", no readings that happen to be equal" * options
+
+
+def merges_repeats(model: Model, claim: Eventuality) -> bool:
+    """Whether fairness to what is repeated covers messages or questions with new readings."""
+    if not has_ticks(model):
+        return False
+    asked = labelled(compacted(model), claim)
+    timed = timed_symbols(asked.model)
+    repeated = (e for e in asked.events if e.finite and not (claim.stable and e.history))
+    return any(event.symbol("took") in timed for event in repeated)
 
 
 def after(updates: Iterable[Update], formula: Term) -> Term:
