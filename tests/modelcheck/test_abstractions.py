@@ -57,3 +57,10 @@ def test_a_pass_states_that_new_readings_count_as_repeats(reading, stated):
     model = model_of(text.replace("Ask(now)", f"Ask({reading})"))
     (instance,) = decide(model, model.eventualities[0], 120).verdict.instances
     assert ("fairness that ignores readings" in instance.sizes) is stated
+
+
+@pytest.mark.ci
+def test_links_are_not_collapsed_if_a_message_can_hold_up_others():
+    model = model_of((Path(__file__).with_name("abstractions") / "held_up.accord").read_text())
+    found = decide(model, model.eventualities[0], 120, states=20_000).verdict
+    assert found.budget.startswith("up to 2 crashes")  # it stalls after nine

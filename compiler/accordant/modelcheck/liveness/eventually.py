@@ -119,9 +119,9 @@ def decide(
         is_full = isinstance(found, Unknown) and FULL.name in found.reason
         fixed = any(name in BUDGETS or Sort(name) == plain.positions for name in sizes)
         tight = is_full or (isinstance(found, Possible) and found.budget)
-        if fixed or not tight or (few := collapsed(plain, eventuality)) is None:
+        if fixed or not tight or (few := collapsed(with_draws(plain), eventuality)) is None:
             return with_ticks(model, found)
-        second = survey(with_draws(few), eventuality, None, states // _COLLAPSED)
+        second = survey(few, eventuality, None, states // _COLLAPSED)
         wider = second.cached(cache, eventuality)
         if not isinstance(wider, Possible) or (
             isinstance(found, Possible) and (wider.budget or wider.skipped[len(found.skipped) :])

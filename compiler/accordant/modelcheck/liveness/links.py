@@ -246,12 +246,15 @@ def collapsed(model: Model, claim: Eventuality) -> Model | None:
     sent for ever is delivered or ignored for ever. So what holds there holds with links of any
     capacity. The converse is false, since order and the number of copies are forgotten.
 
-    That does not apply if a formula reads pending messages; nor on a stable network if several
-    copies may be exchanged for ever, of which the search would follow only one.
+    That does not apply if a formula reads pending messages; nor if a fifo message can wait for an
+    `assume`, and so hold up those behind it; nor on a stable network if several copies may be
+    exchanged for ever, of which the search would follow only one.
     """
     position, pending = model.positions, pending_symbols(model)
     echoes = claim.stable and any(first == last for first, last in causes(model))
-    if position is None or echoes or observed(model, (claim.before, claim.after)):
+    waiting = (link_of(model, action) for action in model.actions if action.assumption != TRUE)
+    blocks = any(link and link.order == "fifo" for link in waiting)
+    if position is None or echoes or blocks or observed(model, (claim.before, claim.after)):
         return None
     gone = pending | {s for s in model.symbols if position in (*s.arguments, s.result)}
 
