@@ -30,6 +30,7 @@ from tests.compiling import model_of
         ("crowded_question", {DUPLICATES: 1}, Possible),  # nor is a crowded link
         ("stale_option", {}, Reachable),  # two readings that are long ago still differ
         ("ghost_deadline", {}, Unknown),  # false, but true if no timer has a deadline
+        ("once_reading", {}, Possible),  # also if the message is duplicated
     ],
 )
 def test_verdict(name, sizes, expected):

@@ -40,7 +40,7 @@ from accordant.modelcheck.liveness.bounds import is_cut_short
 from accordant.modelcheck.liveness.draws import with_draws
 from accordant.modelcheck.liveness.fair_cycles import Step, fair_part, loop
 from accordant.modelcheck.liveness.fairness import FULL, REPEATED, labelled
-from accordant.modelcheck.liveness.instances import Survey, Verdict, with_sets, with_ticks
+from accordant.modelcheck.liveness.instances import Survey, Verdict, with_sets
 from accordant.modelcheck.liveness.labelled import STAGE, Instance, Path
 from accordant.modelcheck.liveness.lasso import refutation
 from accordant.modelcheck.liveness.links import collapsed
@@ -48,7 +48,7 @@ from accordant.modelcheck.liveness.livelock import find_livelock, raised_sorts, 
 from accordant.modelcheck.liveness.stable.check import StableNetwork
 from accordant.modelcheck.replay import ReplayError
 from accordant.modelcheck.scope import BUDGETS, Scope, size_option
-from accordant.modelcheck.untimed import untimed
+from accordant.modelcheck.untimed import retimed, untimed
 from accordant.native.build import NoCompiler, TooLarge
 from accordant.native.zones import Unsupported
 from accordant.verdict import (
@@ -90,39 +90,43 @@ def decide(
     """
     deadline = Deadline(seconds)
 
-    def survey(own: Model, claim: Eventuality, exact: Model | None, most: int = states) -> Survey:
+    def survey(own: Model, claim: Eventuality, exact: Model | None, most: int) -> Survey:
         kind = StableNetwork if claim.stable else _LeadsTo
         return kind(own, claim, deadline, most, sizes, exact)
 
-    def with_zones() -> Verdict:
+    def with_zones(source: Model, most: int) -> Verdict:
         """Try ever finer graphs, each of which has all executions."""
-        exact, claim = timed.prepared(with_draws(compacted(model)), eventuality)
+        exact, claim = timed.prepared(source, eventuality)
         coarse = timed.without_deadlines(exact)
         graphs = [(coarse, 0), (coarse, timed.INSTANTS), (exact, timed.INSTANTS)]
-        for own, instants in graphs[
-            claim.stable : 2 + (coarse is not exact)
-        ]:  # `stable` needs times
-            one = survey(own, claim, exact)
+        graphs = graphs[claim.stable : 2 + (coarse is not exact)]  # `stable` needs times
+        for own, instants in graphs:
+            one = survey(own, claim, exact, most)
             one.instants = instants
-            if isinstance(verdict := one.cached(cache, claim), Reachable):
-                return timed.restored(model, verdict)
-            if isinstance(verdict, Possible):
+            if isinstance(verdict := one.cached(cache, claim), Possible):
                 early = claim.stable and any(t.name in claim.without for t in model.timers)
                 forced = early or (claim.without and model.clocks and model.clocks.bounded)
                 return _FORCED if own is exact and forced else verdict
-            if instants and verdict is not timed.SPURIOUS:
+            if isinstance(verdict, Reachable) or (instants and verdict is not timed.SPURIOUS):
                 break
         return verdict
 
-    def without_time(plain: Model) -> Verdict:
-        found = survey(with_draws(compacted(plain)), eventuality, None).cached(cache, eventuality)
-        is_full = isinstance(found, Unknown) and FULL.name in found.reason
-        fixed = any(name in BUDGETS or Sort(name) == plain.positions for name in sizes)
-        tight = is_full or (isinstance(found, Possible) and found.budget)
-        if fixed or not tight or (few := collapsed(with_draws(plain), eventuality)) is None:
-            return with_ticks(model, found)
-        second = survey(few, eventuality, None, states // _COLLAPSED)
-        wider = second.cached(cache, eventuality)
+    def check(own: Model, most: int) -> Verdict:
+        if plain is None:
+            return with_zones(own, most)
+        return survey(own, eventuality, None, most).cached(cache, eventuality)
+
+    def with_collapsing(source: Model) -> Verdict:
+        if isinstance(found := check(with_draws(compacted(source)), states), Reachable):
+            return timed.restored(model, found) if plain is None else retimed(model, found)
+        fixed = any(name in BUDGETS or Sort(name) == source.positions for name in sizes)
+        why = found.reason if isinstance(found, Unknown) else ""
+        tight = (
+            found.budget if isinstance(found, Possible) else FULL.name in why or timed.ONCE in why
+        )
+        if fixed or not tight or (few := collapsed(with_draws(source), eventuality)) is None:
+            return found
+        wider = check(few, states // _COLLAPSED)
         if not isinstance(wider, Possible) or (
             isinstance(found, Possible) and (wider.budget or wider.skipped[len(found.skipped) :])
         ):
@@ -131,7 +135,7 @@ def decide(
 
     plain = untimed(model, (eventuality.before, eventuality.after), armed=False)
     try:
-        verdict = with_zones() if plain is None else without_time(plain)
+        verdict = with_collapsing(plain or model)
     except Unsupported as error:
         verdict = Unknown(f"{timed.UNSUPPORTED}: {error}")
     except NoCompiler as error:

@@ -248,13 +248,15 @@ def collapsed(model: Model, claim: Eventuality) -> Model | None:
 
     That does not apply if a formula reads pending messages; nor if a fifo message can wait for an
     `assume`, and so hold up those behind it; nor on a stable network if several copies may be
-    exchanged for ever, of which the search would follow only one.
+    exchanged for ever, of which the search would follow only one. With `messages within`, the times
+    of sends depend on the link as well.
     """
     position, pending = model.positions, pending_symbols(model)
     echoes = claim.stable and any(first == last for first, last in causes(model))
     waiting = (link_of(model, action) for action in model.actions if action.assumption != TRUE)
     blocks = any(link and link.order == "fifo" for link in waiting)
-    if position is None or echoes or blocks or observed(model, (claim.before, claim.after)):
+    read = observed(model, (claim.before, claim.after)) or (model.clocks and model.clocks.stamps)
+    if position is None or echoes or blocks or read:
         return None
     gone = pending | {s for s in model.symbols if position in (*s.arguments, s.result)}
 
