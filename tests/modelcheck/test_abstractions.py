@@ -31,6 +31,7 @@ from tests.compiling import model_of
         ("stale_option", {}, Reachable),  # two readings that are long ago still differ
         ("ghost_deadline", {}, Unknown),  # false, but true if no timer has a deadline
         ("once_reading", {}, Possible),  # also if the message is duplicated
+        ("vacuous", {}, Unknown),  # the premise needs a timer to fire early
     ],
 )
 def test_verdict(name, sizes, expected):

@@ -100,9 +100,16 @@ def decide(
         coarse = timed.without_deadlines(exact)
         graphs = [(coarse, 0), (coarse, timed.INSTANTS), (exact, timed.INSTANTS)]
         graphs = graphs[claim.stable : 2 + (coarse is not exact)]  # `stable` needs times
-        for own, instants in graphs:
+
+        def graph(own: Model, instants: int) -> Survey:
             one = survey(own, claim, exact, most)
             one.instants = instants
+            if own is not exact or not instants:
+                one.finest = lambda: graph(*graphs[-1])
+            return one
+
+        for own, instants in graphs:
+            one = graph(own, instants)
             if isinstance(verdict := one.cached(cache, claim), Possible):
                 early = claim.stable and any(t.name in claim.without for t in model.timers)
                 forced = early or (claim.without and model.clocks and model.clocks.bounded)

@@ -9,7 +9,7 @@ could have failed there, and the instance's bounds hid nothing that a subclass o
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import TypeAlias
@@ -32,7 +32,7 @@ from accordant.modelcheck.enumeration import LIVENESS_CAPACITY, small_instances
 from accordant.modelcheck.initial_states import are_all, starts
 from accordant.modelcheck.liveness.budget import Budget, timers_wait
 from accordant.modelcheck.liveness.fairness import Labelled, labelled
-from accordant.modelcheck.liveness.labelled import Instance
+from accordant.modelcheck.liveness.labelled import STAGE, Instance
 from accordant.modelcheck.liveness.timed import UNSUPPORTED, coverage
 from accordant.modelcheck.scope import (
     BUDGETS,
@@ -86,7 +86,8 @@ class Survey:
     `states`: the limit per instance. `sizes`: those that are fixed, and values of parameters.
     `tested`: the instances in which the property could have failed. `open`: those whose bounds
     leave it undecided. `check` adds to both. Only with a `claim` can an instance have a budget.
-    `exact`: if the model has clocks, the one in which lassos need times; see `timed`.
+    `exact`: if the model has clocks, the one in which lassos need times; see `timed`. `finest`:
+    if this graph has less of the times, returns the survey that has all.
     """
 
     model: Model
@@ -96,6 +97,7 @@ class Survey:
     sizes: Mapping[str, int]
     claim: Eventuality | None = None
     exact: Model | None = None
+    finest: Callable[[], Survey] | None = None
     explored: dict[Scope, Explored] = field(default_factory=dict)
     skipped: dict[Scope, Skipped] = field(default_factory=dict)
     required: set[Scope] = field(default_factory=set)
@@ -174,6 +176,7 @@ class Survey:
             return self.verdict()
         model = replace(self.model.without_instances, properties=())
         plan = tuple((n, s.sizes, s.parameters, s.integers(self.model)) for n, s in self.plan())
+        question += (self.exact and replace(self.exact.without_instances, properties=()),)
         key = key_of(model, question, plan, tuple(sorted(self.sizes)), self.states, compiler())
         if (known := cache.get(key, Possible)) is not None:
             return known
@@ -220,6 +223,8 @@ class Survey:
             if (overriding := self.conclude()) is not None:
                 return overriding
             deciding = self.deciding
+            if self.finest and not any(map(self.finest().is_ever_pending, deciding)):
+                return self.untested("with real times, the premise never holds without the goal")
             instances = (replace(one, decides=s in deciding) for s, one in self.explored.items())
             return Possible(tuple(instances), tuple(self.skipped.values()), self._budget())
         except OutOfTime:
@@ -228,6 +233,23 @@ class Survey:
             )
         except MemoryError:
             return Unknown(f"out of memory {stage}; lower --liveness-states")
+
+    def is_ever_pending(self, scope: Scope) -> bool:
+        """Whether the premise may hold in an instance: without the goal, unless that must last."""
+        known, parameters = with_sets(self.model, scope), dict(scope.parameters)
+        assert known is not None
+        for start in starts(self.model, known, parameters, deadline=self.deadline, offsets=False):
+            try:
+                instance = self.instance(scope, start)
+            except TooLarge:
+                return True
+            for _ in instance.stages(min(self.states, STAGE), 1, self.deadline):
+                marks, lasts = instance.space.marks, self.asked.always
+                if not instance.space.complete or any(
+                    mark.before if lasts else mark.before & ~mark.after for mark in marks
+                ):
+                    return True
+        return False
 
     def _budget(self) -> str:
         """Return in words the least budget of the instances that were checked."""
@@ -359,7 +381,9 @@ class Survey:
                     return Skipped(sizes, "it is left open")
                 if until_cut and instance.cut_states():
                     break
-            self._large = instance.large
+            self._large, first = instance.large, instance.space.marks[0]
+            if first.before & ~first.after:  # that needs no time
+                self.finest = None
             count += len(instance.space.marks)
             cut = cut or bool(instance.cut_states())
             if not instance.space.complete and not cut:
