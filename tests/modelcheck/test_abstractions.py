@@ -32,6 +32,7 @@ from tests.compiling import model_of
         ("ghost_deadline", {}, Unknown),  # false, but true if no timer has a deadline
         ("once_reading", {}, Possible),  # also if the message is duplicated
         ("vacuous", {}, Unknown),  # the premise needs a timer to fire early
+        ("lost_race", {}, Unknown),  # false: the faster timer is always armed too late
     ],
 )
 def test_verdict(name, sizes, expected):

@@ -181,6 +181,8 @@ class StableNetwork(Survey):
             stall = search.standstill() or (search.exchange() if echoing(self.model) else None)
             if stall := stall or search.livelock():
                 return self._refuted(instance, scope, row, stall, _faster(search, stall))
+            if search.doubtful:
+                return SPURIOUS
             self._blocked |= search.is_blocked()
             goals = {mark.after >> number & 1 for mark in kinds if mark.before >> number & 1}
             self._due |= {scope} if goals else set()

@@ -21,7 +21,8 @@ from itertools import product
 from typing import Final, NamedTuple
 
 from accordant.deadline import Deadline
-from accordant.model.clocks import TimerLayout
+from accordant.model.clocks import Ticked, TimerLayout
+from accordant.model.term import symbols_of
 from accordant.modelcheck.liveness.fair_cycles import Graph, Kind, Step, fair_part, fair_parts, loop
 from accordant.modelcheck.liveness.fairness import CHOICES, FULL, PASSING, TICK, Event
 from accordant.modelcheck.liveness.labelled import Instance
@@ -30,6 +31,7 @@ from accordant.modelcheck.liveness.stable.gaps import Gaps, Narrowing
 from accordant.modelcheck.liveness.stable.phases import CROWDED, ENTRY, QUIET
 from accordant.modelcheck.liveness.stable.zones import Delay, Zone
 from accordant.native.build import TooLarge
+from accordant.native.zones import TIME
 
 _BOUND: Final = -1
 """The target of a move that enters a window, or of a round that the instance cuts short."""
@@ -94,7 +96,9 @@ class Search:
 
     `comes`: whether the goal is reached from them. `timers`: those that keep their delays.
     `limit`: the most nodes, with or without zones. Beyond it `TooLarge` is raised, except that
-    further nodes of an incomplete instance are left out.
+    further nodes of an incomplete instance are left out. `doubtful`: whether a race excludes a
+    cycle with comparisons of readings. These do not depend on the delays here, so the faster timer
+    may be able to win only in executions that are not real.
     """
 
     def __init__(
@@ -132,7 +136,7 @@ class Search:
             if marks[state].before >> row & 1
             if labels.always or not marks[state].after >> row & 1
         ]
-        self.roots, self.comes = len(self._nodes), False
+        self.roots, self.comes, self.doubtful = len(self._nodes), False, False
         self._can, self._missing = list[int](), list[int]()
         self._moves: list[list[Move]] = []
         self._parents: list[tuple[int, Move] | None] = [None] * self.roots
@@ -276,6 +280,16 @@ class Search:
         graph = found.finished()
         return sorted((part.states for part in fair_parts(graph, self._quiet, graph.can)), key=min)
 
+    @cached_property
+    def _comparing(self) -> set[int]:
+        """The numbers of the actions, other than ticks, that compare readings."""
+        return {
+            number
+            for number, action in enumerate(self._instance.asked.model.actions)
+            for term in action.unfolded(action.guard, *(u.value for u in action.updates))
+            if TIME in symbols_of(term) and not isinstance(action.trigger, Ticked)
+        }
+
     def _delays(self, node: int, changed: Mapping[TimerLayout, Delay]) -> tuple[Delay, ...]:
         timers = (self._timers[bit][2] for bit in self._armed(node))
         return tuple(changed.get(timer, timer.delay) for timer in timers)
@@ -354,6 +368,8 @@ class Search:
         if races:
             graph = graph_with({race: self._fails << n for n, race in enumerate(races, 1)})
         if (part := fair_part(graph, recurring, graph.can)) is None:
+            kinds = {m.step[2] for n in recurring for _, one in edges[n] for m in one.moves}
+            self.doubtful |= any(self._kinds[k].action in self._comparing for k in kinds)
             return None
         first = min(part.states, key=lambda n: (timed[n][0], -sum(map(sum, timed[n][1]))))
         cycle = [edges[n][at][1] for n, at in _places(graph, loop(graph, part, first, graph.can))]
