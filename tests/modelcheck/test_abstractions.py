@@ -30,7 +30,7 @@ from tests.compiling import model_of
         ("crowded_question", {DUPLICATES: 1}, Possible),  # nor is a crowded link
         ("stale_option", {}, Reachable),  # two readings that are long ago still differ
         ("ghost_deadline", {}, Unknown),  # false, but true if no timer has a deadline
-        ("once_reading", {}, Possible),  # also if the message is duplicated
+        ("once_reading", {}, Possible),  # a lease in a message that arrives at most once
         ("vacuous", {}, Unknown),  # the premise needs a timer to fire early
         ("lost_race", {}, Unknown),  # false: the faster timer is always armed too late
     ],
@@ -67,3 +67,10 @@ def test_links_are_not_collapsed_if_a_message_can_hold_up_others():
     model = model_of((Path(__file__).with_name("abstractions") / "held_up.accord").read_text())
     found = decide(model, model.eventualities[0], 120, states=20_000).verdict
     assert found.budget.startswith("up to 2 crashes")  # it stalls after nine
+
+
+@pytest.mark.ci
+def test_messages_that_a_tick_could_merge_pass_only_if_collapsed():
+    model = model_of((Path(__file__).with_name("abstractions") / "two_readings.accord").read_text())
+    (instance,) = decide(model, model.eventualities[0], 120).verdict.instances
+    assert "any link capacity" in instance.sizes

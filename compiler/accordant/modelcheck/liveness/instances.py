@@ -33,7 +33,7 @@ from accordant.modelcheck.initial_states import are_all, starts
 from accordant.modelcheck.liveness.budget import Budget, timers_wait
 from accordant.modelcheck.liveness.fairness import Labelled, labelled
 from accordant.modelcheck.liveness.labelled import STAGE, Instance
-from accordant.modelcheck.liveness.timed import UNSUPPORTED, coverage
+from accordant.modelcheck.liveness.timed import ONCE, UNSUPPORTED, coverage
 from accordant.modelcheck.scope import (
     BUDGETS,
     DUPLICATES,
@@ -384,6 +384,8 @@ class Survey:
             self._large, first = instance.large, instance.space.marks[0]
             if first.before & ~first.after:  # that needs no time
                 self.finest = None
+            if instance.may_lose_copies():
+                return Skipped(sizes, f"{UNSUPPORTED}: {ONCE},")
             count += len(instance.space.marks)
             cut = cut or bool(instance.cut_states())
             if not instance.space.complete and not cut:

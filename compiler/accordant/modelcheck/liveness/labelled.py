@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
+from itertools import compress, product
 
 from msgspec import structs
 
@@ -97,6 +99,19 @@ class Instance:
         if not has_ranges(self.asked.model):
             return []
         return [state for state, mark in enumerate(self.space.marks) if mark.can & 1]
+
+    def may_lose_copies(self) -> bool:
+        """Whether some state has `at most once` messages that a tick may turn into one."""
+        zones, masks = self.layout.zones, Counter[object]()
+        links = (link for link in self.asked.model.links if link.order == "at most once")
+        pending = {one.symbol for link in links for one in link.pending}
+        for symbol, cells in self.layout.cells.items():
+            if zones is not None and zones.originals.get(symbol, symbol) in pending - {symbol}:
+                plain = [sort not in zones.readings for sort in symbol.arguments]
+                for row in product(*map(range, cells.sizes)):
+                    masks[symbol, *compress(row, plain)] += 1 << cells.bit(row)
+        states = (self.space.states[n] for n in range(len(self.space.marks) * bool(masks)))
+        return any((state & mask).bit_count() > 1 for state in states for mask in masks.values())
 
     def rows_of(self, symbol: Symbol) -> int:
         """Return the bits of a relation, as they are among the labels."""

@@ -59,7 +59,7 @@ from accordant.verdict import Reachable, Step, Unknown
 
 UNSUPPORTED: Final = "it depends on a clock in a way that liveness checking does not support"
 SPURIOUS: Final = Unknown("a cycle avoids the goal, but no times were found with which it repeats")
-ONCE: Final = "a reading is in a message that arrives at most once"
+ONCE: Final = "messages that arrive at most once differ only in readings"
 _INEXACT: Final = "a formula reads a deadline, or a reading in a message"
 
 FLAG: Final = "comparison "
@@ -309,9 +309,6 @@ def zoned(asked: Labelled, start: Structure, most: int) -> tuple[Labelled, Zones
     try:
         zones = with_zones(asked.model, start, (), min(count, most), loose=True)
         vague = messages or count > most or zones.uneven  # such readings may seem equal
-        once = (link for link in asked.model.links if link.order == "at most once")
-        if any(one.symbol in readings for link in once for one in link.pending):
-            raise Unsupported(ONCE)
         armed = [timer.armed for timer in asked.model.timers]
         own = (s for s in readings if s.holder or s in armed or s.kind in _STORING)
         for s in (s for s in own if s.result == BOOL and not _is_mail(s)):
