@@ -59,7 +59,7 @@ def test_a_pass_states_that_new_readings_count_as_repeats(reading, stated):
     text = (Path(__file__).with_name("abstractions") / "new_readings.accord").read_text()
     model = model_of(text.replace("Ask(now)", f"Ask({reading})"))
     (instance,) = decide(model, model.eventualities[0], 120).verdict.instances
-    assert ("fairness that ignores readings" in instance.sizes) is stated
+    assert ("ignore readings" in instance.sizes) is stated
 
 
 @pytest.mark.ci

@@ -147,8 +147,8 @@ def decide(
         verdict = Unknown(f"{timed.UNSUPPORTED}: {error}")
     except NoCompiler as error:
         verdict = Unknown(f"it depends on clocks, and zones need a C compiler: {error}")
-    if isinstance(verdict, Possible) and timed.merges_repeats(model, eventuality):
-        verdict = _stating(verdict, "fairness that ignores readings")
+    if isinstance(verdict, Possible) and timed.ignores_readings(model, eventuality, verdict.budget):
+        verdict = _stating(verdict, "fairness and bounds that ignore readings")
     return EventualityResult(eventuality, verdict)
 
 

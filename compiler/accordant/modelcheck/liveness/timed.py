@@ -81,12 +81,15 @@ def coverage(model: Model) -> str:
     return f", unrounded clocks {rates}" + ", no readings that happen to be equal" * options
 
 
-def merges_repeats(model: Model, claim: Eventuality) -> bool:
-    """Whether fairness to what is repeated covers messages or questions with new readings."""
+def ignores_readings(model: Model, claim: Eventuality, budget: str) -> bool:
+    """Whether fairness, a capacity or a budget counts what has new readings as repeated."""
     if not has_ticks(model):
         return False
     asked = labelled(compacted(model), claim)
     timed = timed_symbols(asked.model)
+    once = any(link.order == "at most once" for link in model.links)
+    if (budget or once) and any(map(_is_mail, timed)):
+        return True
     repeated = (e for e in asked.events if e.finite and not (claim.stable and e.history))
     return any(event.symbol("took") in timed for event in repeated)
 
