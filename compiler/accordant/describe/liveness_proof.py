@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import islice
 
 from accordant.describe.calls import title
 from accordant.describe.common import place
 from accordant.document import proofs as doc
-from accordant.model.system import Eventuality, Model
-from accordant.model.term import Apply, symbols_of
+from accordant.model.system import Eventuality, Model, ProofStep
+from accordant.model.term import Apply, Symbol, symbols_of
 from accordant.verdict import Counterexample, LivenessProof, Refuted
 
 _CLAIMS = {
@@ -27,7 +28,8 @@ _CLAIMS = {
 def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> doc.LivenessProof:
     """Return how many obligations are proved, or why the proof does not count."""
     if proof.failed is None:
-        return doc.LivenessProof(len(proof.obligations), proof.reason or None, None, None)
+        count = len(proof.obligations)
+        return doc.LivenessProof(count, proof.reason or None, None, None, [*proof.waits_for])
     from accordant.model.fairness import pending_symbol
     from accordant.model.liveness_rule import EVENT, HELD_UP, step_name
 
@@ -44,7 +46,11 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
         elif action and action.name.endswith(f"{EVENT})") and step.kind == "every":
             words = f"need not lose an element when {handler} causes another event"
         elif action and action.name.endswith(f"{EVENT})"):
-            words = f"has an event that {handler} restarts, or takes without a contradiction"
+            timers = (update.symbol for update in action.restarts)
+            restarts = "restarts, or " * (not symbols_of(step.formula).isdisjoint(timers))
+            words = f"has an event that {handler} {restarts}takes without a contradiction"
+            if isinstance(verdict, Refuted) and _has_copy(model, step, verdict.counterexample):
+                words += "; a second copy is pending, which `not repeated(pending …)` excludes"
             with_fields = (
                 pending_symbol(h) for m in model.messages if m.fields for h in m.histories
             )
@@ -66,6 +72,18 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
     return doc.LivenessProof(0, f"{words}, and no small counterexample was found", where, None)
 
 
+def _has_copy(model: Model, step: ProofStep, found: Counterexample) -> bool:
+    """Whether a message that a step mentions is pending twice on an ordered link."""
+    mentioned = symbols_of(step.formula)
+    return any(
+        len({row[: one.position] for row in rows}) < len(rows)
+        for link in model.links
+        for one in link.pending
+        if one.symbol in mentioned
+        for rows in [found.before.relations[one.symbol]]
+    )
+
+
 def _lines(model: Model, claim: Eventuality, found: Counterexample) -> Iterator[str]:
     """Yield a counterexample, with the proof's constants, armed timers and pending messages."""
     from accordant.describe.executions import describe_step
@@ -77,14 +95,22 @@ def _lines(model: Model, claim: Eventuality, found: Counterexample) -> Iterator[
     problem, state = reduced(model, claim), found.before
     painter = Painter(problem, state)
     name, picture = painter.naming, painter.picture(state)
-    claimed = {f"the {variable.name}" for variable in claim.variables}
-    used = symbols_of(found.step.action.guard) if found.step else frozenset()
+    constants = {symbol.name: symbol for symbol in problem.symbols[len(model.symbols) :]}
+    used = set[Symbol]()
+    if found.step is not None:
+        action = found.step.action
+        used.update(symbols_of(action.guard), *(symbols_of(a.formula) for a in action.assertions))
     yield "where"
     yield from (f"  {line}" for line in painter.elements(state))
-    for symbol in problem.symbols[len(model.symbols) :]:
-        if not (symbol.mutable or symbol.arguments) and (symbol in used or symbol.name in claimed):
-            value = evaluate(Apply(symbol, ()), state, {})
-            yield f"  {symbol.name.removeprefix('the ')} = {name(symbol.result, value)}"
+    binders: list[Eventuality | ProofStep] = [claim]
+    binders += (step for step in claim.proof if step.kind == "choose")
+    for binder in binders:
+        columns = (constants[f"the {variable.name}"] for variable in binder.variables)
+        for written, count in binder.names:
+            own = [*islice(columns, count)]
+            if binder is claim or not used.isdisjoint(own):
+                text = ", ".join(name(s.result, evaluate(Apply(s, ()), state, {})) for s in own)
+                yield f"  {written} = {text if count == 1 else f'({text})'}"
     yield "state"
     yield from (f"  {stated(place, value)}" for place, value in picture.places.items())
     yield from (f"  {line}" for line in (*picture.records, *picture.pending))
