@@ -11,7 +11,8 @@ because whether an event is enabled does not depend on the times within a zone:
   some time of the zone; if it stays armed, it becomes due at all of them.
 
 Ticks renumber instants, so an event stands for all that differ only in readings. That asks less of
-an execution. The graph also has paths that are not real; see `lasso_times`.
+an execution, except that what is sent or asked with ever new readings counts as repeated, which the
+verdict states. The graph also has paths that are not real; see `lasso_times`.
 """
 
 from __future__ import annotations
@@ -25,9 +26,10 @@ from msgspec.structs import replace
 
 from accordant.finite.evaluate import carrier
 from accordant.finite.integer_classes import IntegerClasses, Place, leaves
+from accordant.finite.links import compacted
 from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure
-from accordant.finite.timed import timed_parameters, timed_symbols
+from accordant.finite.timed import has_ticks, timed_parameters, timed_symbols
 from accordant.model import forms
 from accordant.model.system import Action, Elements, Eventuality, Model, Requested, Update
 from accordant.model.term import (
@@ -50,16 +52,21 @@ from accordant.model.term import (
 from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.liveness import links
 from accordant.modelcheck.liveness.calls import call_step
-from accordant.modelcheck.liveness.fairness import GROUPS, Labelled
+from accordant.modelcheck.liveness.fairness import GROUPS, Labelled, labelled
 from accordant.modelcheck.untimed import formals, retimed
 from accordant.native.zones import TIME, Unsupported, Zones, with_zones
 from accordant.verdict import Reachable, Step, Unknown
 
 UNSUPPORTED: Final = "it depends on a clock in a way that liveness checking does not support"
 SPURIOUS: Final = Unknown("a cycle avoids the goal, but no times were found with which it repeats")
+ONCE: Final = "messages that arrive at most once differ only in readings"
+_INEXACT: Final = "a formula reads a deadline, or a reading in a message"
 
 FLAG: Final = "comparison "
 """Begins the names of the flags."""
+
+_STORING: Final = ("variable", "counted", "repeated", "before")
+"""The kinds of relations in which it matters if two rows become one."""
 
 INSTANTS: Final = 6
 """The most instants that a zone keeps; earlier readings are vague."""
@@ -72,6 +79,19 @@ def coverage(model: Model) -> str:
     options = any(s.unique and s.kind == "variable" for s in timed_symbols(model))
     rates = "at steady rates" if model.clocks.drift[0] else "without drift"
     return f", unrounded clocks {rates}" + ", no readings that happen to be equal" * options
+
+
+def ignores_readings(model: Model, claim: Eventuality, budget: str) -> bool:
+    """Whether fairness, a capacity or a budget counts what has new readings as repeated."""
+    if not has_ticks(model):
+        return False
+    asked = labelled(compacted(model), claim)
+    timed = timed_symbols(asked.model)
+    once = any(link.order == "at most once" for link in model.links)
+    if (budget or once) and any(map(_is_mail, timed)):
+        return True
+    repeated = (e for e in asked.events if e.finite and not (claim.stable and e.history))
+    return any(event.symbol("took") in timed for event in repeated)
 
 
 def after(updates: Iterable[Update], formula: Term) -> Term:
@@ -136,7 +156,7 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
             return forms.rebuild(term, flagged)
         row = sorted(free_variables(term), key=lambda variable: variable.name)
         if any(_is_mail(s) or s.kind == "deadline" for s in symbols_of(term)):
-            raise Unsupported("a formula reads a deadline, or a reading in a message")
+            raise Unsupported(_INEXACT)
         if any(variable.sort in computed for variable in row):
             raise Unsupported("a formula compares a reading with an integer of its own")
         own = formals([variable.sort for variable in row])
@@ -179,6 +199,12 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
     symbols = (*model.symbols, *(flag.symbol for flag in flags.values()))
     model = replace(model, symbols=symbols, initial=(*model.initial, *first), actions=actions)
     kept = relevant(model, symbols_of(claim.before) | symbols_of(claim.after))
+    inexact = {s for s in timed if _is_mail(s) or s.kind == "deadline"}  # merged, or left out
+    for action in model.actions:
+        stored = (u for u in action.updates if u.symbol in kept and u.symbol.kind == "variable")
+        read = action.unfolded(action.assumption, *(update.value for update in stored))
+        if any(inexact & symbols_of(term) for term in read):
+            raise Unsupported(_INEXACT)
     unread = {s for s in timed - kept if not _is_mail(s) and s.kind != "clock"}
     model = _without_updates(model, unread)
     model = model if stamps else _with_blank_mail(model)
@@ -286,10 +312,9 @@ def zoned(asked: Labelled, start: Structure, most: int) -> tuple[Labelled, Zones
     try:
         zones = with_zones(asked.model, start, (), min(count, most), loose=True)
         vague = messages or count > most or zones.uneven  # such readings may seem equal
-        once = (link for link in asked.model.links if link.order == "at most once")
-        if any(one.symbol in readings for link in once for one in link.pending):
-            raise Unsupported("a reading is in a message that arrives at most once")
-        for s in (s for s in readings if s.result == BOOL and s.holder and not _is_mail(s)):
+        armed = [timer.armed for timer in asked.model.timers]
+        own = (s for s in readings if s.holder or s in armed or s.kind in _STORING)
+        for s in (s for s in own if s.result == BOOL and not _is_mail(s)):
             if (
                 not s.unique
                 or readings[s][1:]
