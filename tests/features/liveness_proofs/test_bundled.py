@@ -31,9 +31,6 @@ CLAIMS = [
 ]
 """Spec, name, and whether the claim is `on demand` and has a proof. `build` checks the others."""
 
-UNDECIDED = {("raft", "elects"), ("raft", "commits_everywhere")}
-"""Too large to model check. While they have no proof, they are only simulated."""
-
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
@@ -41,7 +38,7 @@ UNDECIDED = {("raft", "elects"), ("raft", "commits_everywhere")}
     [
         pytest.param(spec, name, proof, id=f"{spec}-{name}")
         for spec, name, on_demand, proof in CLAIMS
-        if on_demand and (proof or (spec, name) not in UNDECIDED)
+        if on_demand
     ],
 )
 def test_a_claim_on_demand_holds(spec, name, proof, proofs):
