@@ -196,7 +196,7 @@ class Fairness:
 
     def __init__(self, model: Model, claim: Eventuality, constants: Sequence[Term]) -> None:
         self._model, self._claim, self._constants = model, claim, constants
-        self._stay_down = "recover" in claim.without
+        self._stay_down = model.lacks_recovery(claim)
         self._actions = [action for action in model.actions if not action.raises]
         self._fresh = forms.numbered("hidden ")
         self._links = {link.message: link for link in model.links}

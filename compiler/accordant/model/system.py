@@ -621,6 +621,11 @@ class Model(Struct, frozen=True):
         """The model without what is decided in small instances, and takes part in no proof."""
         return replace(self, possibilities=(), eventualities=(), scenarios=())
 
+    def lacks_recovery(self, claim: Eventuality) -> bool:
+        """Whether a claim lets nodes stay down. A timer or role named `recover` hides that word."""
+        names = {*(timer.name for timer in self.timers), *(role.name for role in self.roles)}
+        return "recover" in claim.without and "recover" not in names
+
     def role_sorts(self) -> tuple[tuple[Sort, bool], ...]:
         """Return the roles, and whether each has exactly one node."""
         return tuple((d.sort, d.the is not None) for d in self.sorts_of(RoleSort))

@@ -120,3 +120,13 @@ def test_a_node_stays_down_in_simulation_and_model_checking_cannot_pass(tmp_path
     spec = written(tmp_path, NEEDS_THE_SERVER.partition("    proof:")[0])
     assert accordant.verify(spec, jobs=1).claim("ends").status == "unknown"
     assert "has stopped" in accordant.simulate(spec, seeds=40, steps=10, jobs=1).text
+
+
+@pytest.mark.ci
+def test_a_timer_named_recover_lets_no_node_stay_down(tmp_path):
+    timer = "    timer recover\n    on timeout recover: pass\n    timer retry\n"
+    text = edited(NEEDS_THE_SERVER, "    timer retry\n", timer)
+    assert accordant.verify(written(tmp_path, text), jobs=1).claim("ends").status == "proved"
+    spec = written(tmp_path, text.partition("    proof:")[0])
+    assert accordant.verify(spec, jobs=1).claim("ends").status == "holds"
+    assert "has stopped" not in accordant.simulate(spec, seeds=40, steps=10, jobs=1).text

@@ -100,7 +100,8 @@ def decide(
         survey = StableNetwork(*given, resolves) if claim.stable else _LeadsTo(*given)
         survey.turns = turns
         found = survey.cached(cache, claim, [[*own.items()] for own in resolves.values()])
-        return _ALL_RECOVER if "recover" in claim.without and isinstance(found, Possible) else found
+        is_partial = model.lacks_recovery(claim) and isinstance(found, Possible)
+        return _ALL_RECOVER if is_partial else found
 
     if (plain := untimed(model, (eventuality.before, eventuality.after), armed=False)) is not None:
         return EventualityResult(eventuality, with_ticks(model, check(plain, eventuality, {}, 1)))

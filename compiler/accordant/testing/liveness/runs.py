@@ -177,7 +177,7 @@ class StableRun:
             return [name for name in names if Random(f"{seed}:idle:{name}").random() < 0.7]
 
         timers = dict.fromkeys(name for _, name in self.module.TIMERS if name in without)
-        down = [node for node, _ in members if "recover" in without]
+        down = [node for node, _ in members if self.monitor.model.lacks_recovery(self.claim)]
         return Fairness(idle(free), idle(timers), self.claim.fair, idle(down))
 
     def _permits(self, step: Handled) -> bool:
