@@ -621,6 +621,11 @@ class Model(Struct, frozen=True):
         """The model without what is decided in small instances, and takes part in no proof."""
         return replace(self, possibilities=(), eventualities=(), scenarios=())
 
+    @property
+    def recovering(self) -> set[str]:
+        """The roles whose nodes are down between a crash and a step of recovery."""
+        return {action.role for action in self.actions if isinstance(action.trigger, Recovered)}
+
     def lacks_recovery(self, claim: Eventuality) -> bool:
         """Whether a claim lets nodes stay down. A timer or role named `recover` hides that word."""
         names = {*(timer.name for timer in self.timers), *(role.name for role in self.roles)}

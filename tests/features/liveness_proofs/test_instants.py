@@ -130,3 +130,13 @@ def test_a_timer_named_recover_lets_no_node_stay_down(tmp_path):
     spec = written(tmp_path, text.partition("    proof:")[0])
     assert accordant.verify(spec, jobs=1).claim("ends").status == "holds"
     assert "has stopped" not in accordant.simulate(spec, seeds=40, steps=10, jobs=1).text
+
+
+RESTARTS = edited(NEEDS_THE_SERVER, "    on recover: pass\n", "")
+
+
+@pytest.mark.ci
+def test_proof_and_simulation_agree_that_a_role_without_recovery_restarts(tmp_path):
+    spec = written(tmp_path, RESTARTS + "role Other single:\n    on recover: pass\n")
+    assert accordant.verify(spec, jobs=1).claim("ends").status == "proved"
+    assert accordant.simulate(spec, seeds=40, steps=10, jobs=1).exit_code == 0

@@ -177,7 +177,9 @@ class StableRun:
             return [name for name in names if Random(f"{seed}:idle:{name}").random() < 0.7]
 
         timers = dict.fromkeys(name for _, name in self.module.TIMERS if name in without)
-        down = [node for node, _ in members if self.monitor.model.lacks_recovery(self.claim)]
+        model = self.monitor.model
+        roles = model.recovering if model.lacks_recovery(self.claim) else ()
+        down = [node for node, role in members if role in roles]
         return Fairness(idle(free), idle(timers), self.claim.fair, idle(down))
 
     def _permits(self, step: Handled) -> bool:
