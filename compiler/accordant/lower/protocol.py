@@ -23,7 +23,7 @@ from typing import assert_never
 
 from msgspec.structs import astuple, replace
 
-from accordant.diagnostics import Span, SpecError
+from accordant.diagnostics import Code, Diagnostic, Span, SpecError
 from accordant.lower.axioms import sort_axioms
 from accordant.lower.clock_terms import firing
 from accordant.lower.clocks import with_clocks
@@ -199,6 +199,11 @@ def lower(protocol: checked.Protocol) -> Model:
     symbols = tuple(dict.fromkeys((*storage.symbols, *model.symbols)))
     model = replace(model, sorts=tuple(storage.shapes.sorts.values()), symbols=symbols)
     model = replace(model, axioms=(*model.axioms, *padding_axioms(model)))
+    for claim in filter(model.lacks_recovery, model.eventualities):
+        if not model.recovering:
+            message = "`without recover` has no effect, since no role has `on recover`"
+            help_ = "add `on recover: pass` to each role whose nodes may stay down"
+            raise SpecError((Diagnostic(Code.UNKNOWN_ROLE, message, claim.span, help_),))
     for claim in (one for one in model.eventualities if one.proof):
         from accordant.model.liveness_rule import reduced
 

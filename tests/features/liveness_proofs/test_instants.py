@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import accordant
 import pytest
-from accordant.diagnostics import Source
+from accordant.diagnostics import Source, SpecError
 from accordant.frontend import compile_source
 
 from .steps import failures
@@ -140,3 +140,9 @@ def test_proof_and_simulation_agree_that_a_role_without_recovery_restarts(tmp_pa
     spec = written(tmp_path, RESTARTS + "role Other single:\n    on recover: pass\n")
     assert accordant.verify(spec, jobs=1).claim("ends").status == "proved"
     assert accordant.simulate(spec, seeds=40, steps=10, jobs=1).exit_code == 0
+
+
+def test_some_role_must_be_able_to_stay_down():
+    with pytest.raises(SpecError) as error:
+        compile_source(Source("spec.accord", RESTARTS))
+    assert "no role has `on recover`" in error.value.diagnostics[0].message
