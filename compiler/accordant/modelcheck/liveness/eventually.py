@@ -150,7 +150,7 @@ def decide(
         verdict = Unknown(f"{timed.UNSUPPORTED}: {error}")
     except NoCompiler as error:
         verdict = Unknown(f"it depends on clocks, and zones need a C compiler: {error}")
-    if "recover" in eventuality.without and isinstance(verdict, Possible):
+    if model.lacks_recovery(eventuality) and isinstance(verdict, Possible):
         verdict = _ALL_RECOVER
     if isinstance(verdict, Possible) and timed.ignores_readings(model, eventuality, verdict.budget):
         verdict = _stating(verdict, "fairness and bounds that ignore readings")
