@@ -32,17 +32,22 @@ CLAIMS = [
 """Spec, name, and whether the claim is `on demand` and has a proof. `build` checks the others."""
 
 
+def used(spec):
+    """The claims that other proofs of a spec use, and that `--only` therefore checks with these."""
+    return re.findall(r"(?m)^ +by (\w+)", (SPECS / f"{spec}.accord").read_text("utf-8"))
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("spec", "name", "proof"),
     [
         pytest.param(spec, name, proof, id=f"{spec}-{name}")
         for spec, name, on_demand, proof in CLAIMS
-        if on_demand
+        if on_demand and name not in used(spec)
     ],
 )
 def test_a_claim_on_demand_holds(spec, name, proof, proofs):
-    result = accordant.verify(spec, only=name, jobs=1, timeout=1800, cache=proofs, check=proof)
+    result = accordant.verify(spec, only=name, jobs=2, timeout=1800, cache=proofs, check=proof)
     assert (result.exit_code, result.claim(name).status) == (0, "proved" if proof else "holds")
     if proof:
         checker = result.data["check"]["checker"]
