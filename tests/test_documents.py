@@ -94,6 +94,7 @@ def test_a_test_names_the_pages_that_it_claims(test: str) -> None:
         assert Path(page).name in source
 
 
+@pytest.mark.slow_cases("docs/commands.md")
 @pytest.mark.parametrize(
     "page", [page for page, kinds in CLAIMS["tests/test_documents.py"].items() if "python" in kinds]
 )
@@ -104,6 +105,7 @@ def test_the_programs_of_a_page_run(page: str, tmp_path: Path) -> None:
         assert shell.run(shlex.join(["python", "-c", program]))
 
 
+@pytest.mark.slow
 def test_the_simulator_example_runs(tmp_path: Path) -> None:
     (command,) = blocks("docs/testing.md#the-simulator", "sh")
     with shell_in(tmp_path) as shell:

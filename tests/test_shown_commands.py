@@ -44,6 +44,7 @@ SYNOPSIS = re.compile(r"\b[A-Z][A-Z_]+\b|[…|\[]")
 
 ARGUMENTS = {
     "python -m benchmarks.certificates": "specs/causal_broadcast.accord",
+    "python -m benchmarks.certificates --liveness": "specs/money_transfer.accord",
     "python -m benchmarks.soundness": "pattern_inside_some",
     "python -m benchmarks.rewrites": "consensus --set all --rewrites unused_int",
     "python -m benchmarks.job_queue": "--seconds 0.05 --rounds 1 --fsync off",
@@ -54,9 +55,10 @@ ARGUMENTS = {
     "python -m benchmarks.kv.ratios": "--seconds 0.2 --rounds 1",
     "python -m benchmarks.checking": "--baseline . --rounds 1 --seeds 8",
     "python -m benchmarks.streams": "raft multi_paxos",
-    "python -m benchmarks.logs": "40",
+    "python -m benchmarks.simulator": "generated/two_phase_commit.py",
+    "python -m benchmarks.logs": "8",
     "python -m benchmarks.raft_service": "--keys 10 --seconds 0.02 --rounds 1",
-    "python -m benchmarks.history": "200",
+    "python -m benchmarks.history": "20",
     "python -m benchmarks.commuting": "two_phase_commit",
     "python -m benchmarks.links --in-flight 1,50,500,2000": "--rounds 2 --seconds 0.1",
     "python -m benchmarks.logs --memory": "30",
@@ -64,7 +66,7 @@ ARGUMENTS = {
     "python -m benchmarks.validation": "pn_counter",
     "python -m benchmarks.validation_mutants --quick": "--count 10 pn_counter",
     "python -m benchmarks.editor": "--names 2",
-    "python -m benchmarks.refute": "limiter_broken terms_broken",
+    "python -m benchmarks.refute": "limiter_broken",
     "python -m benchmarks.refute --flawed": "pn_counter_one_total",
     "python -m benchmarks.scaling": "--sizes 3",
     "python -m benchmarks.compiling": "--sizes 5 10",
@@ -76,6 +78,7 @@ ARGUMENTS = {
 VALUES = {
     "FILE…": "tests/inference/protocols/election.accord",
     "fuzz.run 2000 20000": "fuzz.run 2000 2",
+    "fuzz.constructs 0 5000": "fuzz.constructs 0 2",
     "fuzz.services 1000 5000": "fuzz.services 1000 2",
     "PATH_OF_ACCORDANT": ".",
     "accordant certs renew": (

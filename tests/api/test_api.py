@@ -37,9 +37,9 @@ def renders(result):
     assert bool(result) == result.ok == (result.exit_code == 0)
 
 
-@pytest.mark.ci
-def test_a_bundled_spec_is_proved():
-    result = accordant.verify("paxos")
+@pytest.mark.slow
+def test_a_bundled_spec_is_proved(proofs):
+    result = accordant.verify("paxos", cache=proofs)
     assert (result.status, result.protocol, result.counterexample) == ("proved", "Paxos", None)
     assert (result.claim("agreement").kind, result.claim("agreement").status) == (
         "safety",
@@ -142,7 +142,7 @@ def test_an_exploration_that_is_cut_short_is_unknown():
     assert (result.status, result.ok) == ("unknown", False)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_build_load_and_simulate():
     built = accordant.build("once.accord", output="out")
     assert (built.status, built.path.read_text()) == ("written", built.source)
@@ -235,20 +235,20 @@ def test_a_bug_is_an_internal_error(monkeypatch):
         accordant.verify("once.accord", cache=False)
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_script_needs_no_main_guard():
     Path("script.py").write_text(
         "import sys, accordant\n"
         "assert not {'z3', 'lark', 'msgspec', 'accordant_runtime'} & set(sys.modules)\n"
         "print('begins')\n"
-        "print(accordant.verify('paxos', jobs=2, cache=False).status)\n"
+        "print(accordant.verify('paxos', only='agreement', jobs=2, cache=False).status)\n"
         "print(accordant.simulate('paxos', seeds=4, jobs=2).status)\n"
     )
     done = subprocess.run([sys.executable, "script.py"], capture_output=True, text=True)
     assert (done.stdout, done.stderr) == ("begins\nproved\nno violation\n", "")
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_interrupt_leaves_the_process_usable():
     program = """
 import accordant

@@ -10,7 +10,7 @@ from accordant.cache import Cache
 from accordant.diagnostics import Diagnostics, Source, SpecError
 from accordant.frontend import compile_source
 from accordant.inference.declaration import Declaration
-from accordant.inference.printing.formulas import Phrases
+from accordant.inference.printing.formulas import FormulaPrinter
 from accordant.model.history import with_history
 from accordant.model.term import Apply, Quantified, Var, equal, subterms
 from accordant.model.validate import validate
@@ -106,7 +106,8 @@ def test_a_history_of_a_finished_model_is_printed_as_a_call():
     model, symbol = with_history(model, "was_at", (node, value), equal(Apply(term, (node,)), value))
     assert validate(model) == []
     assert (
-        Phrases(model).say(Apply(symbol, (node, value)), {node: "a", value: "b"}) == "was_at(a, b)"
+        FormulaPrinter(model).render(Apply(symbol, (node, value)), {node: "a", value: "b"})
+        == "was_at(a, b)"
     )
 
 
@@ -129,7 +130,7 @@ def test_a_found_name_cannot_change_what_the_spec_says(name: str):
         extended(compiled(), [Declaration(name, f"definition {name}(n: int):\n    true\n")])
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_upgrade_is_proved_with_histories(tmp_path: Path):
     old = written(tmp_path, TEXT, "old.accord")
     new = written(tmp_path, TEXT.replace("    timer elect", "    count: int\n    timer elect"))

@@ -1,4 +1,4 @@
-"""Specs on which budgets and the abstraction of leases could give a wrong liveness verdict."""
+"""Specs on which budgets and zones could give a wrong liveness verdict."""
 
 from pathlib import Path
 
@@ -15,14 +15,24 @@ from tests.compiling import model_of
 @pytest.mark.parametrize(
     ("name", "sizes", "expected"),
     [
-        ("half_linear", {}, Unknown),  # false: one branch of the lease's length is not linear
+        ("half_linear", {}, Reachable),  # one branch of the lease's length is not linear
+        ("extended", {}, Possible),  # such a lease still ends
         ("rtt_outlast", {}, Reachable),  # a late reply lengthens the lease
-        ("rival_guess", {}, Unknown),  # true: an earlier handler accepts in the end
-        ("zeno", {}, Unknown),  # true, like the next two: no time passes in the only cycle
-        ("zeno2", {}, Unknown),
-        ("zeno3", {}, Unknown),
+        ("fenced", {}, Reachable),  # each lease, with a greater token, ends before its work
+        ("rival_guess", {}, Possible),  # an earlier handler accepts in the end
+        ("zeno", {}, Possible),  # no time passes in the only cycle
+        ("zeno2", {"Client": 1}, Possible),
+        ("zeno3", {}, Unknown),  # true, but only since clocks are rounded
+        ("without_timer", {}, Unknown),  # only `timers late` makes the timer fire
+        ("assumed_answer", {}, Reachable),  # a reliable message waits for ever for its answer
+        ("crowded", {DUPLICATES: 1}, Reachable),  # a timer does not wait for unrelated messages
         ("budget_question", {}, Possible),  # a spent budget is no answer to a fair question
         ("crowded_question", {DUPLICATES: 1}, Possible),  # nor is a crowded link
+        ("stale_option", {}, Reachable),  # two readings that are long ago still differ
+        ("ghost_deadline", {}, Unknown),  # false, but true if no timer has a deadline
+        ("once_reading", {}, Possible),  # a lease in a message that arrives at most once
+        ("vacuous", {}, Unknown),  # the premise needs a timer to fire early
+        ("lost_race", {}, Unknown),  # false: the faster timer is always armed too late
     ],
 )
 def test_verdict(name, sizes, expected):
@@ -32,3 +42,35 @@ def test_verdict(name, sizes, expected):
         assert isinstance(
             confirmed(model, decide(model, claim, 120, sizes=sizes).verdict), expected
         )
+
+
+@pytest.mark.parametrize(
+    ("clause", "expected"), [(" with fair ok", Possible), (" when stable", Unknown)]
+)
+def test_a_message_that_waits_for_an_answer(clause, expected):
+    text = (Path(__file__).with_name("abstractions") / "assumed_answer.accord").read_text()
+    model = model_of(text.replace("ends:", f"ends{clause}:"))
+    assert isinstance(decide(model, model.eventualities[0], 120).verdict, expected)
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(("reading", "stated"), [("now", True), ("1", False)])
+def test_a_pass_states_that_new_readings_count_as_repeats(reading, stated):
+    text = (Path(__file__).with_name("abstractions") / "new_readings.accord").read_text()
+    model = model_of(text.replace("Ask(now)", f"Ask({reading})"))
+    (instance,) = decide(model, model.eventualities[0], 120).verdict.instances
+    assert ("ignore readings" in instance.sizes) is stated
+
+
+@pytest.mark.ci
+def test_links_are_not_collapsed_if_a_message_can_hold_up_others():
+    model = model_of((Path(__file__).with_name("abstractions") / "held_up.accord").read_text())
+    found = decide(model, model.eventualities[0], 120, states=20_000).verdict
+    assert found.budget.startswith("up to 2 crashes")  # it stalls after nine
+
+
+@pytest.mark.ci
+def test_messages_that_a_tick_could_merge_pass_only_if_collapsed():
+    model = model_of((Path(__file__).with_name("abstractions") / "two_readings.accord").read_text())
+    (instance,) = decide(model, model.eventualities[0], 120).verdict.instances
+    assert "any link capacity" in instance.sizes

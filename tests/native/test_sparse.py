@@ -7,7 +7,7 @@ import tempfile
 from dataclasses import replace
 
 import pytest
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import HandlerPriority
 from accordant.modelcheck.explicit.breadth_first import NativeVisit
 from accordant.modelcheck.explicit.sample import instance
 from accordant.modelcheck.scope import sized_sorts
@@ -54,14 +54,14 @@ def test_states_larger_than_a_block_survive_the_disk_and_a_checkpoint() -> None:
             assert engine.progress.states == 13424
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_raft_with_six_values_of_each_type() -> None:
     model = model_of("raft_1")
     state = start = instance(model, dict.fromkeys(sized_sorts(model), 6))
     with pytest.raises(TooLarge):
         write(model, start, sparse=False)
     program = write(model, start, claims=())
-    layout, rivals, chance = program.layout, Rivals(model), random.Random(0)
+    layout, rivals, chance = program.layout, HandlerPriority(model), random.Random(0)
     with Engine(program, replace(ONE, states=2000)) as engine:
         for _ in range(4):
             after = taken(model, state, rivals)

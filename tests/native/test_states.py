@@ -10,7 +10,7 @@ from itertools import permutations, product
 from pathlib import Path
 
 import pytest
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import HandlerPriority
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
 from accordant.finite.timed import has_ticks
@@ -46,7 +46,7 @@ def sizes_of(text: str) -> dict[str, int]:
 @pytest.mark.default_cases("False-two_phase_commit", "True-paxos", "True-two_phase_commit")
 @pytest.mark.parametrize("name", [path.stem for path in SPECS])
 @pytest.mark.parametrize("rivals", [True, False])
-@pytest.mark.slow_cases("*-raft")
+@pytest.mark.slow_cases("*-raft", "False-*")
 def test_every_step_of_random_states_is_the_same(name: str, rivals: bool) -> None:
     model = model_of(name)
     start = instance(model)
@@ -55,7 +55,7 @@ def test_every_step_of_random_states_is_the_same(name: str, rivals: bool) -> Non
             write(model, start, rivals=rivals)
         return
     program = write(model, start, rivals=rivals)
-    layout, later, chance = program.layout, Rivals(model), random.Random(0)
+    layout, later, chance = program.layout, HandlerPriority(model), random.Random(0)
     with Engine(program, ONE) as engine:
         state = start
         for _ in range(12):
@@ -112,7 +112,7 @@ def test_instances_have_so_many_states(name: str, sizes: str, states: str) -> No
 
 def reachable(model: Model, start: Structure) -> set[int]:
     """Return the states that the evaluator reaches, packed."""
-    layout, rivals = Layout(model, start), Rivals(model)
+    layout, rivals = Layout(model, start), HandlerPriority(model)
     seen, waiting = {layout.pack(start)}, [start]
     while waiting:
         for _, after in taken(model, waiting.pop(), rivals):

@@ -7,7 +7,7 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.deadline import Deadline
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import HandlerPriority
 from accordant.finite.successors import machine
 from accordant.finite.timed import timed_symbols
 from accordant.model.clocks import NANOSECONDS, Ticked
@@ -72,7 +72,7 @@ def untimed_part(symbols, state):
 
 def in_whole_milliseconds(model, start, ticks):
     """Yield the states after up to so many ticks of 1 to 4 ms, by the evaluator."""
-    evaluator, rivals, key = machine(model), Rivals(model), Keys(model)
+    evaluator, rivals, key = machine(model), HandlerPriority(model), Keys(model)
     waiting, seen = [(start, ticks)], set()
     while waiting:
         state, left = waiting.pop()
@@ -137,10 +137,14 @@ def test_a_lease_is_refuted_from_the_first_millisecond_too_many(
 
 
 @pytest.mark.ci
-def test_a_lease_for_the_wrong_duration_fails_in_the_instance_that_its_fix_finishes() -> None:
+def test_a_lease_for_the_wrong_duration_fails() -> None:
     size = "Elector=2,Version=3,tick=1,int=1"
     broken = accordant.explore(ROOT / "benchmarks/broken/leasedur_broken.accord", size=size)
     assert broken.violated == "one_leader"
+
+
+@pytest.mark.slow
+def test_the_same_instance_is_finished_with_the_right_duration() -> None:
     text = (ROOT / "benchmarks/broken/leasedur_broken.accord").read_text("utf-8")
     model = model_of(text.replace("seen_at + duration", "seen_at + lease.duration"))
     sizes = {"Elector": 2, "Version": 3, "number of ticks": 1, "int value": 1}

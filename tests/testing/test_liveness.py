@@ -85,7 +85,7 @@ def test_the_leaver_with_the_longest_log_does_not_campaign():
     )
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "nodes"), [("prevote", 3), ("prevote", 5), ("selfremove", 2), ("selfremove", 3)]
 )
@@ -95,7 +95,7 @@ def test_the_fixes_recover(name, nodes):
     assert sum(run.recovery is not None for run in runs) >= 12
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_equal_delays_are_named_as_the_cause():
     text = (SPECS / "selfremove_fixed.accord").read_text().replace(" after 20 to 40", "")
     found = first_stuck(plan_of(written(text), sizes={"Node": 2}))
@@ -281,7 +281,7 @@ def test_safety_is_checked_in_the_stable_phase_and_reported_first():
     assert both.violation.kind == "property"
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_report_has_percentiles_and_the_faulty_runs_are_unchanged():
     result, without = simulate(PING, seeds=24), simulate(PING, seeds=24, safety_only=True)
     assert result.status == without.status == "no violation"
@@ -370,3 +370,23 @@ def test_played_code_has_to_make_progress(monkeypatch):
     assert found.violation.kind == "liveness"
     assert len(found.schedule.steps) == 2
     assert play(play=lazy, replay=found.schedule).violation == found.violation
+
+
+def test_a_premise_can_name_a_set():
+    text = """
+        protocol Drain
+        opaque Item
+        request Add(item: Item)
+        role Node:
+            durable items: set Item
+            timer drain
+            on request Add(item):
+                items += item
+                arm drain
+            on recover: arm drain
+            on timeout drain: items := {}
+        eventually changes:
+            forall n: Node, s: set Item: s != {} and s = n.items leads to s != n.items
+    """
+    assert endings(text)["recovered"]
+    assert endings(text.replace("on recover: arm drain", "on recover: pass"), 20)["halted"]

@@ -159,19 +159,27 @@ class LossWarning(Record, frozen=True):
 class LivenessProof(Record, frozen=True):
     """The written proof of an `eventually`: its proved `obligations`, or why it does not count.
 
-    `place` is the step that fails, and `counterexample` a state in which it does, as text.
+    `place` is the step that fails, and `counterexample` a state in which it does, as text. A proof
+    that `waits_for` other claims, which are not proved, was not checked.
     """
 
     obligations: int
     failure: str | None
     place: Place | None
     counterexample: str | None
+    waits_for: list[str] = []
+
+    @property
+    def outcome(self) -> str:
+        """What is said of a proof that does not count."""
+        return "was not checked" if self.waits_for else "fails"
 
 
 class ModelChecked(Record, frozen=True, kw_only=True):
     """The verdict on a `possible` or an `eventually`. `endless` is the same as `lasso`.
 
     `next` is a command that may decide it. `provisos`: the clauses after an `eventually`'s name.
+    `budget`: the bounds on the environment with which it holds, such as `up to 2 crashes`.
     """
 
     name: str
@@ -192,6 +200,12 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     proof: LivenessProof | None
     provisos: str
     witness: Witness | None = None
+    budget: str | None = None
+
+    @property
+    def within(self) -> str:
+        """The budget as a clause after `holds`, or nothing."""
+        return f" with {self.budget}" if self.budget else ""
 
     @property
     def title(self) -> str:

@@ -441,7 +441,7 @@ class ProofStep(Placed, frozen=True):
 
     Its formula mentions its own `variables`, those of the claim, and those of earlier `choose`s.
     `every` has the `name` of an event or task. `by` has that of an earlier claim with a proof, and
-    its `variables` are the arguments.
+    its `variables` are the arguments. `names` are as in `Eventuality`, and only for reports.
     """
 
     kind: Literal["inductive", "meanwhile", "choose", "always", "shrinks", "never", "every", "by"]
@@ -449,6 +449,7 @@ class ProofStep(Placed, frozen=True):
     formula: Term
     span: Span
     name: str = ""
+    names: tuple[tuple[str, int], ...] = ()
 
 
 class Eventuality(Placed, frozen=True):
@@ -620,6 +621,16 @@ class Model(Struct, frozen=True):
     def without_instances(self) -> Model:
         """The model without what is decided in small instances, and takes part in no proof."""
         return replace(self, possibilities=(), eventualities=(), scenarios=())
+
+    @property
+    def recovering(self) -> set[str]:
+        """The roles whose nodes are down between a crash and a step of recovery."""
+        return {action.role for action in self.actions if isinstance(action.trigger, Recovered)}
+
+    def lacks_recovery(self, claim: Eventuality) -> bool:
+        """Whether a claim lets nodes stay down. A timer or role named `recover` hides that word."""
+        names = {*(timer.name for timer in self.timers), *(role.name for role in self.roles)}
+        return "recover" in claim.without and "recover" not in names
 
     def role_sorts(self) -> tuple[tuple[Sort, bool], ...]:
         """Return the roles, and whether each has exactly one node."""

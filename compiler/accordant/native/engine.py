@@ -219,16 +219,6 @@ class Engine:
         for i in range(count):
             yield by[i], int.from_bytes(raw[i * size : (i + 1) * size], "little")
 
-    def walk(
-        self, seed: int, steps: int, states: int, idle: int = 1 << 30, seconds: float = 3600.0
-    ) -> Stop:
-        """Take random executions of up to `steps` steps, the same ones for the same `seed`.
-
-        It stops when a claim is broken, at so many `states` in all, after so many `idle` executions
-        that found no new one (`DONE`), or when time is up.
-        """
-        return Stop(self._library.walk(seed, steps, states, idle, seconds))
-
     def save(self, file: IO[bytes]) -> bool:
         """Write how far the visit is; False if there is no room for it."""
         return bool(self._library.save(file.fileno()))
@@ -267,7 +257,7 @@ def _power(size: int) -> int:
 
 
 def _typed(library: ctypes.CDLL) -> ctypes.CDLL:
-    """Say what the functions of search.h and walks.h take and return."""
+    """Say what the functions of search.h take and return."""
     words, whole = ctypes.POINTER(_U64), ctypes.c_int
     few = ctypes.POINTER(ctypes.c_uint32)
     types: dict[str, tuple[object, ...]] = {
@@ -281,7 +271,6 @@ def _typed(library: ctypes.CDLL) -> ctypes.CDLL:
         "hits_of": (ctypes.c_uint32, ctypes.c_uint32, words, few),
         "go_on": (None, words, words, words),
         "successors": (_U64, words, words, few, _U64, _U64),
-        "walk": (whole, _U64, ctypes.c_uint32, _U64, ctypes.c_uint32, ctypes.c_double),
         "save": (whole, whole),
         "restore": (whole, whole),
         "keep_all": (_U64,),

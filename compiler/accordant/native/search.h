@@ -275,7 +275,6 @@ int begin(u64 table_memory, u64 frontier_memory, int threads, int file, int keep
 #endif
     for (int i = 0; i < threads; i++) {
         E.workers[i] = calloc(1, sizeof(Worker) + 256);
-        E.workers[i]->random = i + 1;
         E.workers[i]->least = MANY;
     }
     if (!E.table) return 0;
@@ -374,21 +373,12 @@ void go_on(const u64 *ignored, const u64 *told, const u64 *ends) {
 }
 
 static void other_use(Worker *w, const u64 *t, u64 print, u32 action) {
-    if (w->mode == LIST) {
-        if (w->wanted && print != w->wanted) return;
-        if (w->seen < w->room) {
-            memcpy(w->list + w->seen * W, t, W * 8);
-            w->list_actions[w->seen] = action;
-        }
-        w->seen++;
-        return;
+    if (w->wanted && print != w->wanted) return;
+    if (w->seen < w->room) {
+        memcpy(w->list + w->seen * W, t, W * 8);
+        w->list_actions[w->seen] = action;
     }
-    if (print == w->print) return;
-    w->random ^= w->random << 13, w->random ^= w->random >> 7, w->random ^= w->random << 17;
-    if (w->random % ++w->seen) return;
-    memcpy(w->chosen, t, W * 8);
-    w->chosen_print = print;
-    w->chosen_action = action;
+    w->seen++;
 }
 
 static void set_state(Worker *w, const u64 *s) {
@@ -415,3 +405,30 @@ u64 successors(const u64 *s, u64 *states, u32 *by, u64 room, u64 wanted) {
     return count;
 }
 
+
+/* Keep all states that were found, and say how many. */
+u64 keep_all(void) {
+    u64 count = 0;
+    while (E.taken < E.now.count) add_block(&E.kept, E.now.all[E.taken++]);
+    next_level();
+    while (E.taken < E.now.count) add_block(&E.kept, E.now.all[E.taken++]);
+    for (u64 i = 0; i < E.kept.count; i++) count += E.kept.all[i]->states;
+    return count;
+}
+
+/* For `count` bits of the state from the bit `first` on: in which of the kept states they are set.
+   Each gets a row of `size` bytes. */
+void columns(u32 first, u32 count, u8 *to, u64 size) {
+    Worker *w = calloc(1, sizeof(Worker));
+    u64 state = 0;
+    for (u64 i = 0; i < E.kept.count; i++) {
+        Block *block = E.kept.all[i];
+        if (!load_block(block)) break;
+        for (u64 at = 0; at < block->used; state++) {
+            at = load(w, block->data + at) - block->data;
+            for (u32 j = first; (j = next_bit(w->s, j, first + count)) < first + count; j++)
+                to[(j - first) * size + state / 8] |= 1 << state % 8;
+        }
+    }
+    free(w);
+}

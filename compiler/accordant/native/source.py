@@ -15,7 +15,7 @@ from operator import or_
 from struct import iter_unpack
 
 from accordant.finite.integers import with_own_integers
-from accordant.finite.priority import Rivals
+from accordant.finite.priority import HandlerPriority
 from accordant.finite.ranges import collection_sorts, sorts_inside
 from accordant.finite.structure import Structure
 from accordant.finite.timed import has_ticks
@@ -29,6 +29,7 @@ from accordant.model.system import (
     Recovered,
     Requested,
     Started,
+    Ticked,
     TimedOut,
 )
 from accordant.model.term import BOOL, INT, Sort, Symbol, Term, symbols_of
@@ -42,7 +43,7 @@ from accordant.native.zones import Zones
 _CLOCKS = "this search has no clocks"
 """Why a model in which time passes is not compiled as it is: it has to become `Zones` first."""
 
-_PARTS = ("states.h", "symmetry.h", "covered.h", "search.h", "walks.h", "kept.h")
+_PARTS = ("states.h", "symmetry.h", "covered.h", "search.h", "kept.h")
 """What is done with the states, in an order in which C can read it."""
 
 _WORDS = 1 << 14
@@ -88,7 +89,7 @@ def write(
     claims: Collection[str] | None = None,
     kept: Collection[Symbol] | None = None,
     symmetric: Collection[Sort] = (),
-    rivals: bool | Rivals = True,
+    rivals: bool | HandlerPriority = True,
     sparse: bool | None = None,
     zones: Zones | None = None,
 ) -> Program:
@@ -183,7 +184,7 @@ def _is_sparse(layout: Layout) -> bool:
 def _checking(
     layout: Layout,
     claims: Collection[str] | None,
-    rivals: bool | Rivals,
+    rivals: bool | HandlerPriority,
     sparse: bool,
     sizes: Mapping[str, int],
     search: Callable[[Writer], str],
@@ -197,7 +198,7 @@ def _checking(
     numbers = {name: number for number, name in enumerate(names)}
     writer = Writer(layout, sparse)
     if rivals is True:
-        rivals = Rivals(model)
+        rivals = HandlerPriority(model)
     actions = Actions(writer, rivals or None, numbers)
     functions = _functions(model, actions)
     judge = _judge(writer, formulas, numbers)
@@ -283,11 +284,14 @@ class Labels:
 def write_graph(layout: Layout, labels: Labels) -> Program:
     """Return the program that builds the labelled state graph of an instance."""
     writer = Writer(layout)
-    actions = Actions(writer, Rivals(layout.model), {})
+    actions = Actions(writer, HandlerPriority(layout.model), {})
     functions = _functions(layout.model, actions)
     sizes = {"CLAIMS": 0, "SYMMETRIC": 0, "ELEMENTS": 0, "FEW": layout.words}
     sizes |= {"LABELS": labels.first, "EVENTS": labels.events, "ROWS": labels.rows}
     sizes |= {"STEPS": len(labels.lasts), "ALWAYS": int(labels.always)}
+    for number, (action, lasts) in enumerate(zip(layout.model.actions, labels.lasts, strict=False)):
+        if lasts and isinstance(action.trigger, Ticked):
+            sizes["LASTING_TICK"] = number
     main = (
         _array("const u64 first_state[W]", _words(layout, layout.pack(layout.start)))
         + _array("const u64 awaited[W]", _words(layout, labels.awaited))
@@ -327,6 +331,7 @@ def _files(
         "SYMBOLS": len(layout.cells),
         "RANGES": len(layout.ranged),
         "ZONE": layout.zone,
+        "LASTING_TICK": -1,
         **(layout.zones.sizes if layout.zones else {}),
         **sizes,
     }

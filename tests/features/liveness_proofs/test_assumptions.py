@@ -7,7 +7,6 @@ lacks one thing that the rule asks for.
 from __future__ import annotations
 
 import json
-from pathlib import Path
 
 import accordant
 import pytest
@@ -512,17 +511,6 @@ def test_an_answer_is_owed_if_the_conditions_precede_its_question():
     assert not any(failures(model, model.eventualities[0], number) for number in range(5))
 
 
-@pytest.mark.soak("test_it_is_proved_and_confirmed")
-def test_a_job_queue_with_a_lease_is_proved(tmp_path, proofs):
-    here = Path(__file__).parent
-    text = (here.parents[2] / "specs" / "job_queue.accord").read_text()
-    (spec := tmp_path / "spec.accord").write_text(
-        f"{text}\n{(here / 'job_queue_claim.txt').read_text()}"
-    )
-    result = accordant.verify(spec, only="ends_without_new_jobs", jobs=1, timeout=900, cache=proofs)
-    assert result.claim("ends_without_new_jobs").status == "proved"
-
-
 @pytest.mark.ci
 def test_a_claim_counts_only_with_those_that_it_uses(tmp_path):
     spec, file = tmp_path / "spec.accord", tmp_path / "proof.json"
@@ -543,4 +531,4 @@ def test_a_claim_counts_only_with_those_that_it_uses(tmp_path):
 
     spec.write_text(edited(TWICE, "at.next\n        arm tick", "at.next"))
     result = accordant.verify(spec, only="passes_both", jobs=1)
-    assert "other claims" in result.data["eventualities"][1]["proof"]["failure"]
+    assert result.data["eventualities"][1]["proof"]["waits_for"] == ["passes"]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import accordant
 import pytest
-from accordant.diagnostics import Source
+from accordant.diagnostics import Source, SpecError
 from accordant.frontend import compile_source
 
 from .steps import failures
@@ -120,3 +120,29 @@ def test_a_node_stays_down_in_simulation_and_model_checking_cannot_pass(tmp_path
     spec = written(tmp_path, NEEDS_THE_SERVER.partition("    proof:")[0])
     assert accordant.verify(spec, jobs=1).claim("ends").status == "unknown"
     assert "has stopped" in accordant.simulate(spec, seeds=40, steps=10, jobs=1).text
+
+
+@pytest.mark.ci
+def test_a_timer_named_recover_lets_no_node_stay_down(tmp_path):
+    timer = "    timer recover\n    on timeout recover: pass\n    timer retry\n"
+    text = edited(NEEDS_THE_SERVER, "    timer retry\n", timer)
+    assert accordant.verify(written(tmp_path, text), jobs=1).claim("ends").status == "proved"
+    spec = written(tmp_path, text.partition("    proof:")[0])
+    assert accordant.verify(spec, jobs=1).claim("ends").status == "holds"
+    assert "has stopped" not in accordant.simulate(spec, seeds=40, steps=10, jobs=1).text
+
+
+RESTARTS = edited(NEEDS_THE_SERVER, "    on recover: pass\n", "")
+
+
+@pytest.mark.ci
+def test_proof_and_simulation_agree_that_a_role_without_recovery_restarts(tmp_path):
+    spec = written(tmp_path, RESTARTS + "role Other single:\n    on recover: pass\n")
+    assert accordant.verify(spec, jobs=1).claim("ends").status == "proved"
+    assert accordant.simulate(spec, seeds=40, steps=10, jobs=1).exit_code == 0
+
+
+def test_some_role_must_be_able_to_stay_down():
+    with pytest.raises(SpecError) as error:
+        compile_source(Source("spec.accord", RESTARTS))
+    assert "no role has `on recover`" in error.value.diagnostics[0].message

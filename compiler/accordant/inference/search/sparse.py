@@ -39,10 +39,10 @@ from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.scope import Scope
 
 _SLOTS = 3
-"""Messages of one kind in a state at most."""
+"""The most messages of one kind in a state."""
 
 _WIDE = 6
-"""Columns from which on a message is wide."""
+"""The least number of columns of a wide message."""
 
 _Cases = Callable[[Symbol, Sequence[Term]], list[Term]]
 
@@ -77,7 +77,7 @@ def narrowed(model: Model) -> Model:
 
 
 class SparseTransition(Transition):
-    """A transition of the `narrowed` model that speaks of the original one."""
+    """A transition of the `narrowed` model, with formulas and states of the original one."""
 
     def __init__(self, model: Model, scope: Scope, deadline: Deadline) -> None:
         self._whole, self._wide = model, wide_messages(model)
