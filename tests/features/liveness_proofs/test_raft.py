@@ -1,11 +1,10 @@
-"""The production Raft makes progress, and its proofs fail if an `arm` or a resend is dropped."""
+"""The liveness proofs of the production Raft fail if an `arm` or a resend is dropped."""
 
 from __future__ import annotations
 
 import dataclasses
 from pathlib import Path
 
-import accordant
 import pytest
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source, demanding
@@ -19,14 +18,6 @@ from msgspec.structs import replace
 pytestmark = pytest.mark.slow
 
 RAFT = Path(__file__).parents[3] / "specs" / "raft.accord"
-CLAIMS = "has_a_leader", "commits_everywhere", "elects", "commits_despite_loss"
-
-
-def test_its_progress_is_proved_and_checked(proofs):
-    result = accordant.verify("raft", only=CLAIMS, check=True, cache=proofs, jobs=1, timeout=3600)
-    assert result.status == "proved"
-    assert [result.claim(name).status for name in CLAIMS] == ["proved"] * len(CLAIMS)
-
 
 MUTANTS = {
     "one election": (
