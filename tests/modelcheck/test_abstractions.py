@@ -33,6 +33,7 @@ from tests.compiling import model_of
         ("once_reading", {}, Possible),  # a lease in a message that arrives at most once
         ("vacuous", {}, Unknown),  # the premise needs a timer to fire early
         ("lost_race", {}, Unknown),  # false: the faster timer is always armed too late
+        ("forever", {}, Possible),  # a lease of 31 years ends too
     ],
 )
 def test_verdict(name, sizes, expected):

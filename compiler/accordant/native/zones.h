@@ -11,8 +11,8 @@
 
    For liveness, no execution is left out (LOOSE). A reading for which there is no instant left
    becomes *vague*: it is only known to be earlier than all instants. A value that is no reading plus
-   an offset is vague too, and of NO_CLOCK. A comparison with a vague value goes either way, unless
-   that knowledge decides it. Vague values have three ages; at the last they are LONG_AGO.
+   an offset below 2^38 is vague too, and of NO_CLOCK. A comparison with a vague value goes either way,
+   unless that knowledge decides it. Vague values have three ages; at the last they are LONG_AGO.
 
    Written for the instance: INSTANTS, CLOCKS, ZONE (the first word of the zone in a state), CAP, and
    the rates. A clock gains its rate in milliseconds in PERIOD units of real time. */

@@ -255,6 +255,10 @@ class _Translation:
                     found = self._range
                 every = sorted(held.get(slot, set()) | found, key=lambda v: (abs(v[1]), str(v)))
                 held[slot] = set(every[: _OFFSETS if slot in classes.timed else None])
+        for slot in classes.timed if self._loose else ():
+            if long := {value for value in held[slot] if abs(value[1]) >= _OFFSET}:
+                held[slot] -= long  # they are vague
+                self._uneven.add("initial")
         return held
 
     @property
@@ -427,6 +431,8 @@ class _Translation:
             clock, later, units = found
             if units == 1 or (whole and clock.arguments[0].sort == REAL_TIME):
                 return self._reading(place, clock, later)
+        if self._loose and any(abs(n) >= _OFFSET for _, n in self._values(self._held, place, term)):
+            return self._vague_value(place)
         if not self._classes.is_timed(place, term):
             return self._term(place, term)
         match term:
@@ -441,7 +447,10 @@ class _Translation:
                 copy = self._term(place, term)
                 return self._call(f"{_name(copy.sort)}[{{0}}]", INT, copy)
             case _:
-                self._uneven.add(place)
+                return self._vague_value(place)
+
+    def _vague_value(self, place: Place) -> Term:
+        self._uneven.add(place)
         if self._loose:
             return self._call(f"{self._unknown}ll", INT)
         raise Unsupported("a stored value is computed from readings, and is not one plus an offset")
@@ -619,7 +628,12 @@ class _Translation:
         )
 
         def row(sorts: Iterable[Sort], values: Row) -> Row:
-            return tuple(str(v) if s in names else v for s, v in zip(sorts, values, strict=True))
+            return tuple(
+                str(self._unknown if isinstance(v, int) and abs(v) >= _OFFSET else v)
+                if s in names
+                else v
+                for s, v in zip(sorts, values, strict=True)
+            )
 
         relations = {
             s: frozenset(row(s.arguments, r) for r in start.relations[old])
@@ -655,6 +669,7 @@ class _Translation:
         period = lcm(slow, fast, (slow + fast) // 2 if real else 1)
         period *= -(-1000 * fast // period)  # a unit is at most a microsecond
         cap = self._cap * period // slow
+        cap = min(cap, _BOUND - 1) if self._loose else cap  # any cap keeps all executions
         if cap >= _BOUND or period >= _BOUND:
             raise TooLarge("the drift has too many digits for zones with such durations")
         sizes = {"INSTANTS": self._instants, "CLOCKS": self._clocks, "REAL_CLOCK": (*real, -1)[0]}
