@@ -6,7 +6,7 @@ from collections.abc import Set
 
 from accordant.finite.ranges import sorts_inside
 from accordant.model.system import Action, Model
-from accordant.model.term import INT, Apply, AtMost, Ite, Symbol, Term, Var, children, subterms
+from accordant.model.term import INT, Apply, AtMost, Ite, Sum, Symbol, Term, Var, children, subterms
 
 
 def has_ticks(model: Model) -> bool:
@@ -57,5 +57,11 @@ def _carries(term: Term, timed: Set[Symbol | Var]) -> bool:
             return False
         case Ite(then=then, otherwise=otherwise):
             return _carries(then, timed) or _carries(otherwise, timed)
+        case Sum(variables=variables, body=body):
+            rows = (
+                a.arguments for a in subterms(body) if isinstance(a, Apply) and a.symbol in timed
+            )
+            bound = {v for row in rows for v in variables if v.sort == INT and v in row}
+            return _carries(body, timed | bound)
         case _:
             return any(_carries(child, timed) for child in children(term))
