@@ -34,6 +34,7 @@ from tests.compiling import model_of
         ("vacuous", {}, Unknown),  # the premise needs a timer to fire early
         ("lost_race", {}, Unknown),  # false: the faster timer is always armed too late
         ("forever", {}, Possible),  # a lease of 31 years ends too
+        ("listed", {}, Possible),  # a lease from a growing list of readings
     ],
 )
 def test_verdict(name, sizes, expected):

@@ -130,6 +130,14 @@ class Zones:
     reach: int
 
 
+def any_value(reading: Term, cell: Term) -> Term:
+    """Return a term for any new value of a cell. Only loose zones interpret it: it is vague.
+
+    The cell is part of the term so that the values of two cells are not taken to be equal.
+    """
+    return Arithmetic("//", Arithmetic("+", reading, cell), ZERO)
+
+
 def compares(action: Action) -> set[Term]:
     """Return the conjuncts of a guard that depend on time, and the contents' variables that do."""
     found: set[Term] = set()

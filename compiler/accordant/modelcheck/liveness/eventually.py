@@ -100,14 +100,16 @@ def decide(
     def with_zones(source: Model, most: int) -> Verdict:
         """Try ever finer graphs, each of which has all executions."""
         exact, claim = timed.prepared(source, eventuality)
-        coarse = timed.without_deadlines(exact)
-        graphs = [(coarse, 0), (coarse, timed.INSTANTS), (exact, timed.INSTANTS)]
-        graphs = graphs[claim.stable : 2 + (coarse is not exact)]  # `stable` needs times
+        vague = timed.without_collections(source, eventuality)
+        fine = exact if vague is source else timed.prepared(vague, eventuality)[0]
+        coarse = timed.without_deadlines(fine)
+        graphs = [(coarse, 0), (coarse, timed.INSTANTS), (fine, timed.INSTANTS)]
+        graphs = graphs[claim.stable : 2 + (coarse is not fine)]  # `stable` needs times
 
         def graph(own: Model, instants: int) -> Survey:
             one = survey(own, claim, exact, most)
             one.instants = instants
-            if own is not exact or not instants:
+            if own is not fine or not instants:
                 one.finest = lambda: graph(*graphs[-1])
             return one
 
@@ -116,7 +118,7 @@ def decide(
             if isinstance(verdict := one.cached(cache, claim), Possible):
                 early = claim.stable and any(t.name in claim.without for t in model.timers)
                 forced = early or (claim.without and model.clocks and model.clocks.bounded)
-                return _FORCED if own is exact and forced else verdict
+                return _FORCED if own is fine and forced else verdict
             if isinstance(verdict, Reachable) or (instants and verdict is not timed.SPURIOUS):
                 break
         return verdict

@@ -100,9 +100,10 @@ def with_times(
     assert model is not None
     assert claim is not None
     times, cycle = _Times(asked, instance, model), [edge for edge, _ in path(1)[1][again:]]
-    if not times.can_repeat(cycle, endless, survey.model is model):
+    has_deadlines = survey.model.clocks == model.clocks
+    if not times.can_repeat(cycle, endless, has_deadlines):
         return SPURIOUS
-    for before, period in _TURNS if survey.model is model else _TURNS[:-1]:
+    for before, period in _TURNS if has_deadlines else _TURNS[:-1]:
         found, last = None, again + before * len(cycle)
         with suppress(OutOfTime):
             deadline = Deadline(min(_SECONDS, survey.deadline.remaining))

@@ -25,7 +25,7 @@ from typing import Final, cast
 from msgspec.structs import replace
 
 from accordant.finite.evaluate import carrier
-from accordant.finite.integer_classes import IntegerClasses, Place, leaves
+from accordant.finite.integer_classes import IntegerClasses, Place, leaves, result_of
 from accordant.finite.links import compacted
 from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure
@@ -38,6 +38,8 @@ from accordant.model.term import (
     ZERO,
     Apply,
     Equal,
+    Ite,
+    Operation,
     Quantified,
     Symbol,
     Term,
@@ -47,6 +49,8 @@ from accordant.model.term import (
     conjuncts,
     exists,
     free_variables,
+    ite,
+    subterms,
     symbols_of,
 )
 from accordant.modelcheck.cone_of_influence import relevant
@@ -54,7 +58,7 @@ from accordant.modelcheck.liveness import links
 from accordant.modelcheck.liveness.calls import call_step
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled, labelled
 from accordant.modelcheck.untimed import formals, retimed
-from accordant.native.zones import TIME, Unsupported, Zones, with_zones
+from accordant.native.zones import TIME, Unsupported, Zones, any_value, with_zones
 from accordant.verdict import Reachable, Step, Unknown
 
 UNSUPPORTED: Final = "it depends on a clock in a way that liveness checking does not support"
@@ -140,6 +144,61 @@ def without_deadlines(model: Model) -> Model:
     clocks = replace(model.clocks, deadlines=(), stamps=(), late=None, within=None)
     model = replace(model, actions=tuple(_without(a, gone) for a in model.actions), clocks=clocks)
     return _without_updates(model, gone)
+
+
+def without_collections(model: Model, claim: Eventuality) -> Model:
+    """Return the model that stores any value for one computed from a list or set of readings.
+
+    It has all executions, and more. If anything else needs such a collection, return `model`.
+    """
+    assert model.clocks is not None
+    clocks, timed, classes = model.clocks, timed_symbols(model), IntegerClasses(model)
+    asked = symbols_of(claim.before) | symbols_of(claim.after)
+    variables = {s for s in timed if s.kind == "variable"}
+    numbers = {s for s in variables if classes.find(result_of(s)) in classes.timed}
+    gone = {s for s in variables if s.result != INT and not s.unique}
+    dropped = {action.name: set[Var]() for action in model.actions}
+
+    def reads(action: Action, term: Term) -> bool:
+        lists = (part for part in subterms(term) if isinstance(part, Operation))
+        return bool(gone & symbols_of(term) or dropped[action.name] & free_variables(term)) or any(
+            timed & symbols_of(one) for part in lists for one in action.unfolded(part)
+        )
+
+    def vague(action: Action, cell: Term, term: Term) -> Term:
+        if isinstance(term, Ite) and not reads(action, term.condition):
+            return ite(
+                term.condition, *(vague(action, cell, t) for t in (term.then, term.otherwise))
+            )
+        return any_value(clocks.reading(action.node), cell) if reads(action, term) else term
+
+    def storing(action: Action) -> Action:
+        if not any(clock.arguments == (action.node.sort,) for clock in clocks.clocks):
+            return action
+        own = dropped[action.name]
+        for content in action.contents:
+            own.update(content.variables if reads(action, content.formula) else ())
+        return replace(
+            action,
+            parameters=tuple(p for p in action.parameters if p not in own),
+            contents=tuple(c for c in action.contents if own.isdisjoint(c.variables)),
+            updates=tuple(
+                replace(u, value=vague(action, Apply(u.symbol, u.formals), u.value))
+                if u.symbol in numbers and reads(action, u.value)
+                else u
+                for u in action.updates
+            ),
+        )
+
+    new = replace(model, actions=tuple(map(storing, model.actions)))
+    if new.actions == model.actions or gone & (kept := relevant(new, asked)):
+        return model
+    new = _without_updates(new, {s for s in timed - kept if s.kind in ("variable", "output")})
+    for action in new.actions:
+        values = (u.value for u in (*action.updates, *action.arming, *action.restarts))
+        if any(reads(action, term) for term in (action.guard, *values)):
+            return model
+    return new
 
 
 def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
