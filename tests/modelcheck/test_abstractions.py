@@ -35,6 +35,7 @@ from tests.compiling import model_of
         ("lost_race", {}, Unknown),  # false: the faster timer is always armed too late
         ("forever", {}, Possible),  # a lease of 31 years ends too
         ("listed", {}, Possible),  # a lease from a growing list of readings
+        ("carried", {}, Reachable),  # a message with a set renews the lease for ever
     ],
 )
 def test_verdict(name, sizes, expected):

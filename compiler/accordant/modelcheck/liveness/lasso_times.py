@@ -24,6 +24,7 @@ from msgspec.structs import replace
 from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.evaluate import carrier
 from accordant.finite.priority import Rivals, refused
+from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import initial_structure
 from accordant.model.clocks import REAL_TIME
@@ -39,6 +40,7 @@ from accordant.model.term import (
     Arithmetic,
     Ite,
     Number,
+    Sort,
     Symbol,
     Term,
     Var,
@@ -65,7 +67,7 @@ from accordant.modelcheck.liveness.labelled import Instance, Names, Path
 from accordant.modelcheck.liveness.lasso import refutation
 from accordant.modelcheck.liveness.stable.phases import SUFFIX
 from accordant.modelcheck.liveness.timed import FLAG, SPURIOUS, projected, rewritten
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.scope import Scope, element_names
 from accordant.modelcheck.untimed import formals
 from accordant.verdict import Endless, Reachable, Step, Unknown
 
@@ -112,6 +114,10 @@ def with_times(
         if found:
             since, again = (sum(map(len, found[1][:n])) for n in (endless.since, last))
             endless, steps = replace(endless, since=since, again=again), [*chain(*found[1])]
+            names = times.set_names(path(1)[0])
+            row = tuple(
+                names.get((v.sort, x), x) for v, x in zip(claim.variables, row, strict=True)
+            )
             return refutation(model, claim, instance, scope, row, steps, endless, found[0])
     return SPURIOUS
 
@@ -132,6 +138,8 @@ class _Times:
         self._actions = {action.name: action for action in model.actions}
         self._earlier = Rivals(model).earlier
         self._own = {old: new for new, old in self._zones.originals.items()}
+        stored = {sort for s in instance.layout.cells for sort in (*s.arguments, s.result)}
+        self._sets = [d for d in model.sorts_of(SetSort) if d.sort in stored]
 
     def _whole(self, term: Term, into: Symbol | None = None) -> Term:
         """Return a term in which the clocks of nodes, and ticks, count milliseconds."""
@@ -194,29 +202,43 @@ class _Times:
             took, sent = took | kind.took, sent | kind.sent
         if exact and self._clocks.stamps and sent & ~took & instance.labels.finite:
             return False  # the message may only have expired, each time
-        sets = {declaration.sort for declaration in self._model.sorts_of(SetSort)}
-        return all(sets.isdisjoint(s.arguments) for s in instance.layout.cells) and not any(
-            sort.name in endless.raised for symbol in self._readings for sort in symbol.arguments
+        members, computed = [d.member for d in self._sets], computed_sorts(self._model)
+        return all(computed.isdisjoint(member.arguments) for member in members) and not any(
+            sort.name in endless.raised for s in (*self._readings, *members) for sort in s.arguments
         )
+
+    def set_names(self, start: Structure) -> dict[tuple[Sort, Value], Value]:
+        """Return the solver's names for the sets that states can hold."""
+        return {
+            (d.sort, one): name
+            for d in self._sets
+            for sets in (start.carriers[d.sort],)
+            for one, name in zip(sets, element_names(self._model, d.sort, len(sets)), strict=True)
+        }
 
     def solve(self, scope: Scope, path: Path, again: int, deadline: Deadline) -> _Solution | None:
         """Return an initial state, and the steps for each edge. Those from `again` on repeat."""
         (start, edges), model, instance = path, self._model, self._instance
         sizes = dict(scope.sizes) | {d.sort.name: 4 for d in model.sorts_of(SetSort)}
-        for sort in (d.sort for d in model.sorts if isinstance(d, OpaqueSort | OrderedSort)):
-            sizes[sort.name] = len(start.carriers[sort])
+        for d in (
+            *(d for d in model.sorts if isinstance(d, OpaqueSort | OrderedSort)),
+            *self._sets,
+        ):
+            sizes[d.sort.name] = len(start.carriers[d.sort])
         scope = Scope(tuple(sizes.items()), scope.parameters)
         unrolling = SymbolicUnrolling(model, scope, True, deadline)
         state = begin = unrolling.first
         own_action, circuit = cache(self._action), unrolling.circuit
         fixed = [s for s in model.symbols if not s.mutable and s.kind != "member"]
         flags = [symbol for symbol in model.symbols if symbol.name.startswith(FLAG)]
-        kept = [*self._agreeing(state, fixed, start, {})]
-        kept += self._agreeing(state, flags, instance.start, {})
+        sets = self.set_names(start)
+        kept = [*self._agreeing(state, [*fixed, *(d.member for d in self._sets)], start, sets)]
+        kept += self._agreeing(state, flags, instance.start, sets)
         ticks = [own_action(a.name) for a in model.actions if isinstance(a.trigger, Ticked)]
         layers, waits = list[list[Layer]](), False
         enabled = {event.symbol("can") for event in self._asked.events}
-        for number, ((source, target, kind), names) in enumerate(edges):
+        for number, ((source, target, kind), ordered) in enumerate(edges):
+            names = {**ordered, **sets}
             if number == again:
                 state = begin = state.updated((TRUE_LITERAL, one) for one in self._forgetting())
             did = instance.space.graph.kinds[kind]
