@@ -36,6 +36,7 @@ from tests.compiling import model_of
         ("forever", {}, Possible),  # a lease of 31 years ends too
         ("listed", {}, Possible),  # a lease from a growing list of readings
         ("carried", {}, Reachable),  # a message with a set renews the lease for ever
+        ("scaled", {}, Possible),  # the clock passes multiples and quotients of a reading
     ],
 )
 def test_verdict(name, sizes, expected):

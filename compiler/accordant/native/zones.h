@@ -12,7 +12,8 @@
    For liveness, no execution is left out (LOOSE). A reading for which there is no instant left
    becomes *vague*: it is only known to be earlier than all instants. A value that is no reading plus
    an offset below 2^38 is vague too, and of NO_CLOCK. A comparison with a vague value goes either way,
-   unless that knowledge decides it. Vague values have three ages; at the last they are LONG_AGO.
+   unless that knowledge decides it. Vague values have three ages; at the last they are LONG_AGO:
+   each clock exceeds their magnitude by that much, and by more than any comparison multiplies or adds.
 
    Written for the instance: INSTANTS, CLOCKS, ZONE (the first word of the zone in a state), CAP, and
    the rates. A clock gains its rate in milliseconds in PERIOD units of real time. */
@@ -31,6 +32,13 @@ INLINE int tag_of(Int value) { return ((value + (1ll << 39)) >> 40) - 1; }  /* -
 #define LONG_AGO (1ll << 38)
 #define AGING (1u << 30)                        /* among instants: a vague value is not yet LONG_AGO */
 INLINE Int offset_of(Int value) { return value - (Int)(tag_of(value) + 1) * (1ll << 40); }
+
+INLINE int is_long_ago(Int value) { return tag_of(value) >= VAGUE_TAGS && (tag_of(value) - VAGUE_TAGS) % 3 == 2; }
+
+/* Divide by a positive number, rounding down. That makes no magnitude greater. */
+INLINE Int divided(Int value, Int by) {
+    return tag_of(value) < 0 ? value / by - (value % by < 0) : VAGUE(NO_CLOCK, 2 * is_long_ago(value));
+}
 
 /* A bound is twice a difference, plus one if it may be reached. Stored, NO_BOUND is zero. */
 #define NO_BOUND (1ll << 62)
@@ -218,12 +226,27 @@ static int compare_vague(Worker *w, u64 key, int sign, int count, const Int *fac
     return holds == (signs == 1) ? holds : guessed(w->cases, key);
 }
 
+/* Return the factor of the present reading in a sum, if all else in it is plain or LONG_AGO; or zero. */
+static Int present_factor(int count, const Int *factors, const Int *values) {
+    Int sum = 0;
+    for (int k = 0, present = -1; k < count; k++) {
+        int tag = tag_of(values[k]);
+        if (tag < 0 || is_long_ago(values[k])) continue;
+        if (tag >= VAGUE_TAGS || tag % (NEXT + 1) % NEXT || (present >= 0 && tag != present)) return 0;
+        present = tag, sum += factors[k];
+    }
+    return sum;
+}
+
 /* `key`, unless it is zero, stands for the compared terms and the values of their variables. */
 static int compare(Worker *w, u64 key, int equal, int count, const Int *factors, const Int *values, Int rest) {
     for (int k = 0; LOOSE && k < count; k++)
-        if (tag_of(values[k]) >= VAGUE_TAGS)
+        if (tag_of(values[k]) >= VAGUE_TAGS) {
+            Int present = present_factor(count, factors, values);
+            if (present) return !equal && present < 0;
             return compare_vague(w, key, 1, count, factors, values, rest) &&
                    (!equal || compare_vague(w, scrambled(key), -1, count, factors, values, rest));
+        }
     return compare_exact(w, key, equal, count, factors, values, rest);
 }
 

@@ -451,6 +451,11 @@ class _Translation:
                 place, term
             ):
                 return arithmetic(operator, self._value(place, left), self._value(place, right))
+            case Arithmetic(operator="//", left=left, right=Number(value=n)) if (
+                self._loose and n > 0
+            ):
+                self._uneven.add(place)
+                return self._call(f"divided({{0}},{n}ll)", INT, self._value(place, left))
             case Var() | Apply() if not is_clock(term):
                 copy = self._term(place, term)
                 return self._call(f"{_name(copy.sort)}[{{0}}]", INT, copy)
@@ -491,7 +496,7 @@ class _Translation:
                 )
             case Arithmetic(operator="*", right=Number(value=value)):
                 return then((factor * value, term.left))
-            case Arithmetic() if self._classes.is_timed(place, term):
+            case Arithmetic() if self._classes.is_timed(place, term) and not self._loose:
                 raise Unsupported("a reading is divided")
             case _:
                 pass
