@@ -37,6 +37,7 @@ from tests.compiling import model_of
         ("listed", {}, Possible),  # a lease from a growing list of readings
         ("carried", {}, Reachable),  # a message with a set renews the lease for ever
         ("scaled", {}, Possible),  # the clock passes multiples and quotients of a reading
+        ("outrun", {}, Reachable),  # the first poll comes too late, and so do all others
     ],
 )
 def test_verdict(name, sizes, expected):

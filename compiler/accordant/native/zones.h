@@ -13,7 +13,7 @@
    becomes *vague*: it is only known to be earlier than all instants. A value that is no reading plus
    an offset below 2^38 is vague too, and of NO_CLOCK. A comparison with a vague value goes either way,
    unless that knowledge decides it. Vague values have three ages; at the last they are LONG_AGO:
-   each clock exceeds their magnitude by that much, and by more than any comparison multiplies or adds.
+   each clock exceeds their magnitude by that much, and outweighs them in every comparison.
 
    Written for the instance: INSTANTS, CLOCKS, ZONE (the first word of the zone in a state), CAP, and
    the rates. A clock gains its rate in milliseconds in PERIOD units of real time. */

@@ -114,6 +114,8 @@ class Zones:
 
     `uneven`: the actions that may act otherwise if all recent readings are later by one amount.
     `reach`: a distance beyond which other actions compare two stored values by their order alone.
+    `scaled`: of other actions, the variables that they compare with a clock, with factors. If
+    these are at most N in magnitude, the result is final past the time `weight` * (N + `reach`).
     """
 
     model: Model
@@ -128,6 +130,8 @@ class Zones:
     loose: bool
     uneven: Collection[str]
     reach: int
+    scaled: Mapping[str, set[Symbol]]
+    weight: int
 
 
 def any_value(reading: Term, cell: Term) -> Term:
@@ -196,6 +200,7 @@ class _Translation:
         if self._clocks > _CLOCKS or instants > _INSTANTS:
             raise TooLarge(f"zones have up to {_CLOCKS} clocks and {_INSTANTS - 1} ticks")
         self._loose, self._uneven = loose, set[str]()
+        self._scaled, self._weight = dict[str, set[Symbol]](), 1
         self._keys: dict[tuple[Place, bool, _Form], int] = {}
         self._unknown = self._vague(self._clocks, 0)
         self._amount: Var | None = None
@@ -522,7 +527,7 @@ class _Translation:
         common = gcd(literal, *(factor for factor, _ in (*timed, *plain))) or 1
         factors = [factor // common for factor, _ in timed]
         if factors[2:] or (factors[1:] and sum(factors)):
-            self._uneven.add(place)
+            self._note_scaled(place, form, factors)
         if any(abs(factor) > _FACTOR for factor in factors):
             raise TooLarge("a reading is multiplied by too large a number for zones")
         least = min((abs(factor) for factor, _ in timed if factor), default=common)
@@ -539,6 +544,17 @@ class _Translation:
         key, named = self._key(place, same, form, len(timed) + 2)
         text = f"compare(w,{key},{int(same)},{len(timed)},{','.join(arrays)},{{1}})"
         return self._call(text, BOOL, Apply(TIME, ()), rest, *(term for _, term in timed), *named)
+
+    def _note_scaled(self, place: Place, form: _Form, factors: list[int]) -> None:
+        """Note a comparison whose result may change if all its readings are later by one amount."""
+        terms = [term for _, term in form if self._classes.is_timed(place, term)]
+        others = [term for term in terms if self._clock(term) is None]
+        stored = [t.symbol for t in others if isinstance(t, Apply) and t.symbol.kind == "variable"]
+        if len(stored) == len(others) == len(terms) - 1 and all(factors):
+            self._scaled.setdefault(place, set()).update(stored)
+            self._weight = max(self._weight, -(-sum(map(abs, factors)) // min(map(abs, factors))))
+        else:
+            self._uneven.add(place)
 
     def _key(self, place: Place, same: bool, form: _Form, first: int) -> tuple[str, list[Var]]:
         """Return C for the key of a comparison, and the variables in its fields from `first` on.
@@ -671,7 +687,8 @@ class _Translation:
             if sort in self._by_form
         )
         offsets = [0, *(offset for slot in self._sorts for _, offset in self._held[slot])]
-        more = self._loose, self._uneven, self._cap + max(offsets) - min(offsets)
+        reach = self._cap + max(offsets) - min(offsets)
+        more = self._loose, self._uneven, reach, self._scaled, self._weight
         return Zones(
             new, first, originals, self._calls, readings, words, self._sizes(), text, by_form, *more
         )

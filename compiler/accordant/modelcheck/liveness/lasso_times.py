@@ -5,6 +5,7 @@ readings. Time may pass before each step, in whole milliseconds, and all clocks 
 turn of the cycle must end as it began, but later: each stored reading has gained as much as the
 clocks, or is *fixed*. Fixed ones are below a threshold, and the others above it by more than any
 comparison reaches. So each comparison has the same result in the next turn, and in all later ones.
+A comparison such as `now >= 2 * until` may only read fixed values, which the clocks far outweigh.
 
 Histories only grow. The last turn therefore starts without some earlier messages, and must send
 the later counterparts of the others.
@@ -139,6 +140,7 @@ class _Times:
         self._earlier = Rivals(model).earlier
         self._own = {old: new for new, old in self._zones.originals.items()}
         stored = {sort for s in instance.layout.cells for sort in (*s.arguments, s.result)}
+        self._scaled = set[Symbol]()  # those that the cycle compares, once `can_repeat` has seen it
         self._sets = [d for d in model.sorts_of(SetSort) if d.sort in stored]
 
     def _whole(self, term: Term, into: Symbol | None = None) -> Term:
@@ -194,12 +196,17 @@ class _Times:
 
     def can_repeat(self, cycle: Sequence[fair_cycles.Step], endless: Endless, exact: bool) -> bool:
         """Whether a cycle is fair, and repeats, if `solve` finds times for it."""
-        instance, took, sent = self._instance, 0, 0
+        instance, took, sent, written = self._instance, 0, 0, set[Symbol]()
         for kind in (instance.space.graph.kinds[number] for _, _, number in cycle):
             name = instance.asked.model.actions[kind.action].name
-            if {name, *(one.name for one in self._earlier[name])} & {*self._zones.uneven}:
-                return False
+            for one in (name, *(one.name for one in self._earlier[name])):
+                if one in self._zones.uneven:
+                    return False
+                self._scaled.update(self._zones.scaled.get(one, ()))
+            written |= self._actions[name].changed
             took, sent = took | kind.took, sent | kind.sent
+        if written & self._scaled:
+            return False
         if exact and self._clocks.stamps and sent & ~took & instance.labels.finite:
             return False  # the message may only have expired, each time
         members, computed = [d.member for d in self._sets], computed_sorts(self._model)
@@ -309,6 +316,7 @@ class _Times:
         clocks, both = self._clocks, end.alike()
         late = (timer.delay[1] + (clocks.late or 0) for timer in self._model.timers)
         high = arithmetic("+", _LOW, Number(max(self._zones.reach, *late, 0)))
+        high = arithmetic("*", high, Number(self._zones.weight if self._scaled else 1))
         parts = [at_most(ZERO, _LOW), at_most(Number(least), _GAIN)]
         for symbol in (s for s in self._model.symbols if s in self._readings or s.kind == "clock"):
             if symbol.kind != "clock" and symbol not in self._asked.kept:
@@ -325,6 +333,9 @@ class _Times:
                 later = conjunction((at_most(low, old), equal(new, arithmetic("+", old, gain))))
                 parts.append(forall(row, later))
                 continue
+            if symbol in self._scaled:
+                small = at_most(old, _LOW), at_most(ZERO, arithmetic("+", old, _LOW))
+                parts.append(forall(row, conjunction(small)))
             values: list[Term] = [*row, old]
             forth, back, apart, both_ways = list(values), list(values), list[Term](), list[Term]()
             for n in self._readings[symbol]:
