@@ -561,8 +561,12 @@ class _Translation:
 
         A bound variable may stand for different readings that have one vague value.
         """
-        terms = ((self._clock(term) or (term,))[0] for _, term in form)  # without a tick's amount
-        free = sorted({v for term in terms for v in free_variables(term)}, key=str)
+
+        def bare(term: Term) -> Term:  # without a tick's parameters, which its translation lacks
+            clock = self._clock(term)
+            return clock[0] if clock else rebuild(term, bare)
+
+        free = sorted({v for _, term in form for v in free_variables(bare(term))}, key=str)
         fixed = {v for a in self._model.actions if a.name == place for v in a.parameters}
         named = [v for v in free if v.sort not in computed_sorts(self._model)]
         if not (self._loose and fixed.issuperset(v for v in free if v not in named)):
