@@ -33,6 +33,11 @@ from tests.compiling import model_of
         ("once_reading", {}, Possible),  # a lease in a message that arrives at most once
         ("vacuous", {}, Unknown),  # the premise needs a timer to fire early
         ("lost_race", {}, Unknown),  # false: the faster timer is always armed too late
+        ("forever", {}, Possible),  # a lease of 31 years ends too
+        ("listed", {}, Possible),  # a lease from a growing list of readings
+        ("carried", {}, Reachable),  # a message with a set renews the lease for ever
+        ("scaled", {}, Possible),  # the clock passes multiples and quotients of a reading
+        ("outrun", {}, Reachable),  # the first poll comes too late, and so do all others
     ],
 )
 def test_verdict(name, sizes, expected):

@@ -114,6 +114,8 @@ class Zones:
 
     `uneven`: the actions that may act otherwise if all recent readings are later by one amount.
     `reach`: a distance beyond which other actions compare two stored values by their order alone.
+    `scaled`: of other actions, the variables that they compare with a clock, with factors. If
+    these are at most N in magnitude, the result is final past the time `weight` * (N + `reach`).
     """
 
     model: Model
@@ -128,6 +130,16 @@ class Zones:
     loose: bool
     uneven: Collection[str]
     reach: int
+    scaled: Mapping[str, set[Symbol]]
+    weight: int
+
+
+def any_value(reading: Term, cell: Term) -> Term:
+    """Return a term for any new value of a cell. Only loose zones interpret it: it is vague.
+
+    The cell is part of the term so that the values of two cells are not taken to be equal.
+    """
+    return Arithmetic("//", Arithmetic("+", reading, cell), ZERO)
 
 
 def compares(action: Action) -> set[Term]:
@@ -188,6 +200,7 @@ class _Translation:
         if self._clocks > _CLOCKS or instants > _INSTANTS:
             raise TooLarge(f"zones have up to {_CLOCKS} clocks and {_INSTANTS - 1} ticks")
         self._loose, self._uneven = loose, set[str]()
+        self._scaled, self._weight = dict[str, set[Symbol]](), 1
         self._keys: dict[tuple[Place, bool, _Form], int] = {}
         self._unknown = self._vague(self._clocks, 0)
         self._amount: Var | None = None
@@ -255,6 +268,10 @@ class _Translation:
                     found = self._range
                 every = sorted(held.get(slot, set()) | found, key=lambda v: (abs(v[1]), str(v)))
                 held[slot] = set(every[: _OFFSETS if slot in classes.timed else None])
+        for slot in classes.timed if self._loose else ():
+            if long := {value for value in held[slot] if abs(value[1]) >= _OFFSET}:
+                held[slot] -= long  # they are vague
+                self._uneven.add("initial")
         return held
 
     @property
@@ -427,6 +444,8 @@ class _Translation:
             clock, later, units = found
             if units == 1 or (whole and clock.arguments[0].sort == REAL_TIME):
                 return self._reading(place, clock, later)
+        if self._loose and any(abs(n) >= _OFFSET for _, n in self._values(self._held, place, term)):
+            return self._vague_value(place)
         if not self._classes.is_timed(place, term):
             return self._term(place, term)
         match term:
@@ -437,11 +456,19 @@ class _Translation:
                 place, term
             ):
                 return arithmetic(operator, self._value(place, left), self._value(place, right))
+            case Arithmetic(operator="//", left=left, right=Number(value=n)) if (
+                self._loose and n > 0
+            ):
+                self._uneven.add(place)
+                return self._call(f"divided({{0}},{n}ll)", INT, self._value(place, left))
             case Var() | Apply() if not is_clock(term):
                 copy = self._term(place, term)
                 return self._call(f"{_name(copy.sort)}[{{0}}]", INT, copy)
             case _:
-                self._uneven.add(place)
+                return self._vague_value(place)
+
+    def _vague_value(self, place: Place) -> Term:
+        self._uneven.add(place)
         if self._loose:
             return self._call(f"{self._unknown}ll", INT)
         raise Unsupported("a stored value is computed from readings, and is not one plus an offset")
@@ -474,7 +501,7 @@ class _Translation:
                 )
             case Arithmetic(operator="*", right=Number(value=value)):
                 return then((factor * value, term.left))
-            case Arithmetic() if self._classes.is_timed(place, term):
+            case Arithmetic() if self._classes.is_timed(place, term) and not self._loose:
                 raise Unsupported("a reading is divided")
             case _:
                 pass
@@ -500,7 +527,7 @@ class _Translation:
         common = gcd(literal, *(factor for factor, _ in (*timed, *plain))) or 1
         factors = [factor // common for factor, _ in timed]
         if factors[2:] or (factors[1:] and sum(factors)):
-            self._uneven.add(place)
+            self._note_scaled(place, form, factors)
         if any(abs(factor) > _FACTOR for factor in factors):
             raise TooLarge("a reading is multiplied by too large a number for zones")
         least = min((abs(factor) for factor, _ in timed if factor), default=common)
@@ -518,13 +545,28 @@ class _Translation:
         text = f"compare(w,{key},{int(same)},{len(timed)},{','.join(arrays)},{{1}})"
         return self._call(text, BOOL, Apply(TIME, ()), rest, *(term for _, term in timed), *named)
 
+    def _note_scaled(self, place: Place, form: _Form, factors: list[int]) -> None:
+        """Note a comparison whose result may change if all its readings are later by one amount."""
+        terms = [term for _, term in form if self._classes.is_timed(place, term)]
+        others = [term for term in terms if self._clock(term) is None]
+        stored = [t.symbol for t in others if isinstance(t, Apply) and t.symbol.kind == "variable"]
+        if len(stored) == len(others) == len(terms) - 1 and all(factors):
+            self._scaled.setdefault(place, set()).update(stored)
+            self._weight = max(self._weight, -(-sum(map(abs, factors)) // min(map(abs, factors))))
+        else:
+            self._uneven.add(place)
+
     def _key(self, place: Place, same: bool, form: _Form, first: int) -> tuple[str, list[Var]]:
         """Return C for the key of a comparison, and the variables in its fields from `first` on.
 
         A bound variable may stand for different readings that have one vague value.
         """
-        terms = ((self._clock(term) or (term,))[0] for _, term in form)  # without a tick's amount
-        free = sorted({v for term in terms for v in free_variables(term)}, key=str)
+
+        def bare(term: Term) -> Term:  # without a tick's parameters, which its translation lacks
+            clock = self._clock(term)
+            return clock[0] if clock else rebuild(term, bare)
+
+        free = sorted({v for _, term in form for v in free_variables(bare(term))}, key=str)
         fixed = {v for a in self._model.actions if a.name == place for v in a.parameters}
         named = [v for v in free if v.sort not in computed_sorts(self._model)]
         if not (self._loose and fixed.issuperset(v for v in free if v not in named)):
@@ -619,7 +661,12 @@ class _Translation:
         )
 
         def row(sorts: Iterable[Sort], values: Row) -> Row:
-            return tuple(str(v) if s in names else v for s, v in zip(sorts, values, strict=True))
+            return tuple(
+                str(self._unknown if isinstance(v, int) and abs(v) >= _OFFSET else v)
+                if s in names
+                else v
+                for s, v in zip(sorts, values, strict=True)
+            )
 
         relations = {
             s: frozenset(row(s.arguments, r) for r in start.relations[old])
@@ -644,7 +691,8 @@ class _Translation:
             if sort in self._by_form
         )
         offsets = [0, *(offset for slot in self._sorts for _, offset in self._held[slot])]
-        more = self._loose, self._uneven, self._cap + max(offsets) - min(offsets)
+        reach = self._cap + max(offsets) - min(offsets)
+        more = self._loose, self._uneven, reach, self._scaled, self._weight
         return Zones(
             new, first, originals, self._calls, readings, words, self._sizes(), text, by_form, *more
         )
@@ -655,6 +703,7 @@ class _Translation:
         period = lcm(slow, fast, (slow + fast) // 2 if real else 1)
         period *= -(-1000 * fast // period)  # a unit is at most a microsecond
         cap = self._cap * period // slow
+        cap = min(cap, _BOUND - 1) if self._loose else cap  # any cap keeps all executions
         if cap >= _BOUND or period >= _BOUND:
             raise TooLarge("the drift has too many digits for zones with such durations")
         sizes = {"INSTANTS": self._instants, "CLOCKS": self._clocks, "REAL_CLOCK": (*real, -1)[0]}
