@@ -159,13 +159,14 @@ def test_no_modules_import_each_other() -> None:
         pytest.fail(" -> ".join(reversed(circle.args[1])))
 
 
-def reachable(package: str) -> set[str]:
+def reachable(package: str, without: str = "") -> set[str]:
     """Return the modules that a package imports, directly or not, also inside functions."""
     found = {name for name in NAMES if within(name, package)}
     pending = list(found)
     while pending:
         name = pending.pop()
         needed = {name.rpartition(".")[0], *(module(one) for _, one in imports(NAMES[name]))}
+        needed.discard(without)
         pending += (needed & NAMES.keys()) - found
         found |= needed & NAMES.keys()
     return found
@@ -175,7 +176,7 @@ def reachable(package: str) -> set[str]:
     ("package", "others"),
     [
         ("proofcheck", ("prove", "inference", "cache", "certify")),
-        ("pipeline.check_proof", ("prove", "inference", "certify")),
+        ("pipeline.check_proof", ("prove", "inference")),
     ],
 )
 def test_the_proof_checker_shares_no_code_with_the_prover(
@@ -184,6 +185,11 @@ def test_the_proof_checker_shares_no_code_with_the_prover(
     found = reachable(f"accordant.{package}")
     assert "accordant.model.term" in found
     assert {name for name in found for other in others if within(name, full(other))} == set()
+
+
+def test_check_proof_searches_for_hints_only_to_renew_an_old_certificate() -> None:
+    found = reachable("accordant.pipeline.check_proof", without="accordant.certify.renewal")
+    assert not any(within(name, "accordant.certify") for name in found)
 
 
 def test_the_runtime_imports_nothing_from_the_compiler() -> None:

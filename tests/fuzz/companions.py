@@ -305,6 +305,7 @@ class Upgrades(Companion):
     def files(self) -> dict[str, str]:
         often, mode = self._often, self.random.choice(MODES)
         old = re.sub(r"(durable )?began: bool", "durable began: bool", self._unclaimed)
+        old = re.sub(r", (timers late|messages within) \w+", "", old)  # upgrades refuse these
         cause = "requested Go at a" if "on request Go" in old else "false"
         old += f"ghost moved: bool\nsafety caused: forall a: A: a.began implies {cause}\n"
         migrations = (

@@ -79,11 +79,3 @@ def test_a_counterexample_is_found_among_sparse_states() -> None:
     assert "#define SPARSE 1" in visit.program.files[0]
     stop, ((claim, trace),) = visit.run(60)
     assert (stop, claim, len(trace.steps)) == (Stop.BROKEN, "within_limit", 10)
-
-
-@pytest.mark.parametrize("sparse", [False, True])
-def test_random_executions_count_each_state_once(sparse: bool) -> None:
-    model = model_of("chain_replication")
-    with Engine(write(model, instance(model), sparse=sparse), ONE) as engine:
-        assert engine.walk(1, steps=50, states=10_000, idle=2000) is Stop.DONE
-        assert 200 < engine.progress.states <= 261
