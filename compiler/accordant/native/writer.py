@@ -138,7 +138,7 @@ class Writer(Terms):
         whether there are some. `contents` determine some of the variables. `timed`: long loops
         look at the clock, and may be left when time is up.
         """
-        pending, unbound = self._conjuncts(terms, variables)
+        pending, unbound = self._conjuncts(terms, variables, names)
         # A content needs values of the variables that it mentions, even if nothing else does.
         needed = frozenset(outputs).union(*(free_variables(c.formula) for c in contents))
         search = _Search(pending, unbound, dict(names), needed, list(contents), ["do{"], 1)
@@ -159,18 +159,19 @@ class Writer(Terms):
                 self._loop(search)
                 if timed and search.rounds > _UNTIMED:
                     search.emit("tick(w);")
+        assert not search.pending, "a condition has a variable that nothing binds"
         search.emit(leaf(search.names))
         return "".join(search.lines) + "}" * (search.depth - 1) + "}while(0);"
 
     def _conjuncts(
-        self, terms: Sequence[Term], variables: Sequence[Var]
+        self, terms: Sequence[Term], variables: Sequence[Var], names: Names
     ) -> tuple[list[Conjunct], list[Var]]:
         """Return the conjuncts of `terms`, and `variables` with those of inner quantifiers."""
         parts, inner = parts_of(And(tuple(terms)))
         found: dict[Term, Conjunct] = {}
         for term in (part.term for part in parts if part.term != TRUE):
             free = free_variables(term)
-            named = [self.definitions[v] for v in free if v in self.definitions]
+            named = [self.definitions[v] for v in free if v in self.definitions and v not in names]
             found[term] = Conjunct(term, free.union(*map(free_variables, named)))
         return list(found.values()), [*variables, *inner]
 
