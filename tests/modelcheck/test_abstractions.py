@@ -38,6 +38,9 @@ from tests.compiling import model_of
         ("carried", {}, Reachable),  # a message with a set renews the lease for ever
         ("scaled", {}, Possible),  # the clock passes multiples and quotients of a reading
         ("outrun", {}, Reachable),  # the first poll comes too late, and so do all others
+        ("cancelling", {}, Unknown),  # false: huge offsets add up to a lease that is renewed
+        ("long_option", {}, Reachable),  # an option still equals the huge literal that it was given
+        ("computed_option", {}, Reachable),  # so it does a value computed from a reading
     ],
 )
 def test_verdict(name, sizes, expected):

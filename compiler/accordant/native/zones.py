@@ -98,6 +98,9 @@ _CLOCKS, _INSTANTS, _OFFSET, _FACTOR, _BOUND = 20, 16, 1 << 38, 1 << 22, 1 << 55
 
 _BRANCHES = 256
 
+_ANY = frozenset[_Held]({(None, 0), (None, 1)})
+"""What a vague value of no clock counts as: several values, so that it is not compared by form."""
+
 
 class Unsupported(TooLarge):
     """The model does something with a reading that zones cannot express; the message says what."""
@@ -266,13 +269,17 @@ class _Translation:
                     found = self._values(held, place, term)
                 else:
                     found = self._range
-                every = sorted(held.get(slot, set()) | found, key=lambda v: (abs(v[1]), str(v)))
+                found = held.get(slot, set()) | found
+                if slot in classes.timed and (long := self._long(found)):
+                    found = found - long | _ANY
+                    self._uneven.add("initial")
+                every = sorted(found, key=lambda v: (abs(v[1]), str(v)))
                 held[slot] = set(every[: _OFFSETS if slot in classes.timed else None])
-        for slot in classes.timed if self._loose else ():
-            if long := {value for value in held[slot] if abs(value[1]) >= _OFFSET}:
-                held[slot] -= long  # they are vague
-                self._uneven.add("initial")
         return held
+
+    def _long(self, values: Iterable[_Held]) -> set[_Held]:
+        """Return the values that are vague because of their magnitude."""
+        return {value for value in values if self._loose and abs(value[1]) >= _OFFSET}
 
     @property
     def _range(self) -> set[_Held]:
@@ -292,9 +299,12 @@ class _Translation:
             case Ite(then=then, otherwise=otherwise):
                 return self._values(held, place, then) | self._values(held, place, otherwise)
             case Arithmetic(operator=operator, left=left, right=right):
-                if self._classes.is_timed(place, term) and not self._is_offset(place, term):
-                    return {(None, 0)}  # it is vague, or refused
-                pairs = product(*(self._values(held, place, side) for side in (left, right)))
+                sides = [self._values(held, place, side) for side in (left, right)]
+                if self._classes.is_timed(place, term) and (
+                    not self._is_offset(place, term) or any(map(self._long, sides))
+                ):
+                    return set(_ANY)  # it is vague, or refused
+                pairs = product(*sides)
                 return {(a or b, calculate(operator, x, y)) for (a, x), (b, y) in pairs}
             case _:
                 slot = self._classes.of(place, term)
@@ -444,7 +454,7 @@ class _Translation:
             clock, later, units = found
             if units == 1 or (whole and clock.arguments[0].sort == REAL_TIME):
                 return self._reading(place, clock, later)
-        if self._loose and any(abs(n) >= _OFFSET for _, n in self._values(self._held, place, term)):
+        if self._long(self._values(self._held, place, term)):
             return self._vague_value(place)
         if not self._classes.is_timed(place, term):
             return self._term(place, term)
@@ -455,6 +465,8 @@ class _Translation:
             case Arithmetic(operator=operator, left=left, right=right) if self._is_offset(
                 place, term
             ):
+                if any(self._long(self._values(self._held, place, s)) for s in (left, right)):
+                    return self._vague_value(place)  # two vague values must not cancel
                 return arithmetic(operator, self._value(place, left), self._value(place, right))
             case Arithmetic(operator="//", left=left, right=Number(value=n)) if (
                 self._loose and n > 0
