@@ -203,6 +203,7 @@ def lower(protocol: checked.Protocol) -> Model:
         if not model.recovering:
             message = "`without recover` has no effect, since no role has `on recover`"
             help_ = "add `on recover: pass` to each role whose nodes may stay down"
+            assert claim.span is not None
             raise SpecError((Diagnostic(Code.UNKNOWN_ROLE, message, claim.span, help_),))
     for claim in (one for one in model.eventualities if one.proof):
         from accordant.model.liveness_rule import reduced

@@ -24,7 +24,8 @@ from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.evaluate import carrier
-from accordant.finite.priority import Rivals, refused
+from accordant.finite.naming import element_names
+from accordant.finite.priority import HandlerPriority, refused
 from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import initial_structure
@@ -68,7 +69,7 @@ from accordant.modelcheck.liveness.labelled import Instance, Names, Path
 from accordant.modelcheck.liveness.lasso import refutation
 from accordant.modelcheck.liveness.stable.phases import SUFFIX
 from accordant.modelcheck.liveness.timed import FLAG, SPURIOUS, projected, rewritten
-from accordant.modelcheck.scope import Scope, element_names
+from accordant.modelcheck.scope import Scope
 from accordant.modelcheck.untimed import formals
 from accordant.verdict import Endless, Reachable, Step, Unknown
 
@@ -137,7 +138,7 @@ class _Times:
             initial=tuple(replace(u, value=self._whole(u.value, u.symbol)) for u in model.initial),
         )
         self._actions = {action.name: action for action in model.actions}
-        self._earlier = Rivals(model).earlier
+        self._earlier = HandlerPriority(model).earlier
         self._own = {old: new for new, old in self._zones.originals.items()}
         stored = {sort for s in instance.layout.cells for sort in (*s.arguments, s.result)}
         self._scaled = set[Symbol]()  # those that the cycle compares, once `can_repeat` has seen it
