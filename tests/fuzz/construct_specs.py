@@ -172,6 +172,12 @@ def _needed(table: dict[str, str], text: str) -> list[str]:
     return found
 
 
+def _staying_down(head: re.Match[str]) -> str:
+    if "without " in head[0]:
+        return head[0].replace("without ", "without recover, ")
+    return f"{head[0]} without recover"
+
+
 class ConstructSpec(Spec):
     """A spec of `liveness` in which the handlers of the chain have more forms."""
 
@@ -182,6 +188,8 @@ class ConstructSpec(Spec):
         self._rare = Random(f"rare {seed}")
         self._members = defaultdict[str, list[str]](list)  # further lines of each role
         super().__init__(seed, all_forms=True)
+        if "on recover" in self.text and Random(f"down {seed}").random() < 0.15:
+            self.text = re.sub(r"(?m)^eventually .*(?=:$)", _staying_down, self.text)
         self.sizes = {
             role: 1 + (seed % 16 == n and "single" not in self._failures[role])
             for n, role in enumerate(self.roles)

@@ -14,8 +14,8 @@ from tests.fuzz.coverage import all_constructs, constructs_in
 pytestmark = pytest.mark.ci
 
 SEEDS = (
-    *(1, 37, 40, 49, 52, 80, 110, 148, 184, 201, 203, 222, 245, 282, 317, 354, 409, 438, 444),
-    *(458, 502, 553, 688, 726, 728, 845, 887, 910, 1097, 1100, 1103, 1104, 1439, 1666, 1821),
+    *(1, 37, 40, 49, 52, 80, 110, 148, 184, 201, 203, 222, 245, 246, 282, 317, 354, 409, 438),
+    *(444, 458, 502, 553, 688, 726, 728, 845, 887, 910, 1097, 1100, 1103, 1104, 1439, 1666, 1821),
 )
 """After a change to the language or the generators, `tests.fuzz.coverage` finds new ones."""
 
