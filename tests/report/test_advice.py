@@ -151,7 +151,7 @@ def test_a_larger_size_is_advised_only_if_it_may_help(
     assert result.data["eventualities"][0]["next"] is None
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @pytest.mark.parametrize("command", [accordant.verify, accordant.infer])
 def test_a_lemma_that_an_execution_refutes_is_not_suggested(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, command

@@ -287,7 +287,7 @@ asyncio.run(count())
 """
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_processes_count_through_pauses_and_kills(module, path, url):
     opened, random, won = Opened(module, "Cells", url), Random(1), []
     opened("put", 0, 0)
