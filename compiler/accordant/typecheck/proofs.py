@@ -39,8 +39,19 @@ def steps(
         check_formula_counting(body, place.diagnostics)
         for binding in bindings if step.kind == "choose" else ():
             scope.reopen(binding)
+        if step.name is not None:
+            _note_event(place, step.name)
         name = "" if step.name is None else step.name.text
         yield checked.ProofStep(step.kind, bindings, body, step.span, name)
+
+
+def _note_event(place: Context, name: tree.Name) -> None:
+    """Note a use of the timer, message or request that `every` names."""
+    symbols = place.symbols
+    if owners := [role for role, own in symbols.timers.items() if name.text in own]:
+        symbols.declarations.note_part(name, owners[0], "timer")
+    else:
+        symbols.declarations.note(name)
 
 
 def _variables(claim: checked.Expression) -> Iterator[checked.Binding]:
@@ -56,7 +67,9 @@ def _by(
     arguments: tuple[tree.Expression, ...] = ()
     match step.body:
         case tree.NameExpression(name=name) | tree.CallExpression(function=name, node=None):
-            used = earlier.get(name.text)
+            if (used := earlier.get(name.text)) is not None:
+                declarations = place.symbols.declarations
+                declarations.uses.note(name, declarations.properties[name.text].name.span)
             arguments = step.body.arguments if isinstance(step.body, tree.CallExpression) else ()
         case _:
             used = None
