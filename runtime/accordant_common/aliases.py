@@ -35,10 +35,13 @@ _MOVES = {
     ),
     ("accordant.inference.numeric", "accordant.prove"): "queries=session",
     ("accordant.explore", "accordant.modelcheck"): (
-        "scope replay instance starts=initial_states assumed constants relevant=cone_of_influence "
+        "scope replay instance starts=initial_states assumed constants "
         "headroom by_hand=interactive walks=random_walks elsewhere=trace_transfer search "
         "beside=background kinds=alternatives"
     ),
+    ("accordant.explore", "accordant.model"): "relevant=slicing",
+    ("accordant.modelcheck", "accordant.model"): "cone_of_influence=slicing",
+    ("accordant.conformance", "accordant.model"): "slice=slicing",
     ("accordant.explore", "accordant.modelcheck.bmc"): "sat ground expansion unrolling",
     ("accordant.explore", "accordant.modelcheck.explicit"): (
         "every_state=exhaustive visit=breadth_first sweep=reachability shared=parallel sample"

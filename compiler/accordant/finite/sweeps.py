@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from typing import assert_never
 
 from accordant.finite.ranges import computed_sorts
-from accordant.model.layout import symbols_in
+from accordant.model.slicing import ghosts as ghosts
 from accordant.model.system import Model, Update
 from accordant.model.term import (
     BOOL,
@@ -38,17 +38,6 @@ from accordant.model.term import (
     Var,
     free_variables,
 )
-
-
-def ghosts(model: Model) -> set[Symbol]:
-    """Return the symbols of ghost variables."""
-    return {
-        symbol
-        for role in (*model.roles, model.ghosts)
-        for variable in role.variables
-        if variable.kind == "ghost"
-        for symbol in symbols_in(variable.stored)
-    }
 
 
 def sweeps(model: Model) -> Mapping[Symbol, frozenset[Sort]]:

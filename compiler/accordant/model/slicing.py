@@ -1,18 +1,29 @@
-"""A model without what its claims do not depend on, and with weaker links and clocks.
+"""Static slicing of models: cone-of-influence reduction.
 
-Each execution of a model is, with some symbols and columns left out, an execution of its slice. So
-an invariant of the slice is one of the model. Nothing here is trusted: inference searches in the
-slice, and its lemmas are verified on the model.
+The *cone of influence* of some symbols is the least set that has them, and everything that an
+update of one of its members reads. No value in the cone depends on a symbol outside it, so the
+updates of those symbols can be dropped. There are two reductions, which differ in the guards.
+
+`relevant` puts what *all* guards read into the cone. Two states that agree on the cone then enable
+the same steps, with successors that agree on it again: they are bisimilar. So safety, liveness and
+counterexamples carry over in both directions. The verdicts of model checking and conformance
+checking depend on this.
+
+`Slice` keeps only the actions that write to the cone or assert something, and `weakened` also drops
+conditions. Each execution of the model is, without some symbols, columns and steps, an execution of
+the result. So an invariant of the result is one of the model, but a counterexample need not be.
+These two are not trusted: inference searches in them, and its lemmas are verified on the model.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence, Set
 from itertools import islice
 from typing import Any, TypeAlias, TypeVar
 
-from msgspec.structs import replace
+from msgspec import Struct
+from msgspec.structs import astuple, replace
 
 from accordant.model.clocks import rounded
 from accordant.model.forms import Names, rebuild, transform
@@ -59,6 +70,7 @@ from accordant.model.term import (
     conjunction,
     conjuncts,
     exists,
+    free_among,
     free_variables,
     subterms,
     symbols_of,
@@ -67,7 +79,145 @@ from accordant.model.term import (
 _Field: TypeAlias = tuple[str, str, int]
 """A column of a message, request or output: its name, that of the field, and the field's leaf."""
 
+_Edge: TypeAlias = tuple[Set[Symbol], Set[Symbol]]
+"""A dependency: a cone with any of the first symbols has all of the second."""
+
 _Item = TypeVar("_Item")
+
+
+def _cone(roots: Iterable[Symbol], edges: Sequence[_Edge]) -> set[Symbol]:
+    """Return the symbols that are reachable from some roots."""
+    cone, frontier = set[Symbol](), set(roots)
+    while frontier:
+        cone |= frontier
+        frontier = {s for any_of, all_of in edges if any_of & frontier for s in all_of} - cone
+    return cone
+
+
+def _symbols(terms: Iterable[Term]) -> set[Symbol]:
+    return set[Symbol]().union(*map(symbols_of, terms))
+
+
+def _terms(action: Action) -> Iterator[Term]:
+    yield action.guard
+    yield from (one.formula for one in action.contents)
+    yield from (one.formula for one in action.assertions)
+    yield from (update.value for update in action.updates)
+
+
+# --- slices with the same steps ------------------------------------------------------------------
+
+
+def relevant(model: Model, asked: Iterable[Symbol]) -> frozenset[Symbol]:
+    """Return the cone of influence of the symbols that are `asked` for, and of all guards.
+
+    The formula of an option's content constrains parameters, so it counts as a guard.
+    """
+    roots, edges = set(asked), list[_Edge]()
+    for action in model.actions:
+        options = (content.formula for content in action.contents if content.value is None)
+        roots |= _symbols(action.unfolded(action.guard, *options))
+        edges += (({u.symbol}, _symbols(action.unfolded(u.value))) for u in action.updates)
+    return frozenset(_cone(roots, edges))
+
+
+def ghosts(model: Model) -> set[Symbol]:
+    """Return the symbols of ghost variables."""
+    return {
+        symbol
+        for role in (*model.roles, model.ghosts)
+        for variable in role.variables
+        if variable.kind == "ghost"
+        for symbol in symbols_in(variable.stored)
+    }
+
+
+def steps_only(model: Model) -> Model:
+    """Return the model without properties, and without the ghosts that no step depends on.
+
+    Those are not needed to decide whether a step conforms, and some grow with the whole history.
+    """
+    dropped = ghosts(model)
+    observed = {symbol for action in model.actions for symbol in action.changed} - dropped
+    observed |= _symbols(c.formula for action in model.actions for c in action.contents)
+    dropped -= relevant(model, observed)
+    actions = tuple(
+        replace(
+            action,
+            updates=tuple(u for u in action.updates if u.symbol not in dropped),
+            assertions=tuple(a for a in action.assertions if not symbols_of(a.formula) & dropped),
+        )
+        for action in model.actions
+    )
+    model = replace(model, actions=actions, properties=())
+    return model if model.positions is None else without_links(model)
+
+
+def without_links(model: Model) -> Model:
+    """Return the model on default links, unless a step depends on what is in flight.
+
+    The caller must check the order and number of deliveries itself. A queue does that in constant
+    time, whereas the model compares each position with all others.
+    """
+    actions = []
+    for action in model.actions:
+        hidden = {v for v in action.fresh if v.sort == model.positions}
+        if isinstance(trigger := action.trigger, Received):
+            hidden.update(trigger.copy)
+            trigger = replace(trigger, copy=())
+        plain = replace(
+            action,
+            trigger=trigger,
+            parameters=tuple(v for v in action.parameters if v not in hidden),
+            fresh=tuple(v for v in action.fresh if v not in hidden),
+            guard=conjunction(c for c in conjuncts(action.guard) if not free_among(hidden, c)),
+            updates=tuple(u for u in action.updates if u.symbol.kind != "pending"),
+        )
+        if any(symbol.kind == "pending" for symbol in _symbols(_terms(plain))):
+            return model
+        actions.append(plain)
+    return replace(model, actions=tuple(actions), links=(), positions=None)
+
+
+def without_unused_quorums(model: Model) -> Model:
+    """Return the model without the sorts of quorums that only facts mention.
+
+    A run lists all quorums of nodes, which is impossible once many have joined. A protocol that
+    admits them uses only the quorums of a set, and those are counted.
+    """
+    used: set[Sort] = set()
+    seen: set[int] = set()
+    waiting: list[object] = [model.actions, model.initial, model.properties, model.roles]
+    waiting += [model.ghosts, model.linearizabilities]
+    while waiting:
+        if isinstance(part := waiting.pop(), Sort):
+            used.add(part)
+        elif isinstance(part, Struct | tuple) and id(part) not in seen:
+            seen.add(id(part))
+            waiting += part if isinstance(part, tuple) else astuple(part)
+    unused = {quorum.sort for quorum in model.quorums} - used
+    return replace(
+        model,
+        sorts=tuple(one for one in model.sorts if one.sort not in unused),
+        symbols=tuple(one for one in model.symbols if unused.isdisjoint(one.arguments)),
+        quorums=tuple(one for one in model.quorums if one.sort not in unused),
+        axioms=tuple(
+            one
+            for one in model.axioms
+            if all(unused.isdisjoint(symbol.arguments) for symbol in symbols_of(one.formula))
+        ),
+        facts=(),
+    )
+
+
+def without_timed_invariants(model: Model) -> Model:
+    """Return the model without the invariants that read clocks, which estimates may violate."""
+    clocks = {symbol for symbol in model.symbols if symbol.kind == "clock"}
+    kept = (p for p in model.properties if p.kind == "safety" or not clocks & symbols_of(p.formula))
+    return replace(model, properties=tuple(kept))
+
+
+# --- slices with more executions, for inference --------------------------------------------------
 
 
 def weakened(model: Model) -> Model:
@@ -76,7 +226,7 @@ def weakened(model: Model) -> Model:
         gone = {symbol for symbol in model.symbols if symbol.kind in kinds}
         forget = _guessing if model.tasks and "clock" in kinds else _forgetting
         actions = tuple(forget(a, gone, model.positions) for a in model.actions if gone)
-        if gone and gone.isdisjoint(_cone(weaker := replace(model, actions=actions))):
+        if gone and gone.isdisjoint(_cone_of_claims(weaker := replace(model, actions=actions))):
             model = weaker
     return model
 
@@ -165,34 +315,26 @@ def _needed(action: Action, live: Collection[Symbol]) -> Action:
     return replace(action, guard=conjunction(guard), updates=updates, contents=contents)
 
 
-def _terms(action: Action) -> Iterator[Term]:
-    yield action.guard
-    yield from (one.formula for one in action.contents)
-    yield from (one.formula for one in action.assertions)
-    yield from (update.value for update in action.updates)
-
-
 def _actions(model: Model, live: Collection[Symbol]) -> list[Action]:
     actions = (_needed(action, live) for action in model.actions)
     return [action for action in actions if action.updates or action.assertions]
 
 
-def _cone(model: Model) -> set[Symbol]:
-    """Return the symbols on which the properties and assertions depend."""
-    live = set[Symbol]().union(*(symbols_of(one.formula) for one in model.properties))
-    while True:
-        terms = [term for action in _actions(model, live) for term in _terms(action)]
-        terms += (update.value for update in model.initial if update.symbol in live)
-        more = live.union(*map(symbols_of, terms))
-        for stored in (one for role in (*model.roles, model.ghosts) for one in role.variables):
-            for part in _parts(stored.stored):
-                more.update(() if more.isdisjoint(symbols_in(part)) else symbols_in(part))
-        for signature in _signatures(model):
-            symbols = [history.symbol for history in signature.histories]
-            more.update(() if more.isdisjoint(symbols) else symbols)
-        if more == live:
-            return live
-        live = more
+def _cone_of_claims(model: Model) -> set[Symbol]:
+    """Return the symbols on which the properties and assertions depend.
+
+    A guard counts only if its action matters. The symbols of one signature, or of one indivisible
+    part of a variable, stay together, so that the layouts of the slice are well formed.
+    """
+    claims = [one.formula for one in model.properties]
+    claims += (term for action in _actions(model, ()) for term in _terms(action))
+    edges: list[_Edge] = [({u.symbol}, symbols_of(u.value)) for u in model.initial]
+    for action in model.actions:
+        edges += (({s}, _symbols(_terms(_needed(action, {s})))) for s in action.changed)
+    variables = (v for role in (*model.roles, model.ghosts) for v in role.variables)
+    groups = [set(symbols_in(part)) for v in variables for part in _parts(v.stored)]
+    groups += ({h.symbol for h in signature.histories} for signature in _signatures(model))
+    return _cone(_symbols(claims), [*edges, *((group, group) for group in groups)])
 
 
 def _parts(stored: Stored) -> Iterator[Stored]:
@@ -224,7 +366,7 @@ class Slice:
             self._columns = dict(self._unread_columns(model))
             actions = tuple(replace(a, updates=self._unwritten(a.updates)) for a in model.actions)
             unwritten = replace(model, actions=actions)
-            self._live = _cone(unwritten)
+            self._live = _cone_of_claims(unwritten)
             actions = tuple(_actions(unwritten, self._live))
             scopes = [[*_terms(a)] for a in actions] + [[p.formula] for p in model.properties]
             if not (read := {field for terms in scopes for field in self._read(terms)}):
