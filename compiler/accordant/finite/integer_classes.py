@@ -2,7 +2,8 @@
 
 A *slot* is a column of a symbol, a variable, or the inside of a list or map sort. Slots between
 which a value can be copied form a *class*. Its *sources* are the terms that put other values into
-it: literals, arithmetic, and clocks.
+it: literals, arithmetic, and clocks. This is unification-based flow analysis, as in Steensgaard's
+points-to analysis. Inference joins more classes, by overriding `_flow` and `_compared`.
 """
 
 from __future__ import annotations
@@ -118,7 +119,7 @@ class IntegerClasses:
             self._row(place, update.symbol, (*update.formals, update.value))
             self._bind_anywhere(place, update.formals, update.value)
             terms.append(update.value)
-        for part in (part for term in terms for part in subterms(term)):  # binders come first
+        for part in (part for term in terms for part in self._parts(term)):
             if isinstance(part, Quantified):
                 self._bind(place, part.variables, part.body, part.kind == "exists")
             elif isinstance(part, Sum | Join):
@@ -140,6 +141,10 @@ class IntegerClasses:
                             self._flow((whole.sort, None), place, argument)
                 case _:
                     pass
+
+    def _parts(self, term: Term) -> Iterator[Term]:
+        """Yield the subterms to analyse, binders before their bodies."""
+        return subterms(term)
 
     def _bind(
         self, place: Place, variables: Iterable[Var], formula: Term, holds: bool = True

@@ -17,16 +17,10 @@ from typing import Any, TypeVar, assert_never
 
 from msgspec import Struct, structs
 
+from accordant.finite.integer_classes import Slot
 from accordant.inference.atoms.atom import Atom, canonicalize
 from accordant.inference.lemma import Lemma, Part
-from accordant.inference.numeric.classes import (
-    RESULT,
-    Classes,
-    assignment,
-    compared,
-    is_place,
-    offset,
-)
+from accordant.inference.numeric.classes import Classes, assignment, compared, is_place, offset
 from accordant.inference.numeric.guards import taken_from_state
 from accordant.inference.printing.values import Inexpressible
 from accordant.inference.shapes import argument_shapes, cases_of
@@ -140,7 +134,7 @@ class Abstraction:
         self._actions = tuple(_Translation(self, a.name).action(a) for a in steps)
         self._initial = tuple(map(_Translation(self, "").initial, model.initial))
 
-    def sort(self, place: Hashable) -> Sort:
+    def sort(self, place: Slot) -> Sort:
         """Return the sort for an integer place."""
         root = self.classes.find(place)
         if root in self.classes.erased:
@@ -168,7 +162,8 @@ class Abstraction:
             return self.sort((symbol, place)) if old == INT else old
 
         arguments = tuple(sort(*column) for column in enumerate(symbol.arguments))
-        return structs.replace(symbol, arguments=arguments, result=sort(RESULT, symbol.result))
+        result = sort(len(arguments), symbol.result)
+        return structs.replace(symbol, arguments=arguments, result=result)
 
     def formula(self, formula: Term) -> Term | None:
         """Return a closed formula without integers; None if it depends on arithmetic."""
@@ -287,7 +282,7 @@ class Abstraction:
         fields = []
         for field in signature.fields:
             sorts = [
-                self.sort((signature.name, field.name, leaf)) if sort == INT else sort
+                self.sort(((signature.name, field.name), leaf)) if sort == INT else sort
                 for leaf, sort in enumerate(leaves(field.shape))
             ]
             blanks = self._blanks(field.blanks, sorts)

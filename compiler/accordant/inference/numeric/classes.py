@@ -1,13 +1,18 @@
-"""Union-find classes of the places that hold integers: columns, and variables of actions.
+"""Classes of integers that can share a sort: a coarser form of `finite.integer_classes`.
 
-Two places are in one class if a value is copied from one to the other, or compared with it.
+Two slots are also in one class if their values are compared, or if one gets the other's value plus
+a literal. Parameters and the insides of lists and maps belong to no class. The classes only steer
+inference, whose lemmas are verified.
 """
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from itertools import pairwise
 
+from msgspec.structs import replace
+
+from accordant.finite.integer_classes import IntegerClasses, Place, Slot, result_of
 from accordant.finite.integers import inputs
 from accordant.inference.numeric.linear import coefficients, difference
 from accordant.model.layout import (
@@ -18,21 +23,8 @@ from accordant.model.layout import (
     leaves,
     symbols_in,
 )
-from accordant.model.system import Model, Update
-from accordant.model.term import (
-    INT,
-    ONE,
-    Apply,
-    AtMost,
-    Equal,
-    Ite,
-    Term,
-    Var,
-    children,
-)
-
-RESULT = -1
-"""The place of a function's value, beside those of its arguments."""
+from accordant.model.system import Model
+from accordant.model.term import INT, ONE, Apply, AtMost, Equal, Ite, Sort, Term, Var, children
 
 
 def offset(term: Term) -> tuple[Term | None, int] | None:
@@ -71,16 +63,18 @@ def assignment(atom: Term, targets: Iterable[Var]) -> tuple[Var, Term] | None:
     return None
 
 
-def _given(model: Model) -> Iterator[Hashable]:
-    """Yield the places of inputs and constants."""
+def _given(model: Model) -> Iterator[Slot]:
+    """Yield the slots of inputs and constants."""
     yield from ((action.name, v) for action in model.actions for v in inputs(action))
     for symbol in model.symbols:
         if not symbol.mutable and symbol.kind != "member":
-            yield from ((symbol, place) for place in range(RESULT, len(symbol.arguments)))
+            yield from ((symbol, column) for column in range(len(symbol.arguments) + 1))
 
 
-class Classes:
-    """The classes of integer places: columns of symbols, and variables of actions or properties.
+class Classes(IntegerClasses):
+    """The classes of a model's actions and initial state, whose place is the empty name.
+
+    `erased`: those that hold results of other arithmetic. `least`: the least value of each.
 
     `whole`: claims join classes too, and a class may also be decreased by one. It then has the
     `values` of each class that holds nothing but literals, and the `opaque` classes, whose values
@@ -88,54 +82,40 @@ class Classes:
     """
 
     def __init__(self, model: Model, *, whole: bool = False) -> None:
-        self._lowest = -1 if whole else 0
-        self._parents: dict[Hashable, Hashable] = {}
-        self._computed: list[Hashable] = []
-        self._moved: list[Hashable] = []
-        self._ordered: list[Hashable] = []
-        self._literals: list[tuple[Hashable, int]] = []
-        self._owner, self._targets = "", frozenset[Var]()
+        self._least_step = -1 if whole else 0
+        self._moved: list[Slot] = []
+        self._ordered: list[Slot] = []
+        self._literals: list[tuple[Slot, int]] = []
+        timed = ("clock", "start") if model.clocks else ()
+        self._computed = [result_of(symbol) for symbol in model.symbols if symbol.kind in timed]
+        self._targets = {"": {v for update in model.initial for v in update.formals}}
+        for action in model.actions:
+            formals = (v for update in action.updates for v in update.formals)
+            self._targets[action.name] = {*action.definitions, *formals}
+        actions = model.actions
+        if not (whole or model.positions):  # `Abstraction` then drops the assertions
+            actions = tuple(replace(action, assertions=()) for action in actions)
+        claims = model.properties if whole else ()
+        super().__init__(replace(model, initial=(), axioms=(), actions=actions, properties=claims))
+        self._read("", model.initial, ())
         for signature in (*model.messages, *model.requests, *model.outputs):
             for history in signature.histories:
                 columns = range(len(history.symbol.arguments))
                 for field, _, payload in signature.split(history, columns):
                     for leaf, column in enumerate(payload):
-                        self._join((history.symbol, column), (signature.name, field.name, leaf))
+                        self.join((history.symbol, column), ((signature.name, field.name), leaf))
         for variable in (v for role in (*model.roles, model.ghosts) for v in role.variables):
             self._share_keys(variable.stored, int(bool(next(symbols_in(variable.stored)).holder)))
-        self._updates(model.initial)
-        for action in model.actions:
-            self._owner, self._targets = action.name, frozenset(action.definitions)
-            for formula in (action.guard, *(content.formula for content in action.contents)):
-                self._visit(formula)
-            for assertion in (
-                action.assertions if whole or model.positions else ()
-            ):  # see `Abstraction`
-                self._visit(assertion.formula)
-            self._updates(action.updates)
-        for claim in model.properties if whole else ():
-            self._owner, self._targets = claim.name, frozenset()
-            self._visit(claim.formula)
         self.erased = {*map(self.find, self._computed)}
-        self.least: dict[Hashable, int] = {}
-        self.values: dict[Hashable, set[int]] = {}
+        self.least: dict[Slot, int] = {}
+        self.values: dict[Slot, set[int]] = {}
         moved = {*self.erased, *map(self.find, self._moved)}
         given = {*map(self.find, _given(model))} if whole else set()
         self.opaque = given - moved - {*map(self.find, self._ordered)}
-        for place, value in self._literals:
-            if whole and self.find(place) not in moved | given:
-                self.values.setdefault(self.find(place), set()).add(value)
-            self.least[self.find(place)] = min(value, self.least.get(self.find(place), 0))
-
-    def find(self, place: Hashable) -> Hashable:
-        """Return the representative of a place's class."""
-        while place in self._parents:
-            place = self._parents[place]
-        return place
-
-    def _join(self, one: Hashable, other: Hashable) -> None:
-        if self.find(one) != self.find(other):
-            self._parents[self.find(one)] = self.find(other)
+        for slot, value in self._literals:
+            if whole and self.find(slot) not in moved | given:
+                self.values.setdefault(self.find(slot), set()).add(value)
+            self.least[self.find(slot)] = min(value, self.least.get(self.find(slot), 0))
 
     def _share_keys(self, stored: Stored, columns: int) -> None:
         """Put the key columns of all parts of a map's entry into the same classes."""
@@ -146,48 +126,41 @@ class Classes:
                 self._share_keys(part, columns)
             for one, other in pairwise(symbols_in(stored)):
                 for column in range(columns):
-                    self._join((one, column), (other, column))
+                    self.join((one, column), (other, column))
 
-    def _updates(self, updates: Iterable[Update]) -> None:
-        for update in updates:
-            self._targets |= {*update.formals}
-            self._visit(Apply(update.symbol, update.formals))
-            self._flow(update.value, (update.symbol, RESULT))
-
-    def _place(self, term: Term) -> Hashable:
-        self._visit(term)
-        return (term.symbol, RESULT) if isinstance(term, Apply) else (self._owner, term)
-
-    def _flow(self, term: Term, target: Hashable) -> None:
-        """Note that the value of a term goes to a place."""
-        if term.sort != INT:
-            self._visit(term)
+    def _parts(self, term: Term) -> Iterator[Term]:
+        """Leave out what is inside other arithmetic, which `Abstraction` does not translate."""
+        yield term
+        if isinstance(term, AtMost | Equal) and term.left.sort == INT and not compared(term):
             return
-        base, constant = offset(term) or (term, -2)
-        if base is None:
-            self._literals.append((target, constant))
-        elif constant < self._lowest:
-            self._computed.append(target)
-        else:
-            self._moved += [target] * bool(constant)
-            self._join(self._place(base), target)
+        if term.sort != INT or offset(term):
+            yield from (part for child in children(term) for part in self._parts(child))
 
-    def _visit(self, term: Term) -> None:
-        if isinstance(term, Apply):
-            for column, argument in enumerate(term.arguments):
-                self._flow(argument, (term.symbol, column))
-        elif isinstance(term, Ite) and term.sort == INT:
-            self._visit(term.condition)
-            self._flow(term.then, (self._owner, term))
-            self._flow(term.otherwise, (self._owner, term))
-        elif isinstance(term, AtMost | Equal) and term.left.sort == INT:
-            if (assigned := assignment(term, self._targets)) is not None:
-                self._flow(assigned[1], (self._owner, assigned[0]))
-            elif (sides := compared(term)) is not None:
-                first, *others = (self._place(t) for t in sides[::2] if t is not None)
-                self._ordered += [first] * (isinstance(term, AtMost) or bool(others and sides[1]))
-                for other in others:
-                    self._join(first, other)
+    def _slot(self, place: Place, term: Term) -> Slot:
+        """Return the slot of a term that `is_place`. A conditional has one of its own."""
+        for branch in (term.then, term.otherwise) if isinstance(term, Ite) else ():
+            self._flow((place, term), place, branch)
+        return result_of(term.symbol) if isinstance(term, Apply) else (place, term)
+
+    def _flow(self, slot: Slot, place: Place, term: Term) -> None:
+        if isinstance(slot[0], Sort):
+            return
+        base, step = offset(term) or (term, self._least_step - 1)
+        if base is None:
+            self._literals.append((slot, step))
+        elif step < self._least_step:
+            self._computed.append(slot)
         else:
-            for child in children(term):
-                self._visit(child)
+            self._moved += [slot] * bool(step)
+            self.join(slot, self._slot(place, base))
+
+    def _compared(self, place: Place, atom: Equal | AtMost) -> None:
+        if (assigned := assignment(atom, self._targets.get(place, ()))) is not None:
+            self._flow((place, assigned[0]), place, assigned[1])
+        elif (sides := compared(atom)) is not None:
+            left, gap, right = sides
+            first, *others = (self._slot(place, t) for t in (left, right) if t is not None)
+            if isinstance(atom, AtMost) or (others and gap):
+                self._ordered.append(first)
+            for other in others:
+                self.join(first, other)

@@ -12,13 +12,14 @@ from itertools import count
 
 from msgspec.structs import replace
 
+from accordant.finite.integer_classes import result_of
 from accordant.finite.sweeps import ghosts
 from accordant.inference.logs.formulas import Formulas
 from accordant.inference.logs.histories import Histories, expanded
 from accordant.inference.logs.lists import ListLog, element
 from accordant.inference.logs.log import read, unfolded, variables_of
 from accordant.inference.logs.shape import about_node
-from accordant.inference.numeric.classes import RESULT, Classes
+from accordant.inference.numeric.classes import Classes
 from accordant.inference.printing.names import snake
 from accordant.inference.records import Split, fields, records
 from accordant.inference.shapes import tag_sorts
@@ -122,8 +123,9 @@ class Records(Formulas[ListLog]):
         """Whether a term is an epoch. Integers are told apart by what they are compared with."""
         if self._classes is None or term.sort != INT:
             return term.sort == self.epochs
-        place = (term.symbol, RESULT) if isinstance(term, Apply) else self._columns.get(term)
-        return self._classes.find(place) == self._classes.find((self.log.epoch, RESULT))
+        slot = result_of(term.symbol) if isinstance(term, Apply) else self._columns.get(term)
+        find = self._classes.find
+        return slot is not None and find(slot) == find(result_of(self.log.epoch))
 
     def every(self) -> Iterator[Record]:
         """Yield all records; the node comes first."""
