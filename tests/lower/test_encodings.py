@@ -11,8 +11,8 @@ from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.inference.find import Options, find
 from accordant.lower import sharing, storage
+from accordant.model.slicing import relevant
 from accordant.modelcheck.bmc.expansion import Expansion
-from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.breadth_first import NativeVisit
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, begin, explore

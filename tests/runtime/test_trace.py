@@ -12,7 +12,6 @@ from typing import Any
 import pytest
 from accordant.conformance import Monitor
 from accordant.conformance.recorded import TraceError, read_recording, trace_files
-from accordant.conformance.slice import steps_only
 from accordant.conformance.trace import (
     Conforms,
     Deviates,
@@ -21,6 +20,7 @@ from accordant.conformance.trace import (
     Unfinished,
     check_trace,
 )
+from accordant.model.slicing import steps_only
 from accordant_runtime.contract import Module
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS

@@ -74,12 +74,12 @@ from accordant.conformance.recorded import (
 )
 from accordant.conformance.services import Counts, Services, Unexplained
 from accordant.conformance.shadow import ForeignEffects, MixedShadow, Shadow
-from accordant.conformance.slice import (
+from accordant.conformance.versions import Deliveries
+from accordant.model.slicing import (
     steps_only,
     without_timed_invariants,
     without_unused_quorums,
 )
-from accordant.conformance.versions import Deliveries
 from accordant.model.system import Model
 
 

@@ -19,6 +19,7 @@ from accordant.finite.successors import initial_structure, machine
 from accordant.finite.timed import has_ticks
 from accordant.model.clocks import Ticked
 from accordant.model.forms import transform
+from accordant.model.slicing import relevant
 from accordant.model.system import Action, Crashed, Model, TimedOut, TimerLayout, Update
 from accordant.model.term import (
     BOOL,
@@ -34,7 +35,6 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.replay import ReplayError, take, with_positions
 from accordant.verdict import Reachable, Step
 

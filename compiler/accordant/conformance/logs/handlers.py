@@ -15,10 +15,10 @@ from accordant_runtime.types import Types
 from msgspec.structs import replace
 
 from accordant.conformance.actions import event_shapes, trigger_name
-from accordant.conformance.slice import without_unused_quorums
 from accordant.finite.sweeps import ghosts
 from accordant.model import forms, system
 from accordant.model.layout import Flat, Leaf, Product, Variant, leaves, symbols_in
+from accordant.model.slicing import without_unused_quorums
 from accordant.model.substitute import substitute
 from accordant.model.system import Action, Choice, Effect, Elements, Model
 from accordant.model.term import (

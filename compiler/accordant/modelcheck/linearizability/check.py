@@ -23,11 +23,11 @@ from accordant.deadline import Deadline, OutOfTime, limited, working_on
 from accordant.finite.histories import History
 from accordant.finite.structure import Structure
 from accordant.finite.successors import initial_structure, machine
+from accordant.model.slicing import relevant
 from accordant.model.sorts import ListSort, RoleSort
 from accordant.model.system import GivenStep, Linearizability, Model, Property, Scenario
 from accordant.model.term import symbols_of
 from accordant.modelcheck import MORE_TIME
-from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.enumeration import operation_scopes
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit

@@ -24,6 +24,7 @@ from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import extend
 from accordant.model.forms import numbered, rename, transform
 from accordant.model.layout import leaves
+from accordant.model.slicing import relevant
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Model, Update
 from accordant.model.term import (
@@ -43,7 +44,6 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.replay import take
 from accordant.modelcheck.scope import drawn_sorts
 from accordant.verdict import Step

@@ -53,6 +53,7 @@ from accordant.finite.timed import has_ticks
 from accordant.model.answers import answers_in
 from accordant.model.forms import numbered, rename
 from accordant.model.layout import leaves
+from accordant.model.slicing import relevant
 from accordant.model.sorts import SetSort
 from accordant.model.system import (
     Action,
@@ -85,7 +86,6 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.liveness.answers import answered, with_refusals
 from accordant.modelcheck.liveness.budget import Budget
 from accordant.modelcheck.liveness.calls import OUTCOMES, CallStep, call_step

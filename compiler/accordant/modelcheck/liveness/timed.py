@@ -31,6 +31,7 @@ from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure
 from accordant.finite.timed import has_ticks, timed_parameters, timed_symbols
 from accordant.model import forms
+from accordant.model.slicing import relevant
 from accordant.model.system import Action, Elements, Eventuality, Model, Requested, Update
 from accordant.model.term import (
     BOOL,
@@ -53,7 +54,6 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
-from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.liveness import links
 from accordant.modelcheck.liveness.calls import call_step
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled, labelled

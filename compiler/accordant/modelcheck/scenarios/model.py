@@ -23,6 +23,7 @@ from accordant.finite.evaluate import carrier
 from accordant.finite.priority import HandlerPriority, event_fields
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.forms import instantiate
+from accordant.model.slicing import relevant
 from accordant.model.sorts import EnumSort
 from accordant.model.system import (
     Action,
@@ -49,7 +50,6 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.scenarios.stages import Stage, Stages
 from accordant.modelcheck.scenarios.usage import with_usage
 

@@ -49,9 +49,9 @@ from accordant.conformance.actions import event_shapes, picked
 from accordant.conformance.coverage import event_of
 from accordant.conformance.effects import Occurrence
 from accordant.conformance.monitor import Monitor
-from accordant.conformance.slice import without_timed_invariants
 from accordant.finite.stepping import Change
 from accordant.model import system
+from accordant.model.slicing import without_timed_invariants
 from accordant.model.system import Action, Model
 from accordant.model.term import BOOL, Symbol, Var
 from accordant.testing.model_based.branches import Branches, Target

@@ -34,6 +34,7 @@ from accordant.finite.ranges import computed_sorts
 from accordant.model.forms import numbered, rename, transform
 from accordant.model.layout import History, SignatureLayout
 from accordant.model.pending import same_row
+from accordant.model.slicing import relevant
 from accordant.model.substitute import exists_conjunction
 from accordant.model.system import (
     Action,
@@ -77,7 +78,6 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.dead_variables import without_dead_values
 from accordant.modelcheck.liveness import links
 from accordant.modelcheck.liveness.answers import refused_requests
