@@ -1,10 +1,10 @@
-"""Several executions that break one claim, and differ in kind: in what is done, not in names.
+"""Enumerates counterexamples to one claim that use different sets of actions.
 
-The kind of an execution is the set of its actions. Another kind does without one of them. So the
-search is repeated in the protocol without that action, and again without one of what is found
-there. No execution that is found so does all that another one does, and in the end there is one for
-each least set of actions that suffices, as far as the search can tell (Raymond Reiter, A Theory of
-Diagnosis from First Principles, 1987). Crashes are actions, and the first to be done without.
+The *kind* of an execution is the set of its actions. The search is repeated without one action of a
+known kind, then also without one of the next kind found, and so on. This is Reiter's hitting-set
+tree (A Theory of Diagnosis from First Principles, 1987). No execution has all the actions of an
+earlier one. In the end there is one for each minimal set of actions that suffices for a violation,
+as far as the search can tell. Crashes are actions too, and are removed first.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ def other_kinds(model: Model, first: Reachable, seconds: float) -> Iterator[Reac
             if deadline.remaining <= 0:
                 return
             rest = _live(model, [a for a in model.actions if a.name not in without])
-            if not _can_break(model, first.name, rest):
+            if not _can_violate(model, first.name, rest):
                 continue
             share = min(deadline.remaining, max(_LEAST, _SHARE * deadline.remaining))
             execution = Search(replace(plain, actions=rest)).find_violation(first.name, share)
@@ -63,16 +63,17 @@ def other_kinds(model: Model, first: Reachable, seconds: float) -> Iterator[Reac
             found = kind(execution)
             known.append(found)
             yield execution
-        for name in _dispensable(model, first.name, found):
+        for name in _removable(model, first.name, found):
             if (further := without | {name}) not in asked:
                 asked.add(further)
                 waiting.append(further)
 
 
 def _live(model: Model, actions: Sequence[Action]) -> tuple[Action, ...]:
-    """Return the actions that are left when those are gone that need a message nobody sends.
+    """Return the actions that remain once those that can never be enabled are removed.
 
-    The same goes for any relation that is empty in the beginning, and for recovery without crashes.
+    Such an action needs a relation that stays empty, such as a message that nobody sends, or is a
+    recovery without a crash.
     """
     empty = {update.symbol for update in model.initial if update.value == FALSE}
     live = tuple(actions)
@@ -94,29 +95,26 @@ def _live(model: Model, actions: Sequence[Action]) -> tuple[Action, ...]:
 
 
 def _changed(action: Action) -> frozenset[Symbol]:
-    """Return what an action may give another value than the initial one.
+    """Return the symbols to which an action may give a value other than the initial one.
 
-    A crash does that to the phase of a node alone.
+    For a crash, that is only the node's phase.
     """
     if not isinstance(action.trigger, Crashed):
         return action.changed
     return frozenset(symbol for symbol in action.changed if symbol.kind == "phase")
 
 
-def _can_break(model: Model, claim: str, actions: Sequence[Action]) -> bool:
-    """Whether some action changes what a property speaks of, or has the assertion."""
+def _can_violate(model: Model, claim: str, actions: Sequence[Action]) -> bool:
+    """Whether some action changes a symbol of the property, or has the assertion."""
     formula = next((p.formula for p in model.properties if p.name == claim), None)
     if formula is None:
         return any(assertion.name == claim for a in actions for assertion in a.assertions)
-    spoken = symbols_of(formula)
-    return any(_changed(action) & spoken for action in actions)
+    mentioned = symbols_of(formula)
+    return any(_changed(action) & mentioned for action in actions)
 
 
-def _dispensable(model: Model, claim: str, names: frozenset[str]) -> Iterator[str]:
-    """Yield the actions that a search may do without, crashes first.
-
-    The action that an assertion belongs to is not among them.
-    """
+def _removable(model: Model, claim: str, names: frozenset[str]) -> Iterator[str]:
+    """Yield the actions to try removing, crashes first. That of a failed assertion must stay."""
     actions = [action for action in model.actions if action.name in names]
     actions.sort(key=lambda action: not isinstance(action.trigger, Crashed))
     for action in actions:

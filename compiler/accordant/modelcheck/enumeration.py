@@ -46,7 +46,7 @@ LEAST: Final = Sizes(1, 1, ordered=2, integer=1, length=1, link=1, ticks=1, fres
 GREATEST: Final = Sizes(
     role=6, opaque=3, ordered=8, integer=6, length=6, link=6, ticks=12, fresh=6, call=2
 )
-"""How far instances grow that nobody asked for."""
+"""The limit to which instances grow where the user gives no sizes."""
 
 LIVENESS_CAPACITY: Final = 2
 """The capacity of links for liveness. A required instance with a full link is rerun with more."""

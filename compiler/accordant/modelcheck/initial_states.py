@@ -1,4 +1,8 @@
-"""Where the visits of small instances begin, and how states already visited are known again."""
+"""Enumerates the initial states of a finite instance, and computes keys for sets of states.
+
+There is one initial state for each interpretation (`Meaning`) of the constants that satisfies the
+spec's assumptions. If there are too many, only the first are taken, and `are_all` is false.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +48,7 @@ from accordant.modelcheck.shared_constants import (
 )
 
 _CONSTANTS = 16
-"""How many meanings of the constants of roles are gone through."""
+"""The most interpretations of the roles' constants that are enumerated."""
 
 Fixed: TypeAlias = Mapping[Symbol, Mapping[Row, Value]]
 
@@ -89,7 +93,7 @@ def _assumed(model: Model) -> list[Term]:
 
 
 def _limit(model: Model, carriers: Mapping[Sort, Sequence[Value]], faulty: object) -> int:
-    """Return how many meanings of the constants are gone through."""
+    """Return the most interpretations of the constants that are enumerated."""
     if has_shared(model) and can_list(model, carriers):
         return CLASSES if faulty is None else NAMED
     return _CONSTANTS
@@ -140,9 +144,9 @@ def _meanings_of_all(
     deadline: Deadline | None,
     fixed: Fixed,
 ) -> list[dict[Symbol, Meaning]]:
-    """Return what the constants may mean together, up to one more way than is gone through.
+    """Return interpretations of all constants together, up to one more than the limit.
 
-    Where something is assumed of them and there are more ways, those that meet it are searched for.
+    If there are more, and the constants have assumptions, the solver finds some that satisfy them.
     """
     if has_shared(model) and can_list(model, carriers):
         allowed = _allowed(model, carriers, parameters, faulty, deadline or Deadline(None), fixed)
@@ -202,7 +206,7 @@ def _choices(
     fixed: Fixed,
     most: int | None = _CONSTANTS + 1,
 ) -> dict[Symbol, list[Meaning]]:
-    """Return what each constant may mean, by default up to one more than are gone through."""
+    """Return each constant's interpretations, by default up to one more than the limit."""
     meanings = {s: _meanings(model, s, carriers, fixed.get(s, {})) for s in constants(model)}
     for byzantine in model.byzantine:
         symbol = byzantine.faulty
@@ -264,7 +268,7 @@ def _meanings(
 
 
 def _is_pointwise(formula: Term, symbol: Symbol) -> bool:
-    """Whether a formula says the same of each row of a symbol, or nothing."""
+    """Whether a formula constrains every row of a symbol in the same way, or none."""
     atoms = {t for t in subterms(formula) if isinstance(t, Apply) and t.symbol == symbol}
     bound = (
         formula.variables if isinstance(formula, Quantified) and formula.kind == "forall" else ()
@@ -273,7 +277,7 @@ def _is_pointwise(formula: Term, symbol: Symbol) -> bool:
 
 
 class Keys:
-    """States by what can change in them; the rest is the same in all states of an instance."""
+    """Hashable keys of states: their mutable symbols. The others are fixed in an instance."""
 
     def __init__(self, model: Model) -> None:
         changed = {update.symbol for update in model.initial}
@@ -281,7 +285,7 @@ class Keys:
         self._functions = [s for s in model.symbols if s in changed and s.result != BOOL]
 
     def __call__(self, state: Structure) -> Hashable:
-        """Return what tells a state from all others of its instance."""
+        """Return a key that is unique within the instance."""
         relations, functions = state.relations, state.functions
         return (
             *(relations[symbol] for symbol in self._relations),

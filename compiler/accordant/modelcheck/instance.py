@@ -1,4 +1,4 @@
-"""The instance of a scenario: its nodes, the values it names, and as many others as it can need."""
+"""Chooses the carriers of a scenario's instance: its nodes, its named values, and spare values."""
 
 from __future__ import annotations
 
@@ -39,10 +39,10 @@ from accordant.model.term import BOOL, INT, Apply, Sort, Symbol, Term, Var, symb
 from accordant.modelcheck.scope import drawn_sorts
 
 _CAPACITY = 3
-"""For how many steps the links have room at first."""
+"""The initial capacity of links, as a number of steps that send."""
 
 _SETS = 500
-"""How many sets of one type there are at most: the small ones."""
+"""The most sets of one type. Small sets are taken first."""
 
 
 def instance(
@@ -114,7 +114,7 @@ def fixed_constants(scenario: Scenario) -> dict[Symbol, dict[Row, Value]]:
 
 
 def known_from_the_start(model: Model, scenario: Scenario) -> tuple[Var, ...]:
-    """Return the names of opaque values: all of these are alike, so each has a value of its own."""
+    """Return the named opaque values. They are symmetric, so each gets an element in advance."""
     opaque = {d.sort for d in model.sorts_of(OpaqueSort)}
     return tuple(vs[0] for vs in scenario.values if len(vs) == 1 and vs[0].sort in opaque)
 
@@ -198,7 +198,7 @@ def _makes(action: Action, declaration: OrderedSort) -> bool:
 
 
 def has_all_sets(model: Model, carriers: Mapping[Sort, Sequence[Value]]) -> bool:
-    """Whether every set is there that a message can carry, and not the small ones alone."""
+    """Whether the carriers have every set that a message can carry, not only the small ones."""
     return all(
         INT not in leaves(d.element)
         and len(carriers[d.sort]) == 2 ** shape_size(d.element, carriers)
@@ -209,7 +209,7 @@ def has_all_sets(model: Model, carriers: Mapping[Sort, Sequence[Value]]) -> bool
 def small_sets(
     element: Flat, carriers: Mapping[Sort, Sequence[Value]]
 ) -> tuple[frozenset[Row], ...]:
-    """Return the sets of elements of a shape up to a size at which they are not too many."""
+    """Return all sets of elements of a shape, up to the greatest size that `_SETS` allows."""
     rows = shape_rows(element, carriers)
     found: list[frozenset[Row]] = []
     for size in range(len(rows) + 1):

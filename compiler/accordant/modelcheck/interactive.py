@@ -1,7 +1,7 @@
-"""An execution that someone takes step by step.
+"""Interactive simulation of a model: the user chooses each step.
 
-It begins when all nodes have started, as scenarios do. Offered is what the generated code could do
-next: of several handlers that accept an event only the first takes it.
+An execution begins once all nodes have started, as scenarios do. The steps on offer are those of
+the generated code: of several handlers that accept an event, only the first takes it.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ from accordant.modelcheck.scope import Scope, Sizes, is_single, with_parameters
 from accordant.verdict import Step, Trace
 
 _MOST_NODES = 7
+"""The most nodes of a role with quorums or faults that `small_scope` tries."""
 
 _LINK = 16
 """How many messages a link can hold."""
@@ -35,7 +36,7 @@ _SECONDS = 60.0
 """How long the solver may look for constants."""
 
 _OFFERS = 10_000
-"""Steps of one action at most that are offered; inputs with lists, maps or unions can have more."""
+"""The most steps of one action that are offered, if its inputs have lists, maps or unions."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,9 +81,9 @@ class Path:
         """
         self.model = model
         self._machine = machine(model)
-        self._rivals = HandlerPriority(model)
+        self._priority = HandlerPriority(model)
         if isinstance(start, Trace):
-            self.open(_with_room(model, start))
+            self.open(_with_spare_capacity(model, start))
             return
         try:
             states, _ = begin(model, start, in_turn=True, deadline=Deadline(_SECONDS))
@@ -143,7 +144,7 @@ class Path:
         return frozenset(name for name in found if is_broken(self.model, name, trace))
 
     def _given(self, state: Structure) -> tuple[int, int]:
-        """Return how many nodes are faulty, and how much is in the constant sets."""
+        """Return the number of faulty nodes, and the total size of the constant sets."""
         faulty = {byzantine.faulty for byzantine in self.model.byzantine}
         sets = {s for s in constants(self.model) if s.result == BOOL and len(s.arguments) > 1}
         return (
@@ -166,14 +167,14 @@ class Path:
         state = self._states[-1]
         idle = []
         for action in self.model.actions:
-            seen, unseen = set(), _unseen(self.model, action)
+            seen, interchangeable = set(), _interchangeable(self.model, action)
             most = _OFFERS if self._machine.large_inputs(action, state, ()) else None
             for arguments in islice(self._machine.enabled(action, state, {}), most):
-                meant = _meant(action, arguments, unseen)
-                if meant in seen:
+                significant = _significant(action, arguments, interchangeable)
+                if significant in seen:
                     continue
-                seen.add(meant)
-                if self._rivals.take(state, action, arguments):
+                seen.add(significant)
+                if self._priority.take(state, action, arguments):
                     continue
                 after = self._machine.apply(action, state, arguments)
                 offer = Offer(Step(action, dict(arguments)), after)
@@ -184,7 +185,7 @@ class Path:
         yield from idle
 
 
-def _with_room(model: Model, trace: Trace) -> Trace:
+def _with_spare_capacity(model: Model, trace: Trace) -> Trace:
     """Return an execution whose links have room for more messages than it sends."""
     states = trace.states
     if (sort := model.positions) is not None:
@@ -193,17 +194,19 @@ def _with_room(model: Model, trace: Trace) -> Trace:
     return replace(trace, states=states)
 
 
-def _unseen(model: Model, action: Action) -> set[Var]:
+def _interchangeable(model: Model, action: Action) -> set[Var]:
     """Return the parameters of which one value is as good as another: those of `fresh`."""
     return {v for choice in action.choices if choice.name in model.draws for v in choice.variables}
 
 
-def _meant(action: Action, arguments: Mapping[Var, Value], unseen: set[Var]) -> tuple[Value, ...]:
-    """Return the arguments that mean something: an option that is `none` has no content."""
+def _significant(
+    action: Action, arguments: Mapping[Var, Value], interchangeable: set[Var]
+) -> tuple[Value, ...]:
+    """Return the arguments that distinguish steps. An option that is `none` has no content."""
     absent = {
         variable
         for field in event_fields(action)
         if field.present is not None and not arguments[field.present]
         for variable in field.variables
     }
-    return tuple(arguments[v] for v in action.parameters if v not in absent | unseen)
+    return tuple(arguments[v] for v in action.parameters if v not in absent | interchangeable)

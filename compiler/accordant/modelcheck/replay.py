@@ -19,7 +19,7 @@ from accordant.verdict import Step, Trace
 
 
 class ReplayError(Exception):
-    """The evaluator does not agree with a solver: an error of this program, not of a spec."""
+    """The evaluator disagrees with a search. That is a bug in Accordant, not in the spec."""
 
 
 def chosen(action: Action, arguments: Mapping[Var, Value]) -> dict[Var, Value]:
@@ -93,7 +93,7 @@ def violations(model: Model, trace: Trace) -> frozenset[str]:
 
 
 def is_broken(model: Model, name: str, trace: Trace) -> bool:
-    """Whether a property, or an assertion of the last step, is broken where no instance ends."""
+    """Whether a property, or an assertion of the last step, fails even with unbounded types."""
     formula = next((p.formula for p in model.properties if p.name == name), None)
     if formula is None:
         step = trace.steps[-1]

@@ -54,7 +54,7 @@ _GREATEST = 16
 """The greatest value of a parameter that is tried where none up to the sizes is allowed."""
 
 _DRAWS = 2
-"""See `Sizes`."""
+"""The most extra values of a type of `fresh`, one for each further statement that draws it."""
 
 _LITERALS = 8
 """How many values at and above the spec's literals are tried for one parameter."""
@@ -398,10 +398,10 @@ def _assumed(
 
 
 def quorum_sets(quorum: QuorumLayout, scope: Scope) -> tuple[tuple[int, ...], ...]:
-    """Return the quorums of a scope as tuples of places of elements, smaller ones first.
+    """Return the quorums of a scope as tuples of indices of elements, smaller ones first.
 
-    Where there may be none of them, the empty set is there in any case. The quorums of a set are
-    the members of the `quorum_pairs`, in that order.
+    If a sort may have no quorum, the empty set is always included. The quorums of a set are the
+    members of the `quorum_pairs`, in that order.
     """
     if quorum.base is not None:
         places = range(scope.size(quorum.of.name))
@@ -421,7 +421,7 @@ def quorum_sets(quorum: QuorumLayout, scope: Scope) -> tuple[tuple[int, ...], ..
 def quorum_pairs(
     quorum: QuorumLayout, scope: Scope, nodes: Sequence[Hashable] | None = None
 ) -> tuple[Pair, ...]:
-    """Return the quorums of all sets of `nodes`, or of their places."""
+    """Return the quorums of all sets of `nodes`, or of their indices."""
     among = range(scope.size(quorum.of.name)) if nodes is None else nodes
     return Pairs.of(quorum, among, dict(scope.sizes), dict(scope.parameters)).listed
 
@@ -450,7 +450,7 @@ def carriers(model: Model, scope: Scope) -> dict[Sort, tuple[Hashable, ...]]:
             case EnumSort():
                 found[sort] = declaration.elements
             case SetSort() if sort.name not in dict(scope.sizes):
-                found[sort] = ()  # whoever asks puts sets there
+                found[sort] = ()  # the caller supplies the sets
             case RoleSort() | OpaqueSort() | OrderedSort() | SetSort():
                 found[sort] = element_names(model, sort, scope.size(sort.name))
             case IntegerSort():

@@ -1,7 +1,7 @@
-"""The values of shared constants with which the instances of a model begin.
+"""Enumerates the values of shared constants up to symmetry.
 
-A set of founders or a leader per view has many values even in a small instance, but most differ
-only in the names of the nodes. A model names no node, so one value of each such class is enough.
+A set of founders or a leader per view has many values even in a small instance, but most are
+permutations of each other. A model names no node, so one representative of each orbit is enough.
 """
 
 from __future__ import annotations
@@ -17,13 +17,13 @@ from accordant.model.term import BOOL, Sort, Symbol
 from accordant.modelcheck.assumed import Meaning
 
 CLASSES, NAMED = 32, 256
-"""How many values are gone through: up to symmetry, and where a scenario names the nodes."""
+"""The most values that are checked: up to symmetry, and where a scenario names the nodes."""
 
 _LISTED = 20_000
-"""How many values are listed at most to find the classes."""
+"""The most values that are enumerated to find the orbits."""
 
 _RENAMINGS = 5_040
-"""How many renamings are applied to each class at most."""
+"""The most permutations that are applied to each representative: 7!."""
 
 
 def has_shared(model: Model) -> bool:
@@ -49,9 +49,9 @@ def representatives(
     choices: Mapping[Symbol, Sequence[Meaning]],
     named: bool,
 ) -> Iterator[dict[Symbol, Meaning]]:
-    """Yield the combinations of `choices`, one of each class unless the elements are `named`.
+    """Yield the combinations of `choices`, one per orbit unless the elements are `named`.
 
-    Large sets and functions with many values come first: most can happen with them.
+    Large sets and functions with many values come first, since they enable the most behaviour.
     """
     renamings = [{}] if named else _renamings(model, carriers, choices)
     seen: set[Hashable] = set()
@@ -71,7 +71,7 @@ def _renamings(
     carriers: Mapping[Sort, Sequence[Value]],
     choices: Mapping[Symbol, Sequence[Meaning]],
 ) -> list[dict[tuple[Sort, Value], Value]]:
-    """Return the permutations of the sorts that nothing but the constants tells apart."""
+    """Return the permutations of the sorts whose elements only the constants distinguish."""
     used = {sort for symbol in choices for sort in (*symbol.arguments, symbol.result)}
     fixed = {owner.result for owner in model.owners.values()}
     fixed.update(declaration.sort for declaration in model.sorts if declaration.blank is not None)

@@ -1,7 +1,7 @@
-"""Executions that another process has found: told by name, and taken again here.
+"""Transfers counterexamples between processes.
 
-Each process has a model of its own, with actions and parameters of its own. So these go by their
-names; and what breaks a claim is believed when it has done so here, step by step.
+Each process has its own copy of the model, so actions and parameters are sent by name. The receiver
+accepts a counterexample only after replaying it.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from accordant.verdict import Reachable, Step
 
 @dataclass(frozen=True, slots=True)
 class Execution:
-    """What a claim is broken by, with actions and parameters by name."""
+    """A counterexample, with its actions and parameters by name."""
 
     claim: str
     start: Structure
@@ -29,7 +29,7 @@ class Execution:
 
 
 def by_name(found: Reachable) -> Execution:
-    """Return an execution for another process."""
+    """Return a counterexample in the form that is sent to another process."""
     steps = tuple(
         (step.action.name, {variable.name: value for variable, value in step.arguments.items()})
         for step in found.trace.steps
@@ -38,14 +38,14 @@ def by_name(found: Reachable) -> Execution:
     return Execution(found.name, trace.states[0], steps, trace.parameters, found.bound)
 
 
-def taken_again(model: Model, told: Execution) -> Reachable:
-    """Return an execution of another process. Raises `ReplayError` if it is none here."""
+def taken_again(model: Model, received: Execution) -> Reachable:
+    """Replay another process's counterexample. Raises `ReplayError` if it is not one here."""
     actions = {action.name: action for action in model.actions}
     steps = [
         Step(actions[action], {p: values[p.name] for p in actions[action].parameters})
-        for action, values in told.steps
+        for action, values in received.steps
     ]
-    trace = replay(model, told.start, steps)
-    if trace is None or told.claim not in violations(model, trace):
+    trace = replay(model, received.start, steps)
+    if trace is None or received.claim not in violations(model, trace):
         raise ReplayError("an execution of another process does not replay")
-    return Reachable(told.claim, replace(trace, parameters=told.parameters), told.bound)
+    return Reachable(received.claim, replace(trace, parameters=received.parameters), received.bound)

@@ -1,21 +1,20 @@
-"""`eventually`: whether what is due comes about in every fair execution, in small instances.
+"""Decides `eventually`, a leads-to property under fairness, in small instances by lasso search.
 
-`before leads to after` fails if an execution comes to a state with `before`, and from there on
-never to one with `after`, though it goes on for ever and is fair. In a finite instance it then
-comes to a loop (`fair_cycles`) in which nothing that it has to be fair to (see `fairness`) is left
-out. So all reachable states are visited, with the steps between them; those are taken that can be
-reached from where something is due, through states where it has not come about; and a fair loop is
-looked for among them. Crashes may lead there, but end: no loop has one.
+`before leads to after` fails if a fair infinite execution reaches a state with `before`, and never
+one with `after` from there on. In a finite instance such an execution ends in a fair cycle (see
+`fairness`). So the whole state graph is built. The *pending* states are those that are reachable
+from the premise without passing the goal, and `fair_cycles` searches them. Crashes are finitely
+many: they may be in the stem of a lasso, but not in its cycle.
 
-States are not joined that differ in names: a loop of such states need be none of the execution's.
-Only of the values of the property's variables those are left out that are others but for names.
+There is no symmetry reduction of states, because a cycle up to permutation need not be a real one.
+Only the values of the property's variables are taken up to symmetry.
 
-**What is guaranteed.** A loop that is shown was taken again by the evaluator, which also finds it
-fair. "Holds" is said of instances whose states were all visited, and of nothing else. An execution
-may come to where something could happen, had the instance a further value of an ordered type or a
-further set. It is a counterexample if it repeats with ever greater values (see `livelock`).
-Otherwise it stays open, and the verdict names these types. For each number of nodes at which the
-goal is ever pending, some instance must have enough values to decide the property (see `bounds`).
+**What is guaranteed.** The evaluator replays each reported lasso, and confirms that it is fair.
+"Holds" is said only of instances that were explored completely. An execution may reach a step that
+needs an ordered value or a set that the instance lacks. It is a counterexample if it repeats with
+ever greater values (see `livelock`). Otherwise the instance stays open, and the verdict names these
+types. For each number of nodes at which the goal is ever pending, some instance must have enough
+values to decide the property (see `bounds`).
 """
 
 from __future__ import annotations
@@ -329,7 +328,7 @@ class _LeadsTo(Survey):
 
 
 def _is_fair(instance: Instance, first: int, again: Sequence[Step]) -> bool:
-    """Whether the evaluator finds a loop to be fair, by what can happen in its states."""
+    """Whether a cycle is fair, given the events that the evaluator finds enabled."""
     space, graph = instance.space, instance.space.graph
     always, took, sent = -1, 0, 0
     for state in {first, *(step[1] for step in again)}:

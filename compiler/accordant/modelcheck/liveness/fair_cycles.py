@@ -1,21 +1,18 @@
-"""Fair loops of a graph: where an execution can go on for ever, and be fair.
+"""Fair cycle detection: Streett emptiness by refining strongly connected components.
 
-Events are bits. In each state some `can` be taken; a step `took` some and `sent` some. What can be
-taken in all states of a loop, and never is, makes it unfair
+Events are bits. Each state has those that `can` be taken; each step has those that it `took` and
+`sent`. An event that is enabled in all states of a cycle, and never taken, makes the cycle unfair
 
-- if it is `awaited` and the loop does not send it: a timer that is not armed anew runs out;
-- if it is not awaited and the loop does send it: a message that is sent again and again arrives,
-  perhaps where nobody takes it; what was sent before the loop only may be lost.
+- if it is `awaited` and the cycle does not send it: a timer that is not rearmed must fire;
+- if it is not awaited and the cycle does send it: a message that is sent infinitely often arrives,
+  even if it is then ignored. A message that was sent only before the cycle may be lost.
 
-A `finite` event also makes a loop unfair if the loop takes it and does not send it: one send
-explains only finitely many deliveries.
+A `finite` event also makes a cycle unfair if the cycle takes it and does not send it: one send
+explains only finitely many deliveries. An execution may stutter, so one state alone is a cycle too.
 
-An execution can also stay where it is: a state without steps is a loop as well.
-
-These are conditions of Streett. A strongly connected part that is unfair for the first reason has
-no fair loop at all. If it is so for another, no fair loop has the steps that send or take the
-event: they are taken away, and what is left falls into parts again (E. Allen Emerson, Chin-Laung
-Lei, Modalities for Model Checking, 1987).
+A component that is unfair for the first reason has no fair cycle. If it is unfair for another, no
+fair cycle has the steps that send or take the event. Those are removed, and the rest is decomposed
+again (E. Allen Emerson, Chin-Laung Lei, Modalities for Model Checking, 1987).
 """
 
 from __future__ import annotations
@@ -27,9 +24,9 @@ from dataclasses import dataclass, field
 
 @dataclass(frozen=True, slots=True)
 class Kind:
-    """What steps of one kind do. One that does not `last` is in no loop, as a crash.
+    """The label of an edge. One without `lasts`, such as a crash, cannot be part of a cycle.
 
-    Only with zones are steps told apart by the number of their `action`.
+    The number of the `action` is recorded only with zones.
     """
 
     took: int
@@ -38,15 +35,15 @@ class Kind:
     action: int = 0
 
     def remains(self, unsent: int) -> bool:
-        """Whether a loop without some events can have such a step."""
+        """Whether such a step can be in a cycle that avoids some events."""
         return self.lasts and not (self.sent | self.took) & unsent
 
 
 @dataclass(slots=True)
 class Graph:
-    """States by number, and the steps from each: where they lead, and their kinds by number.
+    """Numbered states, each with the `targets` of its edges, and their kinds' numbers in `by`.
 
-    `can`: for each state, the events that can be taken there.
+    `can`: the enabled events of each state.
     """
 
     awaited: int = 0
@@ -57,35 +54,35 @@ class Graph:
     finite: int = 0
 
     def missed(self, always: int, took: int, sent: int) -> int:
-        """Return the events to which a loop is unfair."""
+        """Return the events to which a cycle is unfair."""
         return always & ~took & (self.awaited ^ sent) | took & ~sent & self.finite
 
     def steps(self, state: int) -> Iterator[tuple[int, int]]:
-        """Yield the steps from a state: where each leads, and the number of its kind."""
+        """Yield the edges from a state: each one's target, and the number of its kind."""
         return zip(self.targets[state], self.by[state], strict=True)
 
 
 Step = tuple[int, int, int]
-"""From which state, to which, and the number of its kind."""
+"""An edge: its source, its target, and the number of its kind."""
 
 
 @dataclass(frozen=True, slots=True)
 class Part:
-    """States all of which a fair loop can have, by steps that send or take none of `unsent`."""
+    """A fair strongly connected component, without the steps that send or take `unsent`."""
 
     states: Collection[int]
     unsent: int
 
 
 def fair_part(graph: Graph, region: Iterable[int], can: Sequence[int]) -> Part | None:
-    """Return a part of the region that is a fair loop, if there is one. `can`: see `Graph`.
+    """Return a fair component of the region, if there is one. `can`: see `Graph`.
 
-    A loop of one state comes before all others, that of the first such state of the region.
+    The first state that is a fair cycle by itself is preferred.
     """
     states = list(region)
     for state in states:
         if can[state] & graph.awaited and state not in graph.targets[state]:
-            continue  # something has to happen, and leads elsewhere
+            continue  # an awaited event is enabled, and every step leaves the state
         part = next(fair_parts(graph, (state,), can), None)
         if part is not None:
             return part
@@ -93,11 +90,11 @@ def fair_part(graph: Graph, region: Iterable[int], can: Sequence[int]) -> Part |
 
 
 def fair_parts(graph: Graph, region: Collection[int], can: Sequence[int]) -> Iterator[Part]:
-    """Yield the maximal parts of the region that are fair loops."""
+    """Yield the maximal fair components of the region."""
     waiting = [(region, 0)]
     while waiting:
         states, unsent = waiting.pop()
-        for part in _connected(graph, states, unsent):
+        for part in _components(graph, states, unsent):
             always, took, sent = -1, 0, 0
             for state in part:
                 always &= can[state]
@@ -112,14 +109,14 @@ def fair_parts(graph: Graph, region: Collection[int], can: Sequence[int]) -> Ite
                 waiting.append((part, unsent | missed))
 
 
-def _connected(graph: Graph, states: Collection[int], unsent: int) -> Iterator[Collection[int]]:
-    """Yield the strongly connected parts of some states (Robert Tarjan, 1972)."""
+def _components(graph: Graph, states: Collection[int], unsent: int) -> Iterator[Collection[int]]:
+    """Yield the strongly connected components of some states (Robert Tarjan, 1972)."""
     if len(states) == 1:
         yield frozenset(states)
         return
     inside = frozenset(states)
     numbers: dict[int, int] = {}
-    lowest: dict[int, int] = {}
+    lowlink: dict[int, int] = {}
     done: set[int] = set()
     path: list[int] = []
 
@@ -130,25 +127,25 @@ def _connected(graph: Graph, states: Collection[int], unsent: int) -> Iterator[C
     for first in inside:
         if first in numbers:
             continue
-        numbers[first] = lowest[first] = len(numbers)
+        numbers[first] = lowlink[first] = len(numbers)
         path.append(first)
-        open_ = [(first, after(first))]
-        while open_:
-            state, rest = open_[-1]
+        calls = [(first, after(first))]
+        while calls:
+            state, rest = calls[-1]
             for target in rest:
                 if target not in numbers:
-                    numbers[target] = lowest[target] = len(numbers)
+                    numbers[target] = lowlink[target] = len(numbers)
                     path.append(target)
-                    open_.append((target, after(target)))
+                    calls.append((target, after(target)))
                     break
                 if target not in done:
-                    lowest[state] = min(lowest[state], numbers[target])
+                    lowlink[state] = min(lowlink[state], numbers[target])
             else:
-                open_.pop()
-                if open_:
-                    before = open_[-1][0]
-                    lowest[before] = min(lowest[before], lowest[state])
-                if lowest[state] == numbers[state]:
+                calls.pop()
+                if calls:
+                    before = calls[-1][0]
+                    lowlink[before] = min(lowlink[before], lowlink[state])
+                if lowlink[state] == numbers[state]:
                     part = set()
                     while state not in part:
                         part.add(path.pop())
@@ -157,7 +154,7 @@ def _connected(graph: Graph, states: Collection[int], unsent: int) -> Iterator[C
 
 
 def loop(graph: Graph, part: Part, first: int, can: Sequence[int]) -> list[Step]:
-    """Return a short fair loop of a part from its state `first`; no step if it can stay there."""
+    """Return a short fair cycle through the state `first`; empty if it may stutter there."""
     found: list[Step] = []
     while True:
         always, took, sent = can[first], 0, 0
@@ -170,7 +167,7 @@ def loop(graph: Graph, part: Part, first: int, can: Sequence[int]) -> list[Step]
         if not missed:
             if here == first:
                 return found
-            found += _way(graph, part, here, lambda step: step[1] == first)
+            found += _shortest_path(graph, part, here, lambda step: step[1] == first)
             continue
 
         def helps(step: Step, missed: int = missed, took: int = took) -> bool:
@@ -178,11 +175,13 @@ def loop(graph: Graph, part: Part, first: int, can: Sequence[int]) -> list[Step]
             ends = (kind.took | ~can[step[1]]) & ~took | kind.sent & (graph.awaited | took)
             return bool(ends & missed)
 
-        found += _way(graph, part, here, helps)
+        found += _shortest_path(graph, part, here, helps)
 
 
-def _way(graph: Graph, part: Part, first: int, ends: Callable[[Step], bool]) -> list[Step]:
-    """Return a shortest way in a part whose last step `ends` it."""
+def _shortest_path(
+    graph: Graph, part: Part, first: int, ends: Callable[[Step], bool]
+) -> list[Step]:
+    """Return a shortest path in a component whose last step satisfies `ends`."""
     reached: dict[int, Step | None] = {first: None}
     waiting = deque([first])
     while waiting:

@@ -1,30 +1,29 @@
-"""What executions are fair to: the model again, with steps that say what they do.
+"""Instruments a model with labels for its fairness conditions.
 
-An *event* is a message that reaches a node, a timer of a node that runs out, or its start or
-recovery. The model made here has further relations, false in every state, that only steps set: they
-say which event a step `took`, and what it `sent`, be it new or sent before. Further actions, which
-change nothing else, say of a state which events `can` be taken there, and whether the two formulas
-of an `eventually` hold. So whatever finds the steps of a state, the engine or the evaluator, finds
-this with them, as bits.
+An *event* is the delivery of a message, the firing of a timer, or a node's start or recovery. The
+labelled model has further relations, false in every state, that only steps set. They say which
+event a step `took`, and which it `sent`, even if that was sent before. Further actions change
+nothing else, and only say which events `can` be taken in a state, and whether the two formulas of
+an `eventually` hold. So the native engine and the evaluator get the labels as bits of a successor.
 
-Timers run here as they do in generated code: once armed, and until they run out, are disarmed, or
-their node crashes. What restarts one *sends* it, which `arm … if idle` does not. One that runs out
-when no handler accepts it is gone.
+Timers behave as in generated code: they run from when they are armed until they fire, are disarmed,
+or their node crashes. Restarting a timer *sends* it, which `arm … if idle` does not. A timer that
+fires when no handler accepts it is gone.
 
-An event that is accepted, but for a value that the instance lacks (see `Action.takers`), can be
-taken as well: no step takes it, so no loop is fair to it, and it is a `lack` of the instance.
-If other answers or picks take the same event without that value, the step that lacks it has an
-event of its own, which is never taken (see `_lacking`).
+An event that is accepted, except that the instance lacks a value (see `Action.takers`), counts as
+enabled. No step takes it, so no cycle is fair to it, and it is one of the instance's `lacks`. If
+other answers or picks take the same event without that value, the step that lacks it has an event
+of its own, which is never taken (see `_lacking`).
 
 The delivery of a reliable message is awaited, like a timer; see `links`. So is a request that the
 property calls fair. For a fair question, see `answers`, and for calls, `calls`.
 
-What is nothing to rely on has no event: other requests, crashes, what a faulty node does, and
-what a property does without: nodes of roles, and timers. If such a step needs a greater value, it
-gets an event that is never awaited, so that the instance is reported as open where it lacks one.
+Steps without a fairness condition have no event: other requests, crashes, steps of faulty nodes,
+and the roles and timers that the property lists after `without`. If such a step needs a greater
+value, it gets an event that is never awaited, so that an instance without one is reported as open.
 
 A step that would store a value outside the instance's ranges is not taken either. Its events stay
-enabled, so no loop is fair that leaves them out, and its state is marked with the event `_BEYOND`.
+enabled, so no cycle that omits them is fair, and its state is marked with the event `_BEYOND`.
 """
 
 from __future__ import annotations
@@ -105,7 +104,7 @@ from accordant.modelcheck.untimed import formals as _formals
 from accordant.modelcheck.untimed import lost_timers, with_arming
 
 GROUPS: Final = ("can", "took", "sent")
-"""What is said of every event, in the order in which its bits lie."""
+"""The three labels of each event, in the order of their bits."""
 
 CHOICES: Final = "choices of"
 """Begins the names of the events in which one way to take a required event lacks a value."""
@@ -116,11 +115,11 @@ REPEATED: Final = "repeated call"
 
 @dataclass(frozen=True, slots=True)
 class Event:
-    """Events of one kind: a row of `columns` is one.
+    """A family of events, one for each row of `columns`.
 
-    `history`: where the messages stand that are delivered, or the timers that run; None for a start
-    or recovery. `awaited`: whether it has to be taken though it is not sent again. `finite`: if
-    it is taken infinitely often only if it is sent infinitely often.
+    `history`: the relation of the sent messages, or of the armed timers; None for a start or
+    recovery. `awaited`: whether it must be taken even if it is not sent again. `finite`: whether it
+    is taken infinitely often only if it is sent infinitely often.
     """
 
     name: str
@@ -130,7 +129,7 @@ class Event:
     finite: bool = False
 
     def symbol(self, group: str) -> Symbol:
-        """Return the relation that says something of these events."""
+        """Return the relation for one of the `GROUPS`."""
         return Symbol(f"{group} {self.name}", self.columns, BOOL, mutable=True)
 
 
@@ -141,6 +140,7 @@ PASSING: Final = Event("time passes", ())
 """The second event of a model with clocks. graph.h sets it, so that no Zeno loop is fair."""
 
 TICK: Final = Event("tick", ())
+"""The event that each tick takes. It is awaited, so time does not stop."""
 
 FULL: Final = Event("full link", (), awaited=False)
 """Enabled wherever a full link blocks a step, whose own events stay enabled too."""
@@ -164,10 +164,10 @@ class Labelled:
     """The model with labels.
 
     Its first actions are steps: those of the model itself, and crashes and timeouts that change
-    nothing but timers. `lasts`: for each, whether it can be taken for ever. `lacks`: for each
-    further one, the sorts of which the instance may lack a value. `kept`: the symbols that can make
-    a difference, labels among them; these lie behind all others. `always`: whether the goal has to
-    last. `monotone`: see `Labels`.
+    nothing but timers. `lasts`: for each, whether it can be taken infinitely often. `lacks`: for
+    each further action, the sorts of which the instance may lack a value. `kept`: the cone of
+    influence of the labels, whose own bits come last. `always`: whether the goal has to last.
+    `monotone`: see `Labels`.
     """
 
     model: Model
@@ -201,7 +201,7 @@ class Taking:
     condition: Term
 
     def says(self, group: str) -> Update:
-        """Return the update that sets what a group says of this event alone."""
+        """Return the update that sets one label of this event, and of no other."""
         formals = _formals(self.event.columns)
         same = (equal(f, term) for f, term in zip(formals, self.terms, strict=True))
         value = conjunction((self.condition, *same))
@@ -209,7 +209,7 @@ class Taking:
 
 
 def labelled(model: Model, eventuality: Eventuality, budget: Budget | None = None) -> Labelled:
-    """Return the model whose steps say what fairness to them asks."""
+    """Return the model with labels for the fairness conditions of a claim."""
     if budget is not None:
         model = budget.bounded(model)
     model = with_links(replace(model, actions=tuple(with_timers(model))), eventuality)
@@ -322,17 +322,17 @@ def with_labels(
         if new_positions(model, action):
             waiting = blocked(model, action)
             full = Update(FULL.symbol("can"), (), TRUE)
-            further.append(_silent(waiting, waiting.name, (*can, full)))
+            further.append(_label_only(waiting, waiting.name, (*can, full)))
             lacks.append(())
         free = unblocked(model, action)
         sorts = tuple(dict.fromkeys((*(v.sort for v in free.fresh), *_sets(model, action))))
         if can and (free.fresh or free.sets != TRUE):
             for taker in replace(free, assumption=TRUE).takers:
-                further.append(_silent(taker, taker.name, can))
+                further.append(_label_only(taker, taker.name, can))
                 lacks.append(sorts)
         for event, taker in lacking[action.name]:
             flag = Update(event.symbol("can"), (), TRUE)
-            further.append(_silent(taker, f"{taker.name} with these choices", (flag,)))
+            further.append(_label_only(taker, f"{taker.name} with these choices", (flag,)))
             lacks.append(sorts)
     for event, symbol in stalled.items():  # enabled and never taken: sending on for ever is unfair
         ends = _ends(event)
@@ -445,8 +445,8 @@ def _with_look(
     )
 
 
-def _silent(action: Action, name: str, updates: tuple[Update, ...]) -> Action:
-    """Return an action that only says something; no other handler is in its way."""
+def _label_only(action: Action, name: str, updates: tuple[Update, ...]) -> Action:
+    """Return an action that only sets labels. No handler has priority over it."""
     return replace(
         action,
         name=name,
@@ -471,7 +471,7 @@ def _sets(model: Model, action: Action) -> Iterator[Sort]:
 
 
 def with_timers(model: Model) -> Iterator[Action]:
-    """Yield the actions, with timers that run; and those that change nothing else."""
+    """Yield the actions with the state of the timers, and the steps that change only that."""
     by_role = {
         timer.role: [t for t in model.timers if t.role == timer.role] for timer in model.timers
     }
@@ -520,7 +520,7 @@ def _plain(
 
 
 def events_of(model: Model, eventuality: Eventuality, action: Action) -> Iterator[Taking]:
-    """Yield the events that an action takes, as far as there is something to rely on."""
+    """Yield the events that an action takes, if fairness applies to them."""
     if action.role in eventuality.without:
         return
     faulty = [b.faulty for b in model.byzantine if b.role.name == action.role]

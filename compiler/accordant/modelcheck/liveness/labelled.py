@@ -33,10 +33,10 @@ from accordant.verdict import Step as Taken
 from accordant.verdict import Trace
 
 _FEW = 100
-"""States that the evaluator has visited before the engine is compiled."""
+"""The states that the evaluator expands before the instance is compiled."""
 
 STAGE = 16_000
-"""States of the first stage of a search."""
+"""The number of states in the first stage of a search."""
 
 Names = Mapping[tuple[Sort, Value], Value]
 Path = tuple[Structure, Sequence[tuple[Step, Names]]]
@@ -205,18 +205,18 @@ class Instance:
             if (
                 bits == space.states[edge[1]]
                 and kind == space.graph.kinds[edge[2]]
-                and not self.rivals.take(state, action, arguments)
+                and not self.priority.take(state, action, arguments)
             ):
                 return Taken(action, arguments)
         raise ReplayError("the evaluator does not take a step of an execution")
 
     @cached_property
-    def rivals(self) -> HandlerPriority:
+    def priority(self) -> HandlerPriority:
         """The handlers that take an event before others."""
         return HandlerPriority(self.asked.model)
 
     def rows(self) -> Iterator[Row]:
-        """Yield rows of the property's variables, all that differ in more than names."""
+        """Yield the rows of the property's variables, up to symmetry."""
         symbol, layout = self.asked.before, self.layout
         symmetric = symmetric_sorts(self.asked.model, self.start)
         for row in layout.rows(symbol):

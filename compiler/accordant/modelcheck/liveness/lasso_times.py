@@ -85,6 +85,12 @@ _LOW, _KEPT, _GAIN, _REAL_LOW, _REAL_GAIN = _UNKNOWNS = tuple(
     Apply(Symbol(f"lasso's {name}", (), INT, mutable=False), ())
     for name in ("threshold", "first message", "gain", "real threshold", "real gain")
 )
+"""Unknowns of the solver.
+
+`_LOW` is the threshold of fixed readings, and `_GAIN` what the clocks gain in one period.
+`_REAL_LOW` and `_REAL_GAIN` are the same for stamps of real time. Messages with readings below
+`_KEPT` are dropped before the last turn.
+"""
 
 
 def with_times(

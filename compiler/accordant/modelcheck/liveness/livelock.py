@@ -63,10 +63,10 @@ from accordant.modelcheck.replay import take
 from accordant.verdict import Step as Taken
 
 _SHIFTS = 32
-"""How many shifts with one cut are tried in an instance, and how many that are observed."""
+"""The most shifts with one cut that are tried in an instance, and the most observed ones."""
 
 _PATHS = 1_000
-"""The paths to so many states are looked at for those."""
+"""The most states along whose paths `_observed` looks for shifts."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -176,7 +176,7 @@ def _searched(asked: Labelled, sort: Sort) -> frozenset[Symbol] | None:
         or swept_above(model) & asked.kept
     ):
         return None
-    speech = ActiveDomain(frozenset((sort,)), empty_before_use(model))
+    domain = ActiveDomain(frozenset((sort,)), empty_before_use(model))
     found = {timer.armed for timer in model.timers}
 
     def visit(term: Term, searched: frozenset[Var], own: Term | None) -> None:
@@ -204,21 +204,21 @@ def _searched(asked: Labelled, sort: Sort) -> frozenset[Symbol] | None:
             elif update.symbol in asked.kept:
                 terms.append((update.value, update.formals, Apply(update.symbol, update.formals)))
         for term, formals, own in terms:
-            if _sees_unused(speech, term, action.parameters):
+            if _sees_unused(domain, term, action.parameters):
                 return None
             visit(term, frozenset(v for v in (*chosen, *formals) if v.sort == sort), own)
     return frozenset(found)
 
 
-def _sees_unused(speech: ActiveDomain, term: Term, parameters: Sequence[Var]) -> bool:
+def _sees_unused(domain: ActiveDomain, term: Term, parameters: Sequence[Var]) -> bool:
     """Whether a quantifier depends on values that neither the state nor a step's parameters use."""
     named = {p: Apply(Symbol(p.name, (), p.sort, False), ()) for p in parameters}
-    for part in subterms(instantiate(term, {p: named[p] for p in named if p.sort in speech.sorts})):
-        if isinstance(part, Quantified) and speech.open(part):
+    for part in subterms(instantiate(term, {p: named[p] for p in named if p.sort in domain.sorts})):
+        if isinstance(part, Quantified) and domain.open(part):
             # A witness is needed for one disjunct only, and only for the variables in it.
             body = negation_normal(lift_conditionals(part.body), part.kind == "exists")
             for case in body.operands if isinstance(body, Or) else (body,):
-                if speech.open(Quantified("exists", part.variables, case)) & free_variables(case):
+                if domain.open(Quantified("exists", part.variables, case)) & free_variables(case):
                     return True
     return False
 
@@ -409,7 +409,7 @@ class _Run:
         for step in steps:
             state = instance.unlabelled(states[-1])
             taken = take(asked.model, state, step)
-            if taken is None or instance.rivals.take(state, step.action, taken[0].arguments):
+            if taken is None or instance.priority.take(state, step.action, taken[0].arguments):
                 return False
             states.append(taken[1])
         look, evaluator = asked.model.actions[-1], machine(asked.model)
@@ -464,7 +464,7 @@ class _Run:
             [
                 after
                 for action, arguments, after in machine(asked.model).successors(state)
-                if not instance.rivals.take(state, action, arguments)
+                if not instance.priority.take(state, action, arguments)
             ]
             for state in map(instance.unlabelled, states)
         ]

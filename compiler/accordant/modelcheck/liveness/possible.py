@@ -1,23 +1,22 @@
-"""`possible`: whether what is wished for can always still be reached, in small instances.
+"""Decides `possible`, the CTL property AG EF F, in small instances by backward reachability.
 
-In a branching logic the question is AG EF F. It speaks of the steps that are possible, so it is no
-property of single executions, and neither induction nor the search for a bad state answers it.
-Here the reachable states of a small instance are all computed, with the steps between them; if
-messages carry sets, all sets of what there is in the instance are in it. The
-states from which F can be reached are found backwards from those where it holds, by the steps
-that count: not crashes; and of a role that the property does without, only crashes. What is left is
-stuck, and the shortest execution to it is the refutation. (Edmund Clarke, Allen Emerson, Design
-and Synthesis of Synchronization Skeletons Using Branching Time Temporal Logic, 1981.)
+It is a branching-time property, so neither induction nor a search for a bad state decides it. The
+whole state graph of an instance is built; if messages carry sets, the instance has all sets of its
+elements. The states that can reach F are then found backwards from those that satisfy it (Edmund
+Clarke, Allen Emerson, Design and Synthesis of Synchronization Skeletons Using Branching Time
+Temporal Logic, 1981). Crashes do not count on that path, except for a role listed after `without`,
+of which only crashes count. The other states are *stuck*, and the shortest execution to one is the
+counterexample.
 
-Of several handlers that accept an event only the first takes it, as in the generated code (see
-`rivals`). A state may be reached by any `pick`, but F only by those that code makes (`picks`).
+Of several handlers that accept an event only the first takes it, as in generated code (see
+`HandlerPriority`). A state may be reached by any `pick`, but F only by those that code makes (see
+`picks`).
 
-**What is guaranteed.** "Fails" is about that instance, and certain: where not all states were
-visited, those that were not may each still lead to F. "Holds" is said of instances whose states
-were all visited, and of nothing else. An ordered sort has no greatest value, but in an instance it
-has: so a state counts as stuck only if it stays so with further values above all others, however
-many (see `Room`). The same goes for fresh values. If that is not known, neither is the verdict. Nor
-is a state stuck from which a step leaves the instance's ranges, or which other integers, lists or
+**What is guaranteed.** "Fails" is certain for its instance, because states that were not expanded
+count as reaching F. "Holds" is said only of instances that were explored completely. An instance
+truncates ordered types, so a state is stuck only if it stays so with any number of greater values
+(see `headroom`), and likewise of fresh values. If that cannot be decided, the verdict is unknown.
+Nor is a state stuck if a step from it leaves the instance's ranges, or if other integers, lists or
 maps as inputs might help.
 
 A property that holds is checked again with lost messages (see `loss`). That can only add a warning.
@@ -84,10 +83,10 @@ _FURTHER = 4_000
 """States visited to find out whether more values of the ordered sorts help a stuck state."""
 
 _ROUNDS = (1, 2, 4, 8)
-"""How many times each node that can own some gets further values, in turn."""
+"""The numbers of further ordered values per owner that are tried for a stuck state."""
 
-_DOUBTS = 8
-"""Stuck states of which that was not found out, after which it is asked of no more."""
+_MOST_UNDECIDED = 8
+"""After this many stuck states stay undecided, no more are tried with further values."""
 
 _WITH_LOSS = 20
 """Only instances within the limit on states divided by this are checked with lost messages."""
@@ -148,7 +147,7 @@ class _Reachability(Survey):
         model = recycled(model, used, kept)
         super().__init__(model, looked_at(model, claim.formula, lasts), deadline, states, sizes)
         self.possibility = claim
-        self._doubted: int | None = None  # a state that may be stuck
+        self._first_undecided: int | None = None  # a state that may be stuck
         self._undecided = 0  # stuck states of the instance that more values may help
         self._effort = 0.0  # states that the evaluator may still look at
 
@@ -159,7 +158,7 @@ class _Reachability(Survey):
         self, instance: Instance, scope: Scope, needed: bool
     ) -> Reachable | Unknown | set[str]:
         self._undecided, self._effort = 0, float("inf") if needed else _OPTIONAL
-        self._doubted = None
+        self._first_undecided = None
         if not all(mark.before for mark in instance.space.marks):
             self.tested.add(scope)
         stuck, searched = self._stuck(instance), instance.describe(scope.describe(self.model))
@@ -180,7 +179,7 @@ class _Reachability(Survey):
         lacks = {sort.name for sort in further} | ({"integer"} if integers else set())
         if not needed:
             return lacks
-        steps = self._steps(instance, self._doubted or 0)
+        steps = self._steps(instance, self._first_undecided or 0)
         where = (
             f"after {', '.join(named(self.model, s.action) for s in steps)}"
             if steps
@@ -206,10 +205,10 @@ class _Reachability(Survey):
         return [step for step in steps if step.action.name != LOSS]
 
     def _stuck(self, instance: Instance) -> int | None:
-        """Return the first state from which the formula certainly can't be reached, if any."""
+        """Return the first state from which the formula is certainly unreachable, if any."""
         space = instance.space
         good = bytearray(len(space.states))
-        space.spread(good, range(len(space.marks), len(good)))  # not expanded, so they may lead on
+        space.spread(good, range(len(space.marks), len(good)))  # unexpanded, so they may reach it
         space.spread(good, instance.cut_states())
         holding = [state for state, mark in enumerate(space.marks) if mark.before]
         if not speaks_of_all(self.model, self.possibility.formula):
@@ -233,7 +232,7 @@ class _Reachability(Survey):
         if not (self.model.orders or self.lacking or self._in_use):
             return True
         escapes = None
-        if not self.lacking and self._undecided < _DOUBTS and self._effort > 0:
+        if not self.lacking and self._undecided < _MOST_UNDECIDED and self._effort > 0:
             stuck = instance.state(self.model, state)
             if self.relaxed is not None and self.relaxed._escapes_with_more(stuck) is False:
                 return True
@@ -241,14 +240,14 @@ class _Reachability(Survey):
         if escapes is False:
             return True
         self._undecided += escapes is None
-        if escapes is None and self._doubted is None:
-            self._doubted = state
+        if escapes is None and self._first_undecided is None:
+            self._first_undecided = state
         instance.space.spread(good, [state])
         return False
 
     def _escapes_with_more(self, state: Structure) -> bool | None:
-        """Whether more values of the ordered sorts help; None if that was not found out."""
-        if self.told_by_all:
+        """Whether more values of the ordered sorts help; None if that is undecided."""
+        if self.reads_swept_ghost:
             return None
         first = {d.sort: len(state.carriers[d.sort]) for d in self.model.sorts}
         drawn = [value.sort for value in self._in_use]
@@ -281,28 +280,30 @@ class _Reachability(Survey):
         keys = Keys(self.model)
         seen = {(keys(start), NOTHING)}
         reached = [(start, NOTHING)]
-        cramped = False
+        lacks_headroom = False
         for state, used in reached:
             self.deadline.check()
             self._effort -= 1
             if self.certainly(state) is True:
                 return True
-            cramped = cramped or not (self.room.left(used, state, first) and self._can_draw(state))
+            lacks_headroom = lacks_headroom or not (
+                self.headroom.left(used, state, first) and self._can_draw(state)
+            )
             for action in self.helping:
                 for arguments in machine_.enabled(action, state, {}):
                     other = evaluate(excluded[action.name], state, arguments)
-                    if other or self.rivals.take(state, action, arguments):
+                    if other or self.priority.take(state, action, arguments):
                         continue
                     row = tuple(arguments[parameter] for parameter in action.parameters)
                     after, changes = machine_.updates(action).apply(state, row)
-                    now = self.room.after(used, arguments, changes)
+                    now = self.headroom.after(used, arguments, changes)
                     if (keys(after), now) in seen:
                         continue
                     if len(reached) >= _FURTHER:
                         raise _TooMany
                     seen.add((keys(after), now))
                     reached.append((after, now))
-        return None if cramped else False
+        return None if lacks_headroom else False
 
     def _can_draw(self, state: Structure) -> bool:
         """Whether a state has unused values for any step. More of them would change nothing."""
@@ -339,7 +340,7 @@ class _Reachability(Survey):
         return Unbounded(self.model, self.possibility.formula)
 
     @cached_property
-    def rivals(self) -> HandlerPriority:
+    def priority(self) -> HandlerPriority:
         """The handlers that take an event before others."""
         return HandlerPriority(self.model)
 
@@ -358,10 +359,10 @@ class _Reachability(Survey):
         return chosen | {INT for columns in sets if INT in columns}
 
     @cached_property
-    def told_by_all(self) -> bool:
-        """Whether the ways to the formula depend on what a step gave to all values at once.
+    def reads_swept_ghost(self) -> bool:
+        """Whether the paths to the formula read a ghost that a step assigns at all values at once.
 
-        What that is at further values can't be seen in a state that lacks them.
+        A state does not show what that ghost is at the values that the instance lacks.
         """
         swept = swept_above(self.model)
         terms = [self.possibility.formula]
@@ -371,8 +372,8 @@ class _Reachability(Survey):
         return any(symbols_of(term) & swept for term in terms)
 
     @cached_property
-    def room(self) -> Room:
-        """What the ways to the formula use of the ordered values."""
+    def headroom(self) -> Room:
+        """The headroom of ordered values on the paths to the formula."""
         return Room(self.model, self.helping, self.possibility.formula)
 
 
@@ -389,10 +390,9 @@ class _WithLoss(_Reachability):
 
 
 def counts(action: Action, possibility: Possibility) -> bool:
-    """Whether a step is one by which the formula may be reached.
+    """Whether a step may be on a path to the formula.
 
-    A node that the property does without may crash, but not do anything else. What a faulty node
-    sends of its own accord is nothing to rely on.
+    A node of a role listed after `without` may only crash. Forged messages cannot be relied on.
     """
     if isinstance(action.trigger, Forged):
         return False
@@ -400,6 +400,6 @@ def counts(action: Action, possibility: Possibility) -> bool:
 
 
 def speaks_of_all(model: Model, term: Term) -> bool:
-    """Whether a formula ranges over values of which an instance has only some."""
+    """Whether a formula quantifies over a sort that an instance truncates."""
     bound = {variable.sort for variable in bound_variables(term)}
     return any(d.truncated and d.sort in bound - computed_sorts(model) for d in model.sorts)

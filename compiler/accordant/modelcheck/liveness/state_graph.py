@@ -57,7 +57,7 @@ class StateGraph:
 
     def __init__(self, layout: Layout, labels: Labels) -> None:
         self._layout, self._labels = layout, labels
-        self._rivals = HandlerPriority(layout.model)
+        self._priority = HandlerPriority(layout.model)
         self._actions = {action.name: n for n, action in enumerate(layout.model.actions)}
         group = range(labels.first, labels.first + labels.events)
         self._can = [symbol for symbol, cells in layout.cells.items() if cells.start in group]
@@ -83,7 +83,7 @@ class StateGraph:
         can = here = formulas = 0
         steps = []
         for action, arguments, after in machine(self._layout.model).successors(state):
-            if self._rivals.take(state, action, arguments):
+            if self._priority.take(state, action, arguments):
                 continue
             if not self._layout.fits(after):  # as `left_range` in graph.h
                 enabled = {symbol: after.relations[symbol] for symbol in self._can}
@@ -182,7 +182,7 @@ class StateGraph:
         return Cycles(bool(due), comes, fair, missing)
 
     def spread(self, good: bytearray, states: Iterable[int]) -> None:
-        """Mark `states` as good, and all that lead to one by lasting steps without an event."""
+        """Mark `states` as good, and all that reach one by lasting steps without an event."""
         waiting = list(states)
         while waiting:
             if not good[state := waiting.pop()]:

@@ -92,7 +92,7 @@ def ignores_readings(model: Model, claim: Eventuality, budget: str) -> bool:
     asked = labelled(compacted(model), claim)
     timed = timed_symbols(asked.model)
     once = any(link.order == "at most once" for link in model.links)
-    if (budget or once) and any(map(_is_mail, timed)):
+    if (budget or once) and any(map(_is_message, timed)):
         return True
     repeated = (e for e in asked.events if e.finite and not (claim.stable and e.history))
     return any(event.symbol("took") in timed for event in repeated)
@@ -118,7 +118,7 @@ def rewritten(action: Action, change: Callable[[Term], Term]) -> Action:
     return replace(action, guard=change(action.guard), contents=contents, updates=updates)
 
 
-def _is_mail(symbol: Symbol) -> bool:
+def _is_message(symbol: Symbol) -> bool:
     return symbol.kind in ("sent", "pending")
 
 
@@ -214,7 +214,7 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
         if term.sort != BOOL or not (binds or any(c.sort == INT for c in children(term))):
             return forms.rebuild(term, flagged)
         row = sorted(free_variables(term), key=lambda variable: variable.name)
-        if any(_is_mail(s) or s.kind == "deadline" for s in symbols_of(term)):
+        if any(_is_message(s) or s.kind == "deadline" for s in symbols_of(term)):
             raise Unsupported(_INEXACT)
         if any(variable.sort in computed for variable in row):
             raise Unsupported("a formula compares a reading with an integer of its own")
@@ -258,32 +258,32 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
     symbols = (*model.symbols, *(flag.symbol for flag in flags.values()))
     model = replace(model, symbols=symbols, initial=(*model.initial, *first), actions=actions)
     kept = relevant(model, symbols_of(claim.before) | symbols_of(claim.after))
-    inexact = {s for s in timed if _is_mail(s) or s.kind == "deadline"}  # merged, or left out
+    inexact = {s for s in timed if _is_message(s) or s.kind == "deadline"}  # merged, or left out
     for action in model.actions:
         stored = (u for u in action.updates if u.symbol in kept and u.symbol.kind == "variable")
         read = action.unfolded(action.assumption, *(update.value for update in stored))
         if any(inexact & symbols_of(term) for term in read):
             raise Unsupported(_INEXACT)
-    unread = {s for s in timed - kept if not _is_mail(s) and s.kind != "clock"}
+    unread = {s for s in timed - kept if not _is_message(s) and s.kind != "clock"}
     model = _without_updates(model, unread)
-    model = model if stamps else _with_blank_mail(model)
+    model = model if stamps else _with_blank_messages(model)
     timed = timed_symbols(model)
     ignored = (step for own in links.channels(model).values() for step in ignoring(own))
     return replace(model, actions=(*model.actions, *(() if claim.stable else ignored))), claim
 
 
-def _with_blank_mail(model: Model) -> Model:
+def _with_blank_messages(model: Model) -> Model:
     """Return the model with zeros for the readings in messages, if nothing depends on them."""
     classes = IntegerClasses(model)
-    columns = ((s, n) for s in model.symbols if _is_mail(s) for n in range(len(s.arguments)))
-    mail = classes.timed.intersection(map(classes.find, columns))
+    columns = ((s, n) for s in model.symbols if _is_message(s) for n in range(len(s.arguments)))
+    in_messages = classes.timed.intersection(map(classes.find, columns))
     used = [(place, side) for place, test in classes.tests for side in (test.left, test.right)]
     used += classes.operands
-    used += ((place, term) for slot, place, term in classes.sources if slot not in mail)
-    owners = (owner for whole in mail for owner, _ in classes.slots(whole))
-    if any(classes.of(place, leaf) in mail for place, term in used for leaf in leaves(term)) or any(
-        isinstance(s, Symbol) and s.result == BOOL and not _is_mail(s) for s in owners
-    ):
+    used += ((place, term) for slot, place, term in classes.sources if slot not in in_messages)
+    owners = (owner for whole in in_messages for owner, _ in classes.slots(whole))
+    if any(
+        classes.of(place, leaf) in in_messages for place, term in used for leaf in leaves(term)
+    ) or any(isinstance(s, Symbol) and s.result == BOOL and not _is_message(s) for s in owners):
         return model
 
     def zero(place: Place, term: Term) -> Term:
@@ -292,9 +292,13 @@ def _with_blank_mail(model: Model) -> Model:
 
     def blank(place: Place, term: Term) -> Term:
         bound = classes.bindings.get((place, term))
-        if isinstance(term, Equal) and bound is not None and classes.of(place, bound) in mail:
+        if (
+            isinstance(term, Equal)
+            and bound is not None
+            and classes.of(place, bound) in in_messages
+        ):
             return Equal(zero(place, term.left), zero(place, term.right))
-        if isinstance(term, Apply) and _is_mail(term.symbol):
+        if isinstance(term, Apply) and _is_message(term.symbol):
             return Apply(term.symbol, tuple(zero(place, one) for one in term.arguments))
         return forms.rebuild(term, lambda child: blank(place, child))
 
@@ -373,7 +377,7 @@ def zoned(asked: Labelled, start: Structure, most: int) -> tuple[Labelled, Zones
         vague = messages or count > most or zones.uneven  # such readings may seem equal
         armed = [timer.armed for timer in asked.model.timers]
         own = (s for s in readings if s.holder or s in armed or s.kind in _STORING)
-        for s in (s for s in own if s.result == BOOL and not _is_mail(s)):
+        for s in (s for s in own if s.result == BOOL and not _is_message(s)):
             if (
                 not s.unique
                 or readings[s][1:]

@@ -324,7 +324,7 @@ def _end(instance: Instance, state: Structure, steps: Sequence[Step]) -> Structu
     """Return the state after some steps; None if generated code would not take one of them."""
     for step in steps:
         taken = take(instance.asked.model, state, step)
-        if taken is None or instance.rivals.take(state, step.action, taken[0].arguments):
+        if taken is None or instance.priority.take(state, step.action, taken[0].arguments):
             return None
         state = instance.unlabelled(taken[1])
     return state
