@@ -1,1 +1,1 @@
-"""A finite instance as a program for the machine: its states, and what can happen in them."""
+"""Compiles a finite instance to C for explicit-state model checking, as SPIN does."""

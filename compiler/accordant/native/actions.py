@@ -1,13 +1,12 @@
-"""Actions as C functions: which steps are possible in `s`, and the state `t` after each.
+"""Compiles each action to a C function that enumerates the successors `t` of a state `s`.
 
-All updates read the state before. As in the quick evaluator (`stepping`), a relation's update is
-taken apart into the rows that it gains and those that it loses, and what an equation determines is
-not searched for. Formulas that updates have in common, as whether there is a quorum, get a name and
-are computed once a step.
+All updates read the old state. As in the compiled evaluator (`finite.stepping`), a relation's
+update is split into the rows that it gains and those that it loses, and a variable that an equation
+determines needs no loop. Common subformulas, such as a test for a quorum, are computed once per
+step.
 
-Of the handlers of one event the first that accepts it takes it: a step of a later one is not taken
-if an earlier one accepts. Nor is a step that would store a value outside the instance's range:
-it ends in `left_range` and not in `successor`.
+Handlers have priorities: a step is skipped if an earlier handler accepts its event. A step that
+would store a value outside the instance's range ends in `left_range`, not in `successor`.
 """
 
 from __future__ import annotations
@@ -47,7 +46,7 @@ from accordant.native.writer import Writer
 from accordant.native.zones import compares
 
 _VARIANTS = 3
-"""Option fields of an event at most that get a function for "some" and one for "none"."""
+"""The most option fields of an event on which its function is specialised."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,15 +61,16 @@ class Function:
 class Actions:
     """Writes the functions of an instance's actions.
 
-    `rivals`: None if later handlers are to take events as well, as proofs have it. `checked`: the
-    numbers of the assertions to look at, by name. `takers` are functions that the others call.
+    `priority`: None if any handler that accepts an event may take it, as in proofs. `checked`: the
+    numbers of the assertions to check, by name. `takers` are the functions that test whether an
+    earlier handler accepts an event.
     """
 
     def __init__(
-        self, writer: Writer, rivals: HandlerPriority | None, checked: Mapping[str, int]
+        self, writer: Writer, priority: HandlerPriority | None, checked: Mapping[str, int]
     ) -> None:
         self._writer = writer
-        self._rivals = rivals
+        self._priority = priority
         self._checked = checked
         self.takers: list[str] = []
 
@@ -295,12 +295,12 @@ class Actions:
             return f"{text}CLEAR({bit}+{writer.field(cells, bit)}),SET({bit}+{place});"
         return f"{text}{code}({bit},{cells.width},{f'1ull<<{place}' if cells.spread else place});"
 
-    # --- rivals ---------------------------------------------------------------------------------
+    # --- handler priority -----------------------------------------------------------------------
 
     def _taken_before(self, action: Action) -> str | None:
         """Return the function that says whether an earlier handler accepts an event, if any can."""
-        earlier = () if self._rivals is None else self._rivals.earlier[action.name]
-        takers = [taker for rival in earlier for taker in rival.takers]
+        earlier = () if self._priority is None else self._priority.earlier[action.name]
+        takers = [taker for handler in earlier for taker in handler.takers]
         if not takers:
             return None
         writer = self._writer
@@ -326,9 +326,10 @@ def _accepts(names: Names) -> str:
 
 @dataclass(frozen=True, slots=True)
 class _Variant:
-    """An action whose `origin` it is, with `values` for some of the parameters.
+    """The action `origin`, specialised to `values` of some of its parameters.
 
-    `absent` are the parameters for the content of options that are none: they can be anything.
+    `absent` are the parameters for the content of options that are none; their values do not
+    matter.
     """
 
     origin: Action
@@ -358,7 +359,7 @@ class _Variant:
 
 
 class _Shared:
-    """Gives names to formulas that speak of nothing but an action's parameters."""
+    """Common subexpression elimination for quantified formulas over an action's parameters."""
 
     def __init__(self, parameters: frozenset[Var]) -> None:
         self._parameters = parameters
@@ -366,7 +367,7 @@ class _Shared:
         self.formulas: dict[Var, Term] = {}
 
     def name(self, term: Term, known: bool = False) -> Term:
-        """Return the term with names for such formulas; only for those `known`, if that is so."""
+        """Return the term with variables for such formulas. With `known`, add no new ones."""
         if isinstance(term, Quantified) and free_variables(term) <= self._parameters:
             key = rename(term, numbered("~"), {})
             if key not in self._names and not known:
@@ -378,7 +379,7 @@ class _Shared:
 
 
 def _read(contents: tuple[Content, ...], needed: frozenset[Var] | set[Var]) -> tuple[Content, ...]:
-    """Return the contents that it takes to know the variables that are `needed`."""
+    """Return the contents on which the `needed` variables depend."""
     found: list[Content] = []
     needed = set(needed)
     while new := [c for c in contents if c not in found and not needed.isdisjoint(c.variables)]:

@@ -21,10 +21,10 @@ from accordant.native.build import TooLarge
 from accordant.native.layout import Layout
 
 _ROWS = 1 << 16
-"""Different elements or entries at most that the values of a range may have."""
+"""The most distinct elements or entries in the values of a range."""
 
 _TABLED = 1 << 16
-"""Cells at most in the tables of one range; see `fill_tables`."""
+"""The most cells in the lookup tables of one range; see `fill_tables` in values.h."""
 
 
 class Collections:
@@ -40,7 +40,7 @@ class Collections:
         return f"w,ranges+{self.numbers[sort]}"
 
     def about(self, sort: Sort) -> int:
-        """Return what symmetry.h has to know of a column."""
+        """Return the code for a column's sort in symmetry.h."""
         if sort in self.numbers and self._layout.is_renamed(sort):
             return -1 - self.numbers[sort]
         return self._layout.first_elements.get(sort, 0)

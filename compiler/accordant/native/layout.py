@@ -1,13 +1,12 @@
-"""Where a state of a finite instance lies in bits.
+"""The bit-vector encoding of the states of a finite instance.
 
-All that can change in an instance is written one after the other: a relation has one bit a row, a
-function one field a row, whose value is a place in its carrier. Nothing else is in a state, since
-the carriers and the rigid symbols are the same in all states of an instance. A state with an
-integer, list or map outside the instance's range has no bits.
-A keyed function has one more place, for `OTHER`.
+The mutable symbols are packed one after another. A relation has one bit per row. A function has one
+field per row, which holds the *place* of its value: the index in its carrier. Carriers and rigid
+symbols are the same in all states, and are not stored. A state with an integer, list or map outside
+the instance's range has no encoding. A keyed function has one more place, for `OTHER`.
 
-The rows of a relation lie so that those of the node that steps are next to each other: a handler
-then finds what was sent to it, or what it keeps, by going through a few words.
+The rows of a relation are ordered so that those of the acting node are adjacent. A handler then
+finds its messages and variables in a few words.
 """
 
 from __future__ import annotations
@@ -37,17 +36,17 @@ from accordant.model.term import BOOL, INT, Apply, Sort, Symbol, Term, Var, chil
 from accordant.native.zones import Zones
 
 WORD = 64
-"""Bits of a word."""
+"""The bits in a machine word."""
 
 SPREAD = 1 << 16
-"""Values of a range at most for each to have a bit of its own."""
+"""The most values of a range that is encoded one-hot."""
 
 _TYPICAL = 4
-"""The size of a sort for which loops are arranged if it may have any."""
+"""The size that loops are planned for where one template serves all sizes of a sort."""
 
 
 class _Places(Mapping[Value, int]):
-    """The places of the values of a range, which are computed."""
+    """The indices of the values of a range, computed on demand."""
 
     def __init__(self, values: Range) -> None:
         self._values = values
@@ -67,11 +66,11 @@ class _Places(Mapping[Value, int]):
 
 @dataclass(frozen=True, slots=True)
 class Cells:
-    """Where the values of one symbol lie.
+    """The position of one symbol in a state.
 
-    That of a row begins at bit `start` + `width` * (sum of places * `strides`). `sizes` are those
-    of the carriers of the arguments, `count` is how many rows there are. `spread`: a value is not
-    the number of its place, but the bit at that place.
+    A row's value begins at bit `start` + `width` * (sum of places * `strides`). `sizes` are those
+    of the arguments' carriers, and `count` is the number of rows. `spread`: whether values are
+    encoded one-hot, not in binary.
     """
 
     symbol: Symbol
@@ -89,14 +88,13 @@ class Cells:
 
 
 class Layout:
-    """The bits of an instance.
+    """The encoding of an instance's states.
 
-    `start` gives the carriers and the rigid symbols. `kept`: the symbols that are in a state, all
-    that can change if it is None. `symmetric`: sorts whose elements are to be bits of their own
-    wherever they are values, so that a state is a set of facts about them. `any_size`: whether
-    loops are to be arranged alike in all instances of the model; see `planned`. `zones`: what the
-    model and `start` come from, if time passes; a state then has a zone, from word `zone` on. It
-    comes last, or first if it is `loose`.
+    `start` gives the carriers and the rigid symbols. `kept`: the symbols to store; None for all
+    that can change. `symmetric`: the sorts whose values are one-hot, so that each set bit is a fact
+    about some elements. `any_size`: whether loops are planned alike in all instances of the model;
+    see `planned`. `zones`: the translation that gave the model and `start`, if time passes. A state
+    then has a zone, from word `zone` on. It comes last, or first if it is `loose`.
     """
 
     def __init__(
@@ -220,7 +218,7 @@ class Layout:
         return True
 
     def key(self, state: Structure) -> Hashable:
-        """Return what tells a state from the others, also where it has too many bits to `pack`."""
+        """Return a hashable key of a state, even of one that is too large to `pack`."""
         return tuple(
             frozenset(state.relations[s] if s.result == BOOL else state.functions[s].items())
             for s in self.cells
@@ -265,7 +263,7 @@ class Layout:
         ]
 
     def _held(self, cells: Cells, bits: int) -> Iterator[Row]:
-        """Yield the rows that a relation has, without going through those that it could have."""
+        """Yield the rows of a relation, by scanning only its set bits."""
         own = bits >> cells.start & (1 << cells.count) - 1
         carriers = [carrier(self.start, sort) for sort in cells.symbol.arguments]
         columns = list(zip(carriers, cells.strides, strict=True))
@@ -291,7 +289,7 @@ class Layout:
 
 
 def _strides(sizes: Sequence[int], first: int) -> tuple[int, ...]:
-    """Return by how many rows the places of each argument differ; `first` varies slowest."""
+    """Return the stride of each argument, in rows; `first` varies slowest."""
     order = [first, *(i for i in range(len(sizes)) if i != first)] if sizes else []
     strides = [1] * len(sizes)
     step = 1
@@ -302,7 +300,7 @@ def _strides(sizes: Sequence[int], first: int) -> tuple[int, ...]:
 
 
 def _first_columns(model: Model) -> dict[Symbol, int]:
-    """Return, for each relation, the argument that is mostly the node that looks at it."""
+    """Return, for each relation, the column in which guards most often have the acting node."""
     counts: dict[Symbol, Counter[int]] = {}
 
     def count(term: Term, node: Var) -> None:

@@ -1,6 +1,6 @@
-"""The C text of an instance: its sizes, its actions and claims, and the visit of its states.
+"""Assembles the C program of an instance: its sizes, its actions and claims, and a search.
 
-A large protocol is written in several files, which are compiled at the same time.
+A large protocol is split into two files, which are compiled in parallel.
 """
 
 from __future__ import annotations
@@ -44,16 +44,16 @@ _CLOCKS = "this search has no clocks"
 """Why a model in which time passes is not compiled as it is: it has to become `Zones` first."""
 
 _PARTS = ("states.h", "symmetry.h", "covered.h", "search.h", "kept.h")
-"""What is done with the states, in an order in which C can read it."""
+"""The headers of the explicit-state search, in the order of their dependencies."""
 
 _WORDS = 1 << 14
-"""Words that a dense state has at most: visiting some states of 128 KiB each finds nothing."""
+"""The most words of a dense state. With states of 128 KiB, too few fit to find anything."""
 
 _DENSE = 1 << 8
-"""Words above which the states of a visit are sparse; see steps.h."""
+"""The number of words above which states are stored sparsely; see steps.h."""
 
 _SPARSE_WORDS = 1 << 20
-"""Words that a sparse state has at most. Each worker has two of them in full."""
+"""The most words of a sparse state. Each worker holds two of them in full."""
 
 _INPUTS = 1 << 10
 """Values of one action's inputs up to which states may be sparse. Each value gives a successor
@@ -63,10 +63,10 @@ _INPUTS_WITH_LISTS = 1 << 16
 """The same with lists or maps, whose states are nearly always too large to be dense."""
 
 _RANGE = 1 << 30
-"""Values of a range of lists or maps at most; each is an `int` in C."""
+"""The most values of a range of lists or maps; each is an `int` in C."""
 
 _OPAQUE = -1
-"""How novelty.h knows a column of opaque values."""
+"""The code for a column of opaque values in novelty.h."""
 
 _SEARCH = 6_000
 """Characters of actions and claims that take as long to compile as the search. With more, there
@@ -75,7 +75,7 @@ are two files."""
 
 @dataclass(frozen=True)
 class Program:
-    """An instance as C: where its states lie, the names of its claims by number, and the files."""
+    """An instance as C: its layout, the names of its claims by number, and its source files."""
 
     layout: Layout
     claims: tuple[str, ...]
@@ -93,14 +93,13 @@ def write(
     sparse: bool | None = None,
     zones: Zones | None = None,
 ) -> Program:
-    """Return the program of the instance that begins in `start`.
+    """Return the program of the instance that begins in `start`. Raises `TooLarge`.
 
-    `claims`: the names of the properties and assertions to look at, all if None. `kept`: see
-    `Layout`. `symmetric`: sorts whose elements may change names, see `symmetric_sorts`; states that
-    differ in no more are then one. `rivals`: whether of several handlers of an event the first that
-    accepts it takes it, as in generated code; or which handlers come before which.
-    `sparse`: whether only the non-zero words of a state are stored; by default, if it is large.
-    `zones`: see `Layout`. Raises `TooLarge`.
+    `claims`: the names of the properties and assertions to check, all if None. `kept`, `zones`: see
+    `Layout`. `symmetric`: the sorts for symmetry reduction; see `symmetric_sorts`. `rivals`: the
+    priority of handlers. True means that the first to accept an event takes it, as in generated
+    code, and False that any may. `sparse`: whether only the non-zero words of a state are stored;
+    by default, if it is large.
     """
     layout = Layout(model, start, kept, symmetric, zones=zones)
     if sparse is None:
@@ -111,7 +110,7 @@ def write(
     sizes["DEPTH"] = 1 + len(model.sorts_of(MapSort))
 
     def main(writer: Writer) -> str:
-        telling = _array("const u64 telling[FULL]", _words(layout, _telling(layout), sparse))
+        telling = _array("const u64 telling[FULL]", _words(layout, _scalar_bits(layout), sparse))
         parts = (_text(name) for name in _PARTS if zones or name != "covered.h")
         return "".join((telling, _symmetry(writer) if elements else "", *parts))
 
@@ -360,7 +359,7 @@ def _inputs(model: Model, layout: Layout) -> int:
 
 
 def check_size(layout: Layout, sparse: bool = False) -> None:
-    """Raise `TooLarge` if states are so large that visiting some of them finds nothing."""
+    """Raise `TooLarge` if the model still has clocks, or its states are too large to search."""
     if has_ticks(layout.model):
         raise TooLarge(_CLOCKS)
     for sort in sorted(layout.ranged, key=str):
@@ -376,7 +375,7 @@ def _text(name: str) -> str:
 
 
 def _judge(writer: Writer, formulas: Mapping[str, Term], numbers: Mapping[str, int]) -> str:
-    """Return the function that looks at the properties it is asked for."""
+    """Return the C function that checks the properties whose bits are set in `ask`."""
     each = "{}" if writer.layout.zones is None else "EACH_CASE({})"
     tests = "".join(
         f"if(ask[{numbers[name] // WORD}]>>{numbers[name] % WORD}&1)"
@@ -411,12 +410,12 @@ def _hex(bits: int, word: int) -> str:
     return f"{hex(bits >> word * WORD & (1 << WORD) - 1)}ull"
 
 
-def _telling(layout: Layout) -> int:
-    """Return the bits of variables that are no sets: those of nodes, and those there are once."""
+def _scalar_bits(layout: Layout) -> int:
+    """Return the bits of the variables other than sets, of nodes and of the protocol itself."""
     bits = 0
     for symbol, cells in layout.cells.items():
-        told = symbol.holder or not symbol.arguments
-        if told and (symbol.result != BOOL or symbol.unique):
+        is_variable = symbol.holder or not symbol.arguments
+        if is_variable and (symbol.result != BOOL or symbol.unique):
             bits |= (1 << cells.width * cells.count) - 1 << cells.start
     return bits
 
@@ -432,7 +431,7 @@ def _words(layout: Layout, bits: int, sparse: bool = False) -> Iterator[str]:
 
 
 def _symmetry(writer: Writer) -> str:
-    """Return what symmetry.h has to know of the elements, and of what the bits are about."""
+    """Return the tables for symmetry.h: the sort of each element, and of each column."""
     layout, about, same_sort = writer.layout, writer.collections.about, ["0"]
     for sort, first in layout.first_elements.items():
         same_sort += [str(first)] * layout.size(sort)
@@ -440,7 +439,7 @@ def _symmetry(writer: Writer) -> str:
 
 
 def _cell_table(layout: Layout, about: Callable[[Sort], int]) -> str:
-    """Return where the bits of each symbol lie, and a number for the sort of each column."""
+    """Return the C table of each symbol's position, with a code for the sort of each column."""
     n = max([16, *(len(cells.sizes) + 1 for cells in layout.cells.values())])
     return (
         "typedef struct{u32 start,width,rows;u8 columns;"

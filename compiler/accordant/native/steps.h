@@ -1,6 +1,6 @@
-/* What the steps of an instance are made of: the words of a state, how they are read and written,
-   and what a worker knows. Before this text stand the sizes of the instance, after it its actions
-   (see actions.py), in as many files as are compiled at the same time. */
+/* The support code of generated actions: access to the bits of a state, and a worker thread's data.
+   In each compiled file, the instance's sizes precede this text and its actions (see actions.py)
+   follow it. W is the number of words in a state. */
 #define _GNU_SOURCE
 #include <pthread.h>
 #include <setjmp.h>

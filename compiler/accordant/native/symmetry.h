@@ -1,18 +1,18 @@
-/* Fingerprints.
+/* Fingerprints of states, and symmetry reduction by canonical labelling.
 
-   That of a state is the sum (exclusive or) of those of its words, so a step changes it by what it
-   has changed. With one word it is one to one.
+   A fingerprint is the exclusive or of the hashes of a state's words, so it can be updated
+   incrementally. For a state of one word it is injective.
 
-   In a symmetric instance states that differ only in names have one fingerprint. Each bit that is
-   set is a fact about some elements (nodes, values) that the instance can't tell apart. The colour
-   of an element is the sum of the facts about it alone, and, as long as two have the same, of those
-   it shares with others, which stand for these with their colours. Where all colours are different,
-   the coloured facts say what the state is but for names. Elements of one colour that can be
-   exchanged without changing the state get different colours in any order. Where they can't, each
-   of them is given a colour of its own in turn, and the least result counts. (Brendan McKay,
-   Practical Graph Isomorphism, 1981.)
+   In a symmetric instance all permutations of a state have one fingerprint. It is computed by
+   colour refinement and individualization (Brendan McKay, Practical Graph Isomorphism, 1981). Each
+   set bit is a *fact* about some symmetric elements: nodes or opaque values. An element's colour
+   starts as the sum of the hashes of its facts. While two colours are equal, the facts that an
+   element shares with others refine them. Once all colours differ, the coloured facts identify the
+   state up to symmetry. Elements of one colour whose exchange is an automorphism are coloured apart
+   in any order. Otherwise each is individualized in turn, and the least result is taken.
 
-   The entries of a map have no order. So each entry is hashed alone, and the map is their sum. */
+   The entries of a map have no order, so its hash is the sum of those of its entries. The odd
+   multiplier below is 2^64 divided by the golden ratio; 77 and 99 are arbitrary salts. */
 
 INLINE u64 of_word(u64 x, u32 i) { return scrambled(x + (i + 1) * 0x9E3779B97F4A7C15ull); }
 
@@ -154,7 +154,7 @@ static void find_shared(Shared *found, const u64 *t, const Worker *w) {
         for (u64 some_ = (found)->bits[i_]; some_; some_ &= some_ - 1)                             \
             for (const Fact *fact = facts[(found)->at[i_]] + FIRST(some_); fact; fact = 0)
 
-/* Whether a state stays the same when two elements with the same facts of their own change names. */
+/* Whether swapping two elements that have the same unary facts is an automorphism of the state. */
 static int exchangeable(const Shared *found, u32 x, u32 y) {
     u64 names[ELEMENTS + 1], sum = 0;
     for (u32 i = 0; i <= ELEMENTS; i++) names[i] = scrambled(i + 99);
@@ -179,7 +179,7 @@ static u32 colours_used(const u64 *colours) {
     return count;
 }
 
-/* Colour elements by those they share facts with, as long as that tells more of them apart. */
+/* Colour refinement: recolour elements by those they share facts with, until no class splits. */
 static void refine(const Shared *found, u64 *colours) {
     for (u32 used = colours_used(colours), before = 0; used > before && used < ELEMENTS;) {
         u64 more[ELEMENTS + 1] = {0};
@@ -193,8 +193,8 @@ static void refine(const Shared *found, u64 *colours) {
     }
 }
 
-/* The least fingerprint of all ways to tell apart elements that have one colour and can't be
-   exchanged. `same`: how many ways to exchange names leave the state as it is. */
+/* The least fingerprint over all ways to individualize elements that have one colour and are not
+   exchangeable. `same` gets the number of automorphisms of the state. */
 static u64 least_print(const Shared *found, u64 *colours, u64 *same) {
     refine(found, colours);
     u32 first = 0;                              /* of the class with the least colour */
@@ -233,8 +233,8 @@ static u64 least_print(const Shared *found, u64 *colours, u64 *same) {
     return least;
 }
 
-/* `sums`: of the facts about each element. `w`: the worker whose next state it is, if any. `names`:
-   how many states there are that differ from this one in names alone, with it. */
+/* `sums`: of the facts about each element. `w`: the worker whose next state it is, if any. `names`
+   gets the size of the state's orbit. */
 static u64 symmetric_print(const u64 *t, const u64 *sums, const Worker *w, u64 *names) {
     u64 colours[ELEMENTS + 1], same;
     Shared found;
@@ -262,7 +262,7 @@ static void sum_facts(u64 *sums, const u64 *s) {
 
 #endif
 
-/* The fingerprint by which a state is known. */
+/* The fingerprint under which a state is stored. */
 static u64 print_of_state(const u64 *s, u64 *names) {
 #if SYMMETRIC
     u64 sums[ELEMENTS + 1];

@@ -1,8 +1,8 @@
-"""What an instance can't tell apart: nodes of a role, values of an opaque type.
+"""Finds the sorts to which symmetry reduction applies: scalarsets, as in Murphi.
 
-Two elements can change names if that changes nothing of what is the same in all states, nor of the
-initial state. A model speaks of no element by name, so from then on everything that one can do the
-other can.
+A model names no node and no opaque value. So a permutation of a sort maps executions to executions
+if it preserves the rigid symbols and the initial state. It is enough to test the transpositions of
+adjacent elements, since they generate all permutations. symmetry.h does the reduction.
 """
 
 from __future__ import annotations
@@ -30,27 +30,31 @@ from accordant.model.term import BOOL, Sort, Symbol
 from accordant.native.layout import SPREAD
 
 _ELEMENTS = 255
-"""Elements of all symmetric sorts at most: symmetry.h numbers them with a byte."""
+"""The most elements of all symmetric sorts together: symmetry.h numbers them with a byte."""
 
 Renaming = Mapping[Sort, Callable[[Value], Value]]
 
 
 def symmetric_sorts(model: Model, start: Structure, *, counted: bool = True) -> tuple[Sort, ...]:
-    """Return the sorts all of whose elements can change names in the instance of `start`.
+    """Return the sorts that are fully symmetric in the instance of `start`.
 
-    Without `counted`, `start` may tell them apart: what can happen in a state does not depend on
-    where a visit began. But how many states differ in names alone is not known then.
+    Without `counted`, the initial state need not be symmetric, since the steps from a state do not
+    depend on it. The number of states before the reduction is then unknown.
     """
     found: list[Sort] = []
     start = with_own_integers(start)
-    fixed, room = _unordered(model, start), _ELEMENTS
+    fixed, capacity = _unpermutable(model, start), _ELEMENTS
     for declaration in model.sorts:
         sort = declaration.sort
-        if declaration.symmetric and 1 < len(start.carriers[sort]) <= room and sort not in fixed:
+        if (
+            declaration.symmetric
+            and 1 < len(start.carriers[sort]) <= capacity
+            and sort not in fixed
+        ):
             swaps = (_swap(model, start, sort, pair) for pair in pairwise(start.carriers[sort]))
-            if all(_keeps(model, start, renaming, counted) for renaming in swaps):
+            if all(_preserves(model, start, renaming, counted) for renaming in swaps):
                 found.append(sort)
-                room -= len(start.carriers[sort])
+                capacity -= len(start.carriers[sort])
     return tuple(found)
 
 
@@ -69,10 +73,10 @@ def most_elements(model: Model, start: Structure, symmetric: Collection[Sort]) -
     return max((sum(map(inside, row)) for row in rows), default=0)
 
 
-def _unordered(model: Model, start: Structure) -> frozenset[Sort]:
-    """Return the sorts inside stored lists and maps whose elements must keep their names.
+def _unpermutable(model: Model, start: Structure) -> frozenset[Sort]:
+    """Return the sorts inside stored lists and maps that cannot be permuted.
 
-    The value of a function is a fact only if it has a bit of its own. Quorums are not looked into.
+    The value of a function can be permuted only if it is one-hot, and a quorum's members never.
     """
     declared = collection_sorts(model)
     changing = [symbol for symbol in model.symbols if symbol.mutable]
@@ -83,7 +87,7 @@ def _unordered(model: Model, start: Structure) -> frozenset[Sort]:
 
 
 def _swap(model: Model, start: Structure, sort: Sort, pair: tuple[Value, Value]) -> Renaming:
-    """Return what each sort's elements become when two elements of `sort` change names."""
+    """Return the renaming of all sorts that the transposition of two elements induces."""
     one, other = pair
 
     def renamed(value: Value) -> Value:
@@ -111,7 +115,7 @@ def _swap(model: Model, start: Structure, sort: Sort, pair: tuple[Value, Value])
 def _in_rows(
     columns: Sequence[Sort], sort: Sort, renamed: Callable[[Value], Value]
 ) -> Callable[[Value], Value]:
-    """Return what a set of rows becomes."""
+    """Return the renaming of a set of rows."""
 
     def row(value: Value) -> Value:
         assert isinstance(value, tuple)
@@ -126,8 +130,8 @@ def _members(value: Value) -> frozenset[Value]:
     return value
 
 
-def _keeps(model: Model, start: Structure, renaming: Renaming, initial: bool) -> bool:
-    """Whether the rigid symbols, and the `initial` state, stay the same under other names."""
+def _preserves(model: Model, start: Structure, renaming: Renaming, initial: bool) -> bool:
+    """Whether a renaming preserves the rigid symbols, and with `initial` the initial state."""
     composite = {d.sort for d in model.sorts if d.composite and d.sort in renaming}
 
     def renamed(symbol: Symbol, row: Row) -> Row:

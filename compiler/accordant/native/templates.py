@@ -24,12 +24,17 @@ _VARIES = re.compile(
     r"\b(?:(?P<table>T\d+)|(?P<name>[vmrLbip]\d+)|(?P<mask>0x[0-9a-f]+)ull"
     r"|(?P<fixed>END\(\d+|while\(0|(?<=:)0|(?<=!=)0|(?<=[\w|]=)[01](?=;))|(?P<number>\d+))\b"
 )
+"""Matches the parts of an action's C that differ between instances.
+
+These are tables, generated names, bit masks and numbers. The `fixed` ones stay literal, such as the
+0 of `while(0)`.
+"""
 
 _LEVEL = "-Og"
 """Compiles in half the time of -O1. Most of the sampling's time is spent in roam.c."""
 
 _KEPT = 4_000
-"""Templates that a process remembers."""
+"""The most templates that a process caches."""
 
 _compiled: dict[str, int] = {}
 _lock = threading.Lock()

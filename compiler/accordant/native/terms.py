@@ -1,11 +1,9 @@
-"""Formulas of a finite instance as C.
+"""Compiles the terms of a finite instance to C expressions.
 
-Every element is its place in its carrier, so a variable is a small number, an order is `<`, and
-the next value is one more. Where a quantifier ranges over one sort, and what it asks of an element
-is a matter of rows that lie next to each other, all elements are asked at once: their answers are
-the bits of a word. That a set has a quorum in it is then one look into a table. Integers are the
-exception: they are their values (see `integers`). So are lists and maps outside their range, whose
-numbers come after its places (see values.h).
+An element is its *place*, the index in its carrier. So an order is `<`, and the successor is `+ 1`.
+A quantifier over one sort whose body reads adjacent rows is evaluated bit-parallel, with one bit of
+a word per element. A test for a quorum is then one table lookup. Integers are their values, not
+places (see `integers`). Lists and maps outside their range are numbered after it (see values.h).
 """
 
 from __future__ import annotations
@@ -57,7 +55,7 @@ Names = Mapping[Var, str]
 """The C names of the variables that have a value."""
 
 _TABLE = 16
-"""Nodes of a role at most for a table of all their sets."""
+"""The most nodes of a role for which quorum tests use a table of all subsets."""
 
 
 class Terms(ABC):
@@ -82,7 +80,7 @@ class Terms(ABC):
 
     @property
     def tables(self) -> str:
-        """The tables that the text written so far looks into."""
+        """The C definitions of the tables that the code written so far reads."""
         ranges = self.collections.text if self.collections.numbers else ""
         return (
             self.integers.text
@@ -222,11 +220,11 @@ class Terms(ABC):
     def _constant(self, symbol: Symbol) -> Callable[[Sequence[str]], str]:
         found = self._rigid.get(symbol)
         if found is None:
-            found = self._rigid[symbol] = self._meaning(symbol)
+            found = self._rigid[symbol] = self._rigid_reader(symbol)
         return found
 
-    def _meaning(self, symbol: Symbol) -> Callable[[Sequence[str]], str]:
-        """Return how the value of a symbol that never changes is written."""
+    def _rigid_reader(self, symbol: Symbol) -> Callable[[Sequence[str]], str]:
+        """Return a function from C arguments to C for the value of a symbol that never changes."""
         layout, start = self.layout, self.layout.start
         sizes = layout.sizes(symbol)
         if not layout.ranged.isdisjoint(symbol.arguments) and prod(sizes) > SPREAD:
@@ -258,9 +256,9 @@ class Terms(ABC):
     # --- many elements at once ----------------------------------------------------------------
 
     def mask(self, variable: Var, term: Term, names: Names) -> str | None:
-        """Return C for the word that has a bit for each element of which a formula holds.
+        """Return C for the bit mask of the elements that satisfy a formula.
 
-        None where the elements have to be asked one by one.
+        None if it cannot be evaluated bit-parallel.
         """
         size = self.layout.size(variable.sort)
         if size > WORD or variable.sort in self.layout.computed:
@@ -301,7 +299,7 @@ class Terms(ABC):
                 return None
 
     def _all_in_mask(self, variable: Var, term: Term, names: Names) -> str:
-        """Return the same word as `mask`, if need be by asking the elements one by one."""
+        """Return the same word as `mask`, if necessary with a loop over the elements."""
         whole = self.mask(variable, term, names)
         if whole is not None:
             return whole
@@ -312,7 +310,7 @@ class Terms(ABC):
         return f"({{u64 {found}=0;{loop}{found}|=(u64)({test})<<{element};{found};}})"
 
     def _quorum(self, variables: Sequence[Var], body: Term, names: Names) -> str | None:
-        """Return C for "some quorum lies in this set", if that is what is asked."""
+        """Return C for "this set includes a quorum", if the formula has that form."""
         if len(variables) != 1:
             return None
         (quorum,) = variables
@@ -320,8 +318,8 @@ class Terms(ABC):
         if declaration is None:
             return None
         member, met = declaration.member, declaration.met
-        said = Apply(met, (quorum,)) if met is not None else None
-        match [part for part in conjuncts(body) if part != said]:
+        is_met = Apply(met, (quorum,)) if met is not None else None
+        match [part for part in conjuncts(body) if part != is_met]:
             case [Not(operand=Quantified(variables=(node,), body=And(operands=parts)))]:
                 pass
             case _:
@@ -369,7 +367,7 @@ class Terms(ABC):
 
 
 def _sum(start: int, places: Sequence[str], strides: Sequence[int]) -> str:
-    """Return C for `start` + the sum of `places` times `strides`, what is known added up."""
+    """Return C for `start` + the sum of `places` times `strides`, with constants folded."""
     parts = []
     for place, stride in zip(places, strides, strict=True):
         if place.isdecimal():

@@ -1,11 +1,10 @@
-"""Searches in C: the values of variables of which formulas hold.
+"""Compiles a conjunction to nested loops in C that enumerate its solutions: a greedy join planner.
 
-What is left to test is tested as soon as its variables have values. The next variable is the one
-that an equation determines, else the one that promises the fewest cases; where a large relation
-has to hold, the search goes through the rows that it has.
+Each conjunct is tested as soon as its variables are bound. The next variable is one that an
+equation determines, or else the one with the lowest estimated cost. Where a large relation must
+hold, the loop scans its rows. Independent components become separate existence tests.
 
-Nothing here is believed before the evaluator has agreed: executions that are shown are taken again
-by `successors`, and tests compare the states themselves.
+This code is not trusted: the evaluator replays each counterexample, and tests compare the states.
 """
 
 from __future__ import annotations
@@ -41,15 +40,15 @@ from accordant.native.integers import c_type
 from accordant.native.layout import WORD, Cells, Layout
 from accordant.native.terms import Names, Terms
 
-_SELECTIVE = 0.35
-"""The guess for how many of the cases a test leaves."""
+_SELECTIVITY = 0.35
+"""The estimated selectivity of a test: the fraction of cases that pass it."""
 
-_HELD = 0.1
-"""The guess for how many of its rows a large relation has."""
+_DENSITY = 0.1
+"""The estimated density of a large relation: the fraction of its rows that are true."""
 
 
 _LIST = 3.0
-"""The guess for how many positions or prefixes a list has."""
+"""The estimated number of positions or prefixes of a list."""
 
 _GATHERED = 1e6
 """The cost of gathering the values of a variable from its guards: any other loop comes first."""
@@ -206,7 +205,7 @@ class Writer(Terms):
             search.emit(f"if(!({'&&'.join(tests)}))continue;")
 
     def _determined(self, search: _Search) -> bool:
-        """Read the content of an option, if it is known which; it is the first one if none is."""
+        """Bind an option's content once its inputs are bound. An empty option gives place 0."""
         for content in search.contents:
             inputs = free_variables(content.formula) - set(content.variables)
             if inputs <= search.names.keys():
@@ -232,7 +231,7 @@ class Writer(Terms):
         return True
 
     def _separate(self, search: _Search) -> bool:
-        """Turn what does not hang together with the rest into tests of their own."""
+        """Turn the components that have no output variable into separate existence tests."""
         groups = components(search.pending, set(search.unbound))
         apart = [g for g in groups if not search.outputs & set(g[1])]
         if not apart or (not search.outputs and len(groups) == 1):
@@ -295,7 +294,7 @@ class Writer(Terms):
         return symbol in self.layout.model.counters.values()
 
     def _loop(self, search: _Search) -> None:
-        """Try the elements of the sort that promises fewest, or the rows of a relation."""
+        """Open the cheapest loop: over a variable's sort, or over the rows of a relation."""
         locked, known = self._locked(search), search.names.keys()
         best: tuple[float, Var | Conjunct] | None = None
         for variable in search.unbound:
@@ -303,7 +302,7 @@ class Writer(Terms):
                 continue
             now = {*known, variable}
             tests = sum(self._ready(c, now) for c in search.pending)
-            cost = self._cost(variable, search) * _SELECTIVE**tests
+            cost = self._cost(variable, search) * _SELECTIVITY**tests
             if best is None or cost < best[0]:
                 best = (cost, variable)
         for conjunct in search.pending:
@@ -337,7 +336,7 @@ class Writer(Terms):
         return [*found, *([self._relevant[variable]] if variable in self._relevant else ())]
 
     def _cost(self, variable: Var, search: _Search) -> float:
-        """Return the guess for how many values a loop over a variable has."""
+        """Return the estimated number of iterations of a loop over a variable."""
         size, known = self.layout.planned(variable.sort), search.names.keys()
         if variable.sort not in self.layout.computed:
             return size
@@ -380,7 +379,7 @@ class Writer(Terms):
     def _cost_of_rows(
         self, conjunct: Conjunct, search: _Search, locked: Collection[Var]
     ) -> float | None:
-        """Return how many rows of a relation there may be to go through; None if it is none."""
+        """Return the estimated cost of scanning the relation of a conjunct; None if it cannot."""
         term = conjunct.term
         if not isinstance(term, Apply) or term.symbol not in self.layout.cells:
             return None
@@ -401,7 +400,7 @@ class Writer(Terms):
             combinations *= self.layout.planned(target.sort)
         # With any size, each row that is looked at takes divisions by variables.
         looked_at = rows if self.layout.any_size else combinations
-        cost = max(1.0, looked_at * _HELD) + rows / WORD
+        cost = max(1.0, looked_at * _DENSITY) + rows / WORD
         return min(cost, _LIST) if any(t.sort in self.layout.ranged for t in targets) else cost
 
     def _range(self, term: Apply, search: _Search, cells: Cells) -> tuple[list[int], int]:
@@ -418,7 +417,7 @@ class Writer(Terms):
         return fixed, rows
 
     def _rows(self, conjunct: Conjunct, search: _Search) -> None:
-        """Go through the rows that a relation has, and read the variables from them."""
+        """Open a loop over the rows of a relation, and bind variables to their columns."""
         term = conjunct.term
         assert isinstance(term, Apply)
         search.pending.remove(conjunct)

@@ -1,5 +1,5 @@
-/* Time as zones (David Dill, Timing Assumptions and Verification of Finite-State Concurrent Systems,
-   1989). See zones.py for what a model becomes, and what that covers.
+/* Zones as difference bound matrices (David Dill, Timing Assumptions and Verification of Finite-State
+   Concurrent Systems, 1989). zones.py translates the model, and says which executions are covered.
 
    An *instant* is a real time at which steps are taken: 0 is the present, and greater ones are
    earlier. The *origin* of a clock is the real time at which it read zero. A zone has an upper bound
@@ -23,6 +23,7 @@
 #define VARIABLES ORIGIN(CLOCKS)
 #define CELL(i, j) (ZONE + 1 + ((i) - ((i) > NEXT)) * (VARIABLES - 1) + (j) - ((j) > NEXT))
 
+/* A value is a tag times 2^40, plus a signed offset. Tag 0 is a plain value; `tag_of` subtracts 1. */
 #define READING(clock, instant) ((Int)(1 + (clock) * (NEXT + 1) + (instant)) << 40)
 INLINE int tag_of(Int value) { return ((value + (1ll << 39)) >> 40) - 1; }  /* -1: no reading */
 
@@ -64,7 +65,7 @@ typedef struct Case {
 
 INLINE void begin_case(Case *c) { c->depth = c->loaded = c->changed = c->passes = 0, c->flags = c->s[ZONE]; }
 
-/* Go on to the next path; whether there is one. */
+/* Advance to the next path; return whether there is one. */
 static int next_case(Worker *w, Case *c) {
     while (c->depth && c->path >> (c->depth - 1) & 1) c->depth--;
     if (c->depth && ++c->number == MOST_CASES) note_limit(BY_RANGE), c->depth = 0;
@@ -100,7 +101,7 @@ static void load_zone(Case *c) {
 
 INLINE Int sum_of(Int a, Int b) { return a == NO_BOUND || b == NO_BOUND ? NO_BOUND : a + b - ((a | b) & 1); }
 
-/* Add a bound on i - j that the zone allows, and all that follows from it. */
+/* Add a bound on i - j that is consistent with the zone, and restore its canonical form. */
 static void constrain(Case *c, int i, int j, Int bound) {
     for (int x = 0; x < VARIABLES; x++) {
         Int part = sum_of(c->bound[x][i], bound);
@@ -275,7 +276,7 @@ static u32 kept_instants(Case *c, u32 used, int counts) {
 }
 
 /* End a tick. Only the instants in `used` are kept, and `to` gets their new numbers; 0 if they are too
-   many. Bounds beyond CAP are given up, which adds executions and leaves finitely many zones. */
+   many. Bounds beyond CAP are extrapolated, which adds executions and leaves finitely many zones. */
 static int end_tick(Case *c, u32 used, int *to) {
     int from[VARIABLES], count = 0;
     if (__builtin_popcount(used) >= INSTANTS) return note_limit(BY_INSTANTS), 0;

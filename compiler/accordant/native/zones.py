@@ -1,4 +1,4 @@
-"""A model with clocks as one without, whose readings are finitely many symbolic values.
+"""Zone abstraction, as for timed automata: translates a model with clocks into a finite one.
 
 Each class of integers that holds readings becomes an enum of plain values and of triples: a clock,
 an instant and an offset (see zones.h). Each comparison of readings becomes a call into the zone. A
@@ -91,12 +91,28 @@ _Form: TypeAlias = tuple[tuple[int, Term], ...]
 """A sum of terms with their factors."""
 
 _ROUNDS, _OFFSETS = 8, 64
-"""How often offsets are added up, and how many a class has. A step that needs more is left out."""
+"""Limits on `_values_held`: its fixpoint iterations, and the values of one class.
 
-_CLOCKS, _INSTANTS, _OFFSET, _FACTOR, _BOUND = 20, 16, 1 << 38, 1 << 22, 1 << 55
-"""What zones.h has room for."""
+A step that needs a value beyond them is left out.
+"""
+
+_CLOCKS = 20
+"""The most clocks. Each has three flags in the first word of a zone, after four other bits."""
+
+_INSTANTS = 16
+"""The most instants. Those four bits hold the number of the earliest."""
+
+_OFFSET = 1 << 38
+"""The limit on an offset's magnitude, which keeps it clear of the tag; `LONG_AGO` in zones.h."""
+
+_FACTOR = 1 << 22
+"""The greatest factor of a reading in a comparison; times an offset, it fits in 64 bits."""
+
+_BOUND = 1 << 55
+"""The limit on a bound in a zone, so that sums of bounds cannot overflow; `FAR` in zones.h."""
 
 _BRANCHES = 256
+"""The most cases into which conditionals may split one comparison of readings."""
 
 _ANY = frozenset[_Held]({(None, 0), (None, 1)})
 """What a vague value of no clock counts as: several values, so that it is not compared by form."""
@@ -225,7 +241,7 @@ class _Translation:
     # --- what classes hold ----------------------------------------------------------------------
 
     def _vague(self, clock: int, age: int) -> int:
-        """Return `VAGUE` of zones.h."""
+        """Return `VAGUE(clock, age)` of zones.h. A value's tag is in the bits from 40 on."""
         return 1 + self._clocks * (self._instants + 1) + 3 * clock + age << 40
 
     def _is_offset(self, place: Place, term: Arithmetic) -> bool:
