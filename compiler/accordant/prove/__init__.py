@@ -1,1 +1,1 @@
-"""Model to verdicts: the only room that knows a solver."""
+"""The prover: inductiveness for instances of any size, by weakest preconditions and Z3."""

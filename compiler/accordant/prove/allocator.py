@@ -1,8 +1,8 @@
-"""A setting of the C allocator that keeps the solver's freed memory in this process.
+"""Configures the C allocator, with `mallopt`, to keep freed memory in this process.
 
-Each attempt to prove something has a solver of its own, whose first 16 MB are freed with it. As
-the C library is set, they may go back to the system each time, and come again as 4,000 new pages:
-13 ms for each attempt instead of 1, in one process of four.
+Each proof attempt has its own solver, which allocates 16 MB and frees them at the end. By default
+the C library may return them to the system, and fault in 4,000 pages again for the next attempt.
+That took 13 ms per attempt instead of 1, in one process out of four.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _MEBIBYTE: Final = 1 << 20
 
 @cache
 def keep_memory() -> None:
-    """Have the C library keep what is freed, where it has such a setting."""
+    """Make the C library keep freed memory, if it has such a setting."""
     with suppress(OSError, AttributeError, TypeError):
         settings = ctypes.CDLL(None).mallopt
         settings(_MMAP_THRESHOLD, 32 * _MEBIBYTE)

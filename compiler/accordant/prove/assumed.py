@@ -1,10 +1,9 @@
-"""What the environment has to see to, as hypotheses that a proof names if it uses them.
+"""Tracks which of a spec's assumptions a proof uses, with selector literals and unsat cores.
 
-What a spec assumes stands in the guards of its actions, and a proof may use a guard without saying
-so. So in the model that is encoded for the solver, each line that assumes something has a switch: a
-Boolean constant of which the guard requires that the assumption holds if it is on. That it is on is
-an axiom, named after the line. With all of these axioms the guards say what they did; and one that
-is in no core of a proof was not needed for it.
+Assumptions are conjuncts of guards, and a core does not show which parts of a guard were used. So
+in the encoded model each assuming line has a *switch*: a Boolean constant, which the guard requires
+to imply the assumption. An axiom, named after the line, says that the switch is on. With all these
+axioms the guards are unchanged, and an assumption whose axiom is in no core was not needed.
 """
 
 from __future__ import annotations

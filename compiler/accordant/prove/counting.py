@@ -1,4 +1,4 @@
-"""Deciding claims about quorums by counting.
+"""Decides facts about quorums by reduction to Presburger arithmetic over Venn regions (BAPA).
 
 A fact such as "two majorities meet" speaks of sets of nodes of any size. What it says of the
 sets depends only on how many nodes lie in each region of their Venn diagram (k sets: 2^k regions),
@@ -93,8 +93,11 @@ from accordant.prove.counting_refutations import (
 from accordant.prove.counting_sets import PlainSets, any_set
 from accordant.verdict import FactProved, FactRefuted, Unknown
 
-_SETS = 6  # quorums in one fact: 64 regions
-_PLAIN_SETS, _REGIONS = 12, 256  # in a fact about sets, many of whose regions are empty
+_SETS = 6
+"""The most quorums in one fact, whose Venn diagram then has 64 regions."""
+
+_PLAIN_SETS, _REGIONS = 12, 256
+"""The most sets, and regions, in a fact about sets. Many of its regions are empty, and dropped."""
 
 
 class Unsupported(Exception):

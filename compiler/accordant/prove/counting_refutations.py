@@ -52,7 +52,7 @@ Place = tuple[str, int]
 
 @dataclass(frozen=True, slots=True)
 class World:
-    """Actual nodes, in which a refutation is checked; `quorums` yields all sets of a sort."""
+    """Concrete nodes on which a refutation is checked; `quorums` yields all sets of a sort."""
 
     nodes: Mapping[Sort, Sequence[Place]]
     parameters: Mapping[str, int]

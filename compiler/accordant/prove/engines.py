@@ -59,10 +59,17 @@ from accordant.prove.triggers import Form, Matching, noticed
 LONGEST: Final = 1e6
 """The seconds for an attempt that has no time limit."""
 
-_INSTANCES = 120  # at most so many instances of totality in one attempt
-_ITERATIONS = 4  # of Z3's model-based instantiation with lists or maps, per `SMALL` of budget
-_WITNESS = 6  # with lists or maps: the weight of an instance that has a witness; Z3 stops at 20
-_OWN = 5_000  # formulas of tasks that are kept translated
+_INSTANCES = 120
+"""The most instances of totality in one attempt."""
+
+_ITERATIONS = 4
+"""The rounds of Z3's model-based instantiation with lists or maps, per `SMALL` of budget."""
+
+_WITNESS = 6
+"""With lists or maps, the weight of an instance that has a witness. Z3 stops at 20."""
+
+_OWN = 5_000
+"""The most formulas of tasks whose translations are cached."""
 
 _FORMS: Final[dict[Engine, Form]] = {"forward": "forward", "both ways": "both ways"}
 

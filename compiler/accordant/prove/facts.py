@@ -1,15 +1,14 @@
-"""Quorum facts: what is claimed of the thresholds, and the verdict on each claim.
+"""Decides the declared quorum facts, and two implicit claims about each quorum.
 
-Besides the facts that are declared, two claims are made of each quorum. It is *available*: for
-every number of nodes that the assumptions allow, at least one of each role, the set of all nodes is
-one; else a protocol that waits for it is safe for the wrong reason, and the rule of logic that
-no sort is empty would be false of it. It is *monotone*: with more nodes it is still one, which is
-what `S includes Q` means in code.
+A quorum is *available* if the set of all nodes is one, for all numbers of nodes that the
+assumptions allow, with at least one of each role. Otherwise a protocol that waits for it would be
+vacuously safe, and its sort would be empty, which the logic excludes. It is *monotone* if every
+superset of a quorum is a quorum, which is what `S includes Q` means in code.
 
-Of things that are not nodes there may be too few for a quorum, and the model says so itself
-(`met`). There it is claimed that enough of them are one: else nothing is ever said of any.
+Values other than nodes may be too few for a quorum, and the model says so itself (`met`). For
+those, the claim is that sufficiently many of them are a quorum.
 
-How a claim is decided, for all numbers of nodes at once, is in `counting`.
+`counting` decides each claim for all numbers of nodes at once.
 """
 
 from __future__ import annotations
@@ -29,10 +28,10 @@ from accordant.model.term import Sort, conjunction
 from accordant.verdict import FactProved, FactResult, Unknown
 
 _FEW = 4
-"""Nodes of a role, and the value of a parameter, that are few."""
+"""The bound on numbers of nodes and on parameters that are tried without a solver."""
 
 _TRIED = 1000
-"""How many combinations of few are tried."""
+"""The most combinations of such numbers that are tried."""
 
 
 def usable(model: Model, facts: Sequence[FactResult]) -> tuple[Axiom, ...]:
@@ -84,7 +83,7 @@ def contradictory(model: Model) -> bool:
 
 
 def _few_will_do(model: Model) -> bool:
-    """Whether small numbers meet the assumptions, which is found out without a solver."""
+    """Whether some small numbers satisfy the assumptions. This needs no solver."""
     names = [assumption.parameter for assumption in model.assumptions]
     numbers = product(range(1, _FEW + 1), *(range(_FEW + 1) for _ in names))
     for nodes, *values in islice(numbers, _TRIED):
@@ -134,12 +133,12 @@ def _decide(
 
 
 def _endless(model: Model, fact: Fact) -> Iterator[frozenset[Sort]]:
-    """Yield of which of the things that a fact speaks of there may be no end, in all ways."""
+    """Yield each choice of which of a fact's sorts are infinite."""
     assert fact.formula is not None
-    spoken = {variable.sort for variable in bound_variables(fact.formula)}
+    quantified = {variable.sort for variable in bound_variables(fact.formula)}
     things = sorted(
         {q.of for q in model.quorums if q.met is not None and q.number is None}
-        & (spoken | {q.of for q in model.quorums if q.sort in spoken}),
+        & (quantified | {q.of for q in model.quorums if q.sort in quantified}),
         key=str,
     )
     for count in range(1, len(things) + 1):

@@ -1,4 +1,4 @@
-"""Is the proof in a decidable fragment? And if not, what takes it out.
+"""Checks whether the obligations are in stratified EPR, and names the cycles if they are not.
 
 The *alternation graph* has the uninterpreted sorts as nodes. A function from A to B is an edge
 A -> B, and so is an existential over B that stands under a universal over A, since it

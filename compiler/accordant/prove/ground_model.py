@@ -1,7 +1,7 @@
-"""What the solver has found of formulas without quantifiers, as a finite structure.
+"""Reads the solver's model of ground formulas as a finite structure, for `instantiation`.
 
-Its elements are the values of terms. A relation has only the rows that the solver has needed, and
-where it says nothing of a function, that has its least value, as at the beginning of an execution.
+Its elements are the values of ground terms. A relation has only the rows that the solver needed.
+Where the solver leaves a function open, it has its least value, as in an initial state.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from accordant.prove.rules import Signature
 
 
 class Name(NamedTuple):
-    """A term without variables. `depth`: by way of how many others it has come about."""
+    """A ground term. `depth`: the number of instantiations that led to it."""
 
     depth: int
     text: str
@@ -110,7 +110,7 @@ class Candidate:
     # --- names ------------------------------------------------------------------------------
 
     def _call(self, value: Value, name: Name) -> bool:
-        """Give an element a name, if it has none that is nearer; return whether it had none."""
+        """Name an element, unless it has a shallower name; return whether it had none."""
         known = self.names[name.sort].get(value)
         better = known is None or name.depth < known.depth
         if better:
@@ -118,7 +118,7 @@ class Candidate:
         return better
 
     def _name_values(self, symbol: Symbol, table: Mapping[Row, Value]) -> bool:
-        """Call elements by the function whose values they are; return whether any is new."""
+        """Name elements after the applications that give them; return whether any is new."""
         changed, head = False, self._signature.names[symbol]
         columns = [self.names[sort] for sort in symbol.arguments]
         for row, value in table.items() if symbol.result != BOOL else ():
@@ -194,12 +194,12 @@ class Candidate:
 
 
 def any_of(signature: Signature, sort: Sort) -> str:
-    """Return the text of a constant of which nothing is said: no sort is empty."""
+    """Return the text of an unconstrained constant: no sort is empty."""
     return f"any{signature.sorts.index(sort)}"
 
 
 def model_of(solver: Any) -> Any:
-    """Return a solver's model with all rows that it has looked at, which it would sum up."""
+    """Return a solver's model without compaction, so that it lists every row that was used."""
     before = z3.get_param("model.compact")
     z3.Z3_global_param_set("model.compact", "false")
     try:

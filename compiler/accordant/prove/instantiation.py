@@ -1,14 +1,14 @@
-"""Proofs in which the solver sees no quantifier: it is given the instances that its models break.
+"""Model-based quantifier instantiation, outside Z3: the solver sees only ground instances.
 
-Left to itself Z3 drowns in the instances of sixty invariants, most of them of transitivity. Here it
-finds a model of the instances so far; the evaluator looks for what is false in it; these instances
-are added; and so on, until there is no model (Ge and de Moura, Complete Instantiation for
-Quantified Formulas in Satisfiability Modulo Theories, 2009). Instances that bring new elements come
-last, and those of near terms first, up to a horizon (Feldman and others, Bounded Quantifier
+Z3's own instantiation is overwhelmed by sixty invariants, mostly by instances of transitivity. Here
+Z3 finds a model of the instances so far, the evaluator finds instances that are false in it, and
+these are added, until there is no model (Ge and de Moura, Complete Instantiation for Quantified
+Formulas in Satisfiability Modulo Theories, 2009). Instances with shallow terms come first, up to a
+bound on the depth, and those that add elements last (Feldman and others, Bounded Quantifier
 Instantiation for Checking Inductive Invariants, 2017).
 
-Which instances are chosen decides whether a proof is found, not whether it is one: see `rules`.
-Where none is found the last model shows what is missing.
+The choice of instances affects whether a proof is found, not whether it is valid: see `rules`.
+Without a proof, the last model shows what is missing.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ from accordant.prove.obligations import Hypothesis, total_digest
 from accordant.prove.rules import Rule, Signature
 
 HORIZON = 4
-"""The depth of the terms at most that instances are made with."""
+"""The greatest depth of the terms in an instance."""
 
 WORK = 60_000
 """Terms at most in all models that are looked at for one proof; about a second."""
@@ -56,25 +56,27 @@ _STEPS, _LOOKED = 100, 4
 """So many steps of the solver count as one of them, and so many instances that are looked at."""
 
 _SEEN, _TAKEN = 400, 30
-"""Of so many instances of a rule that a model breaks, so many are added."""
+"""The most violated instances of a rule that are examined in one model, and that are added."""
 
 _NEW = 10
-"""Instances at most that bring new elements to the next model."""
+"""The most instances that add elements to the next model."""
 
 _LATER, _LAST = 2, 6
-"""By how many ranks later comes what brings new elements; the rank of there being next values."""
+"""The penalty, in ranks, for adding elements; the rank of the counters' totality axioms."""
 
 _ASIDE = 6
-"""By how many ranks later comes what is said of a value that is in no row. Of a log it matters what
-is at the places that a step reads, and seldom what is at its end (Bradley, Manna and Sipma, What's
-Decidable About Arrays?, 2006)."""
+"""The penalty, in ranks, for an instance about a value that is in no row.
+
+What matters of a log is mostly at the positions that a step reads, and seldom at its end (Bradley,
+Manna and Sipma, What's Decidable About Arrays?, 2006).
+"""
 
 _BUDGET = 600_000
 """Steps that the solver may take for one model."""
 
 _ROWS = 200_000  # of all functions in a model; a comprehension can have many arguments
 ELEMENTS = 120
-"""Elements of a model from which on it is given up."""
+"""The size of a model at which the attempt is abandoned."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -250,7 +252,7 @@ class Instantiation:
         )
 
     def _due(self, model: Candidate, horizon: int) -> tuple[list[_Instance], bool]:
-        """Return the instances to add, and whether the model breaks any."""
+        """Return the instances to add, and whether the model violates any."""
         broken, turn = False, 1 << 30
         found: list[_Instance] = []
         self._active.sort(key=attrgetter("rank"))
@@ -269,7 +271,7 @@ class Instantiation:
         return [*plain, *islice(in_turn, _NEW)], broken
 
     def _broken(self, active: _Active, model: Candidate) -> list[_Instance]:
-        """Return the nearest instances of a rule that are false in a model."""
+        """Return the shallowest instances of a rule that are false in a model."""
         if active.atom not in model.true and active.atom not in self._digests:
             return []
         given = tuple(map(model.value, active.given))
@@ -298,7 +300,7 @@ class Instantiation:
         )
 
     def _add(self, active: _Active, terms: Sequence[Name], depth: int) -> None:
-        """Add an instance. The solver hears of a hypothesis with the first one."""
+        """Add an instance. A hypothesis is declared to the solver with its first one."""
         rule = active.rule
         if active.atom in self._digests and active.atom not in self._assumed:
             self._assume(active.atom)
@@ -346,7 +348,7 @@ def _is_universal(formula: Term) -> bool:
 
 @lru_cache(10_000)
 def _breaking(rule: Rule, indexes: Indexes) -> Callable[..., Iterator[Row]]:
-    """Return what yields the rows of which a rule is false, in a state, for what it is given."""
+    """Return a function from a state and the `given` values to the rows that violate a rule."""
     program = Program(rule.given, indexes, {})
     program.normalizer = Normalizer()  # of quorums no more is known here than the facts
     program.yields = True

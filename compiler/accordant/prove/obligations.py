@@ -1,4 +1,4 @@
-"""What has to be shown, as formulas: weakest preconditions of the encoded model.
+"""Generates the verification conditions: weakest preconditions of the encoded model.
 
 For each property P the initial state must satisfy P, and each action must keep it: if all
 properties hold and the guard does, P holds of the updated symbols. The updated symbols are

@@ -1,8 +1,7 @@
-"""Where the time of a proof goes: the slowest obligations, proved again while someone counts.
+"""Profiles proofs: reruns the slowest obligations, and counts quantifier instances by hypothesis.
 
-A solver's time goes into instances of quantified hypotheses. Each quantifier is called what its
-hypothesis is, and the solver tells of each instance it makes. So what is counted is what it did,
-not what the formulas look like.
+Most of a solver's time goes into instances of quantified hypotheses. Each quantifier is labelled
+with its hypothesis, and the solver reports each instance, so the counts are measured.
 """
 
 from __future__ import annotations
@@ -22,11 +21,11 @@ from accordant.prove.obligations import Task
 from accordant.prove.prover import Prover, Theory
 from accordant.verdict import ObligationResult, Profile, Profiled
 
-_LOOKED_AT = 5
+_PROFILED = 5
 """How many obligations are proved again."""
 
-_TOLD = 6
-"""How many hypotheses are told of each."""
+_REPORTED = 6
+"""How many hypotheses are reported for each."""
 
 
 def profile(
@@ -42,7 +41,7 @@ def profile(
     work = work_of(model, usable(model, prove_facts(model, None)), counted=True)
     theory = Theory.of(work)
     tasks = {_key(task): task for task in work.tasks}
-    slowest = [result for result in timed if _key(result) in tasks][:_LOOKED_AT]
+    slowest = [result for result in timed if _key(result) in tasks][:_PROFILED]
     again = [  # the slowest last, which has all the time that the others leave
         _again(model, theory, tasks[_key(result)], result, seed, deadline)
         for result in reversed(slowest)
@@ -72,7 +71,7 @@ def _again(
         counts.attempts,
         uses,
         len(names),
-        tuple(counted.most_common(_TOLD)),
+        tuple(counted.most_common(_REPORTED)),
         claims_in(model, task.obligation.name),
     )
 

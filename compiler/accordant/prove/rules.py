@@ -1,14 +1,14 @@
-"""Quantified formulas as rules, whose instances have no quantifier: text for the solver.
+"""Turns quantified formulas into rules: SMT-LIB templates for their ground instances.
 
-An instance of `forall x. p` is `p` with a term for `x`. What it says to exist gets a new constant.
-A `forall` inside of it gets a new atom, and is a rule of its own that holds where this atom does.
+An instance of `forall x. p` is `p` with a term for `x`, and a new Skolem constant for each
+existential. A nested `forall` becomes a new atom, and a rule of its own that this atom guards.
 
-Why it is sound. Take a structure in which the formulas are true. Instance after instance, let each
-new constant be an element that is said to exist, if there is one, and each new atom be what the
-`forall` is worth that it stands for. In negation normal form each part counts positively, so all
-instances are true. Hence if the instances have no model, the formulas have none, however the terms
-were chosen. An ordered sort is the solver's real numbers: instances speak of finitely many values,
-which can be put there in their order. So the solver knows of `<` what the order's axioms say.
+Why it is sound. Take a structure in which the formulas are true. Instance after instance, interpret
+each new constant as a witness, if there is one, and each new atom as the truth value of its
+`forall`. In negation normal form every part occurs positively, so all instances are true. Hence if
+the instances have no model, the formulas have none, however the terms were chosen. An ordered sort
+is encoded as the reals: instances mention finitely many values, which embed there in their order.
+So the solver knows the order's axioms without being given them.
 """
 
 from __future__ import annotations
@@ -72,11 +72,11 @@ class Rule:
 
 
 class Signature:
-    """The sorts and symbols of a model, as the solver is told of them.
+    """The sorts and symbols of a model, as they are declared to the solver.
 
-    Of the relations that are `total`, those that stand for functions (see `relational`) are these
-    functions again. That is the same where each has one value, and no more. The others are the
-    `successors` of counters.
+    The `total` relations that stand for functions (see `relational`) become functions again. That
+    is equivalent where each has exactly one value. The other total relations are the `successors`
+    of counters.
     """
 
     def __init__(
@@ -107,15 +107,15 @@ class Signature:
         return [*self._sorts]
 
     def sort(self, sort: Sort) -> str:
-        """Return what a sort is called."""
+        """Return the solver's name for a sort."""
         return self._sorts.setdefault(sort, f"S{len(self._sorts)}")
 
     def element(self, element: Element) -> str:
-        """Return what a member of an enum is called."""
+        """Return the solver's name for a member of an enum."""
         return f"{self.sort(element.sort)}_{self.members[element.sort].index(element)}"
 
     def says(self, hypothesis: Hypothesis) -> bool:
-        """Whether a hypothesis goes without saying: it is of orders alone, or of one value each."""
+        """Whether the encoding implies a hypothesis: it is only about orders, or functionality."""
         if len(hypothesis.symbols) != 1:
             return False
         (symbol,) = hypothesis.symbols

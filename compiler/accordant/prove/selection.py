@@ -1,4 +1,4 @@
-"""Which hypotheses an attempt is given. A proof from some of them is a proof from all."""
+"""Premise selection: the hypotheses for each attempt. A proof from some is a proof from all."""
 
 from __future__ import annotations
 

@@ -1,25 +1,22 @@
-"""Formulas for a solver that only matches: which terms a quantifier is instantiated with.
+"""Clausifies formulas and chooses their triggers, for proofs by E-matching alone.
 
-Z3 instantiates a quantified formula in two ways. *Matching* takes terms that occur already: cheap,
-and it ends soon, with a proof or without. *Model-based* instantiation looks for terms that break
-a candidate model; it misses nothing and may run on for ever. Most obligations need nothing but
-matching, if the solver can match at all. Left to itself it often can't: it is poor at quantifiers
-inside of others, and in "any two majorities meet" or "two terms are comparable" there is no atom
-to match.
+Z3 instantiates quantifiers in two ways. *E-matching* uses terms that already occur; it is cheap,
+and ends soon, with or without a proof. *Model-based* instantiation looks for terms that falsify a
+candidate model; it misses nothing, but may not terminate. Most obligations need only E-matching,
+given good triggers. Z3's own are often poor: it handles nested quantifiers badly, and "any two
+majorities meet" or "two terms are comparable" has no atom to match.
 
-So a formula is made into clauses, with a function for whatever is said to exist, and each clause is
-given its patterns: sets of atoms in which all its variables occur. A predicate `noticed` is added
-for each sort. It is said of the constants of an obligation and of everything that a hypothesis
-says to exist, and a variable that no atom could match is matched by it.
+So a formula is converted to clauses, and each clause gets its triggers: sets of atoms in which all
+its variables occur. Each sort also gets a predicate `noticed`. It is asserted of the obligation's
+constants and of all Skolem terms, and is the trigger for a variable that no other atom can match.
 
-That is sound. With functions for what exists (Skolem's) and new atoms for parts of long
-disjunctions (Tseitin's) the clauses have a model if and only if the formula has; `noticed` can be
-read as true of everything; and patterns only leave instances out.
+Why it is sound. Skolemization, and Tseitin's atoms for parts of long disjunctions, preserve
+satisfiability. `noticed` can be read as true of everything, and triggers only leave instances out.
 
-There are two forms, each of which proves what the other does not:
+There are two forms, and each proves obligations that the other does not:
 
-- `forward`: clauses are matched by the atoms that they assume;
-- `both ways`: they are matched also by each atom that they conclude.
+- `forward`: a clause's triggers are the atoms that it assumes;
+- `both ways`: each atom that it concludes is a trigger too.
 """
 
 from __future__ import annotations
@@ -120,7 +117,7 @@ class Matching:
     # --- clauses ------------------------------------------------------------------------
 
     def _clauses(self, term: Term) -> Iterator[_Clause]:
-        """Yield clauses that together have a model if and only if the formula has one."""
+        """Yield clauses that are equisatisfiable with a formula."""
         for clause in self._distributed(term):
             body = disjunction(clause.literals)
             solved = one_point(True, clause.variables, body)
@@ -172,7 +169,7 @@ class Matching:
         return Apply(Symbol(f"part {self._label} {self._made}", sorts, BOOL, False), tuple(free))
 
     def _named(self, variables: Sequence[Var], free: Sequence[Var]) -> dict[Var, Term]:
-        """Return a new function of `free` for each variable that is said to exist."""
+        """Return a Skolem function of `free` for each existential variable."""
         sorts = tuple(variable.sort for variable in free)
         named: dict[Var, Term] = {}
         for variable in variables:

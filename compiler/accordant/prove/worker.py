@@ -1,4 +1,4 @@
-"""Proving tasks in processes that others hand them out to: of this machine, or of a cluster."""
+"""The worker side of parallel proving, in a local process or on another machine."""
 
 from __future__ import annotations
 
