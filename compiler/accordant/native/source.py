@@ -75,7 +75,7 @@ are two files."""
 
 @dataclass(frozen=True)
 class Program:
-    """An instance as C: its layout, the names of its claims by number, and its source files."""
+    """An instance as C: where its states lie, the names of its claims by number, and the files."""
 
     layout: Layout
     claims: tuple[str, ...]
