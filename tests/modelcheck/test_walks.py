@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
+import time
+from contextvars import Context
+from itertools import count
+
 import pytest
+from accordant.deadline import meter
 from accordant.model.system import Model
 from accordant.modelcheck.enumeration import search_scopes
 from accordant.modelcheck.random_walks import Walks
@@ -13,12 +18,12 @@ from tests.compiling import model_of
 from tests.prove.specimens import ASSERTING, model_of_file
 
 
-def walks(model: Model) -> Walks:
-    return Walks(model, tuple(dict.fromkeys(scope for _, scope in search_scopes(model))))
+def walks(model: Model, seed: int = 0) -> Walks:
+    return Walks(model, tuple(dict.fromkeys(scope for _, scope in search_scopes(model))), seed)
 
 
 def violation(model: Model, name: str) -> Reachable:
-    found = walks(model).violation(name, seconds=60)
+    found = walks(model).violation(name, work=60)
     assert isinstance(found, Reachable)
     return found
 
@@ -44,11 +49,15 @@ def test_no_step_of_a_violation_can_be_left_out(name: str, property_: str) -> No
         assert fewer is None or property_ not in broken_properties(model, fewer.states[-1])
 
 
-@pytest.mark.slow
-def test_they_are_the_same_every_time() -> None:
-    model = model_of_file("flawed/paxos_volatile_promise.accord")
-    first, second = violation(model, "agreement"), violation(model, "agreement")
-    assert first.trace.steps == second.trace.steps
+def test_the_seed_and_the_work_determine_them(monkeypatch: pytest.MonkeyPatch) -> None:
+    def searched(seed: int) -> tuple[int, float]:
+        some = walks(model_of_file("paxos.accord"), seed)
+        assert some.violation(None, work=0.05) is None
+        return some.number, meter().done
+
+    first, other = Context().run(searched, 0), Context().run(searched, 1)
+    monkeypatch.setattr(time, "monotonic", count(step=1000).__next__)  # a very slow machine
+    assert Context().run(searched, 0) == first != other
 
 
 def test_an_assertion_fails_in_the_last_step() -> None:
@@ -66,12 +75,12 @@ def test_an_assertion_fails_in_the_last_step() -> None:
 def test_everything_that_can_happen_happens_to_them(name: str) -> None:
     model = model_of_file(f"{name}.accord")
     wanted = frozenset(action.name for action in model.actions if not action.skips)
-    assert walks(model).actions(wanted, seconds=60) == wanted
+    assert walks(model).actions(wanted, work=60) == wanted
 
 
 def test_nothing_breaks_what_is_proved() -> None:
     model = model_of_file("paxos.accord")
     some = walks(model)
-    assert some.violation(None, seconds=1) is None
+    assert some.violation(None, work=0.2) is None
     assert some.number > 0
     assert "random executions" in some.bound

@@ -7,7 +7,7 @@ from itertools import combinations, islice, product
 from math import prod
 from typing import TypeAlias, cast
 
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, spend
 from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import OTHER, is_keyed, with_own_integers
 from accordant.finite.quorums import evaluate_condition
@@ -45,6 +45,9 @@ from accordant.modelcheck.shared_constants import (
 
 _CONSTANTS = 16
 """How many meanings of the constants of roles are gone through."""
+
+_MEANING = 1e-4
+"""The work of testing the assumptions on one meaning of the constants."""
 
 Fixed: TypeAlias = Mapping[Symbol, Mapping[Row, Value]]
 
@@ -183,6 +186,7 @@ def _allowed(
     rigid = rigid_structure(model, _given(model, carriers), parameters=parameters, constants=first)
     assumed = _assumed(model)
     for meaning in representatives(model, carriers, choices, named=faulty is not None):
+        spend(_MEANING)
         deadline.check()
         relations, functions = dict(rigid.relations), dict(rigid.functions)
         for symbol, table in meaning.items():

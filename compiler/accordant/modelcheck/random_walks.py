@@ -22,7 +22,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from accordant.deadline import Deadline, OutOfTime
+from accordant.deadline import Deadline, OutOfTime, spend, time_left
 from accordant.finite.ranges import size_of, values_inside
 from accordant.finite.rigid import constants
 from accordant.finite.smaller import without_elements
@@ -58,27 +58,32 @@ _MOST_VALUES = 32
 _PATIENCE, _WALKS = 4, 500
 """When no new action is expected: after so many times the walks up to the last one, and so many."""
 
+_GUARD, _ROW, _STEP, _CLAIM, _START = 1e-5, 4e-6, 2e-5, 7e-6, 2e-3
+"""The work of evaluating a guard, of each of its solutions, a step, a claim, an initial state."""
+
 
 class Walks:
-    """The random executions of one model; the same ones in the same order every time.
+    """The random executions of one model; the seed determines them and their order.
 
     `taken`: the names of the actions that they have taken so far. `instances`: by claim, the one in
     which it was broken.
     """
 
-    def __init__(self, model: Model, scopes: Sequence[Scope]) -> None:
+    def __init__(self, model: Model, scopes: Sequence[Scope], seed: int = 0) -> None:
         """`scopes`: the instances, small ones first."""
         self.model = model
         self.number = 0
         self.taken: set[str] = set()
         self.instances: dict[str, Scope] = {}
         self._machine = machine(model)
-        self._random = random.Random(0)
+        self._random = random.Random(2 * seed)
         self._scopes = list(scopes)
         self._starts: dict[Scope, list[Structure]] = {}
         self._known = set(scopes)
         self._grown: list[Scope] = []
-        self._further = random.Random(1)  # so that the others are the same with and without these
+        self._further = random.Random(
+            2 * seed + 1
+        )  # for grown instances, to leave the others alone
         self._ordered = frozenset(model.orders)
         self._spare = self._ordered | _spare(model)
         self._picked = {
@@ -99,12 +104,12 @@ class Walks:
 
     @property
     def bound(self) -> str:
-        """Among what there was a search, in words; how many there were depends on the machine."""
+        """The bound of the search, in words."""
         return f"random executions of up to {STEPS} steps"
 
-    def actions(self, wanted: frozenset[str], seconds: float) -> frozenset[str]:
+    def actions(self, wanted: frozenset[str], work: float) -> frozenset[str]:
         """Return the names of those `wanted` that were taken, once others hardly come any more."""
-        deadline = Deadline(seconds)
+        deadline = Deadline(time_left()).after_work(work)
         missing = set(wanted - self.taken)
         last = 0
         for number in itertools.count(1):
@@ -119,19 +124,19 @@ class Walks:
                 break
         return wanted - missing
 
-    def violation(self, name: str | None, seconds: float) -> Reachable | None:
+    def violation(self, name: str | None, work: float) -> Reachable | None:
         """Return an execution that breaks a property or assertion, any if None.
 
         None of its steps can be left out while the others stay as they are.
         """
-        return next(self.violations(None if name is None else (name,), seconds), None)
+        return next(self.violations(None if name is None else (name,), work), None)
 
-    def violations(self, names: Collection[str] | None, seconds: float) -> Iterator[Reachable]:
+    def violations(self, names: Collection[str] | None, work: float) -> Iterator[Reachable]:
         """Yield such an execution for each of the claims that is broken, or for one claim if None.
 
         An execution ends where it breaks the first of those that are still to be broken.
         """
-        deadline = Deadline(seconds)
+        deadline = Deadline(time_left()).after_work(work)
         left = None if names is None else set(names)
         watch = _Watch(self.model, left)
         while left != set() and deadline.remaining > 0 and (begin := self._begin(deadline)):
@@ -232,7 +237,9 @@ class Walks:
         known = dict(carriers(self.model, scope))
         for declaration in self.model.sorts_of(SetSort):
             known[declaration.sort] = small_sets(declaration.element, known)
-        return list(starts(self.model, known, dict(scope.parameters), deadline=deadline))
+        found = list(starts(self.model, known, dict(scope.parameters), deadline=deadline))
+        spend(_START * max(1, len(found)))
+        return found
 
     def _walk(
         self, start: Structure, thrifty: bool = False
@@ -256,6 +263,7 @@ class Walks:
             choices = self._machine.choices(action, state, known.keys())
             known |= {p: values[chance.randrange(size_of(values))] for p, values in choices.items()}
             possible = list(self._machine.enabled(action, state, known))
+            spend(_GUARD + _ROW * len(possible))
             new = [row for row in possible if (action.name, *row.values()) not in taken]
             if not new and chance.random() >= _AGAIN:
                 return None
@@ -267,6 +275,7 @@ class Walks:
             return Step(action, chosen)
 
         for _ in range(STEPS):
+            spend(_STEP)
             step = next(filter(None, map(choose, sorted(actions, key=turn))), None)
             if step is None:
                 return
@@ -319,6 +328,7 @@ class Walks:
         if watch.at(state):
             return taken
         for step in steps:
+            spend(_GUARD + _STEP)
             result = take(self.model, state, step)
             if result is not None:
                 before, (step, state) = state, result
@@ -356,6 +366,7 @@ class _Watch:
 
     def at(self, state: Structure) -> str | None:
         """Return the name of a property that does not hold, if any."""
+        spend(_CLAIM * len(self._properties))
         broken = (name for name, holds, _ in self._properties if not holds(state))
         trace = Trace((state,), ())
         return next((name for name in broken if is_broken(self._model, name, trace)), None)
@@ -363,11 +374,9 @@ class _Watch:
     def after(self, before: Structure, step: Step, state: Structure) -> str | None:
         """Return the name of what the step has broken, if anything."""
         changed = step.action.changed
-        broken = [
-            name
-            for name, holds, symbols in self._properties
-            if not changed.isdisjoint(symbols) and not holds(state)
-        ]
+        affected = [one for one in self._properties if not changed.isdisjoint(one[2])]
+        spend(_CLAIM * (len(affected) + len(step.action.assertions)))
+        broken = [name for name, holds, _ in affected if not holds(state)]
         for name, holds in self._machine.assertions(step.action).items():
             if (self._names is None or name in self._names) and not holds(
                 before, *step.arguments.values()
