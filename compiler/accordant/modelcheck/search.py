@@ -64,7 +64,7 @@ class SearchOptions:
     """How far a search goes: `seconds` for a question, `layers` at most.
 
     `shorter`: seconds for each search for a shorter execution, if not the usual ones. `seed`: of
-    the deep search.
+    the random walks and the deep search.
     """
 
     seconds: float = 20.0
@@ -89,7 +89,7 @@ class Search:
             ranks.setdefault(scope, rank)
         self._ranks, self._needs = ranks, needs
         self.scopes = tuple(ranks)
-        self.walks = Walks(model, self.scopes)
+        self.walks = Walks(model, self.scopes, self.options.seed)
         self.sweep = Sweep(
             simplified(model, claims(model)), tuple(sweep_scopes(model, self.scopes)), needs
         )
