@@ -1,24 +1,22 @@
-"""Random executions of small instances, taken by the evaluator.
+"""Random walks on the evaluator, and the search for violations that uses them.
 
-A bounded search that a solver makes pays for every layer with the whole of the model, and a large
-one does not get far. A random execution costs microseconds a step and is soon a hundred steps
-long. It proves nothing. But most of what can happen, and most of what goes wrong, happens to it
-within a second: so this is asked first, and the solver for what is left.
+A walk proves nothing, but it needs no compiler or solver and reaches most bugs within a second.
+Walks vary as in swarm testing (Groce and others, 2012): each has its own instance, omits some
+actions and prefers some of the others. An execution is shrunk by delta debugging.
 
-What makes such executions differ from each other is what each of them leaves out. Every walk has
-its own instance, does without some of the actions, and prefers some of the others. (Alex Groce,
-Chaoqiang Zhang, Eric Eide, Yang Chen, John Regehr, Swarm Testing, 2012.)
+A protocol may consume an ordered value with every step. So when a walk takes an instance's greatest
+value, some later walks get a larger instance. These pick the least possible values, as generated
+code does.
 
-An instance has few ordered values, and a protocol may take a new one with every step. So where the
-greatest value is taken there is a greater instance, for some of the walks after it. These are
-thrifty too, and pick the least value that they can, as generated code does.
+Limits count work (see `deadline`), so the result does not depend on the machine's speed.
 """
 
 from __future__ import annotations
 
 import itertools
-import random
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from random import Random
+from typing import TypeAlias
 
 from msgspec.structs import replace
 
@@ -37,36 +35,124 @@ from accordant.modelcheck.replay import ReplayError, is_broken, replay, take, vi
 from accordant.modelcheck.scope import Scope, carriers, voters_of
 from accordant.verdict import Reachable, Step, Trace
 
+Solutions: TypeAlias = Sequence[Mapping[Var, Value]]
+
 STEPS = 150
-"""Steps of a walk at most."""
+"""The most steps of a walk."""
 
-_LEFT_OUT = (0.0, 0.2, 0.4)
-"""Shares of the actions that a walk may do without."""
+_OMITTED = (0.0, 0.2, 0.4)
+"""The shares of the actions that a walk may omit."""
 
-_WHIM = 0.3
-"""How far chance may go against the preferences of a walk, in times that an action was taken."""
+_NOISE = 0.3
+"""The random part of an action's rank, which otherwise is how often it was taken, weighted."""
 
-_AGAIN = 0.1
-"""How often a step is taken once more that the walk has taken: a copy of a message, mostly."""
+_REPEAT = 0.1
+"""The probability of repeating a step if the action has no new one; mostly a duplicate message."""
 
-_LONG = 4
-"""Every so many walks, one is in an instance that has grown: most mistakes need few values."""
+_GROWN = 4
+"""One walk in so many is in a grown instance, since most bugs need few values."""
 
 _MOST_VALUES = 32
-"""So many values of an ordered sort are enough for any walk; a step costs more with each."""
+"""The size to which an ordered sort may grow; each value makes steps slower."""
 
 _PATIENCE, _WALKS = 4, 500
-"""When no new action is expected: after so many times the walks up to the last one, and so many."""
+"""If walk n was the last to take a new action, none is expected after `_PATIENCE * n + _WALKS`."""
 
 _GUARD, _ROW, _STEP, _CLAIM, _START = 1e-5, 4e-6, 2e-5, 7e-6, 2e-3
 """The work of evaluating a guard, of each of its solutions, a step, a claim, an initial state."""
 
 
-class Walks:
-    """The random executions of one model; the seed determines them and their order.
+class Walker:
+    """Takes random walks in a model, one at a time. Inference's samplers are subclasses.
 
-    `taken`: the names of the actions that they have taken so far. `instances`: by claim, the one in
-    which it was broken.
+    A step is found by rejection sampling: draw the inputs of an action that are too many to
+    enumerate, solve its guard for the other parameters, and choose among the solutions.
+    """
+
+    def __init__(self, model: Model, rng: Random, least: Collection[Sort] = ()) -> None:
+        """`least`: the ordered sorts of which a `pick` takes the least possible value."""
+        self.model, self._machine, self._rng, self._least = model, machine(model), rng, least
+        self._taken: set[tuple[Value, ...]] = set()
+
+    def swarm(self, start: Structure) -> Iterator[tuple[Structure, Step, Structure]]:
+        """Take a walk that omits some actions, and tries the least used of the others first."""
+        rng, omitted = self._rng, self._rng.choice(_OMITTED)
+        actions = [action for action in self.model.actions if rng.random() >= omitted]
+        fair = rng.random() < 0.5
+        weights = {action.name: 1.0 if fair else rng.random() ** 2 for action in actions}
+        times = dict.fromkeys(weights, 0)
+
+        def rank(action: Action) -> float:
+            return times[action.name] * weights[action.name] + _NOISE * rng.random()
+
+        spend(_STEP)
+        schedule = (sorted(actions, key=rank) for _ in range(STEPS))
+        for before, step, after in self.walk(start, schedule):
+            spend(_STEP)
+            times[step.action.name] += 1
+            yield before, step, after
+
+    def walk(
+        self, state: Structure, schedule: Iterable[Iterable[Action]]
+    ) -> Iterator[tuple[Structure, Step, Structure]]:
+        """Take the first possible action of each group, or stop; yield each step and its states."""
+        self._taken = set()
+        for actions in schedule:
+            step = next(filter(None, (self._step(action, state) for action in actions)), None)
+            if step is None:
+                return
+            before = self._before(step, state)
+            state = self._machine.apply(step.action, before, step.arguments)
+            yield before, step, state
+
+    def _step(self, action: Action, state: Structure) -> Step | None:
+        for known in self._inputs(action, state):
+            for parameter, values in self._machine.choices(action, state, known).items():
+                known[parameter] = values[self._rng.randrange(size_of(values))]
+            rows = [*self._machine.enabled(action, state, known)]
+            new = [row for row in rows if (action.name, *row.values()) not in self._taken]
+            if candidates := self._candidates(rows, new):
+                chosen = self._rng.choice(candidates)
+                if self._least:
+                    chosen = self._with_least(action, chosen, candidates, state)
+                self._taken.add((action.name, *chosen.values()))
+                return Step(action, chosen)
+        return None
+
+    def _inputs(self, action: Action, state: Structure) -> Iterator[dict[Var, Value]]:
+        """Yield values of some parameters, once for each attempt at the guard."""
+        known: dict[Var, Value] = {}
+        for variables, rows in self._machine.large_inputs(action, state, ()):
+            known.update(zip(variables, rows.row(self._rng.randrange(rows.size)), strict=True))
+        yield known
+
+    def _candidates(self, rows: Solutions, new: Solutions) -> Solutions:
+        """Return the solutions to choose from; the `new` ones this walk has not taken yet."""
+        spend(_GUARD + _ROW * len(rows))
+        return new or (rows if self._rng.random() < _REPEAT else ())
+
+    def _before(self, step: Step, state: Structure) -> Structure:
+        """Return the state in which a step is taken; a subclass may extend its carriers."""
+        return state
+
+    def _with_least(
+        self, action: Action, chosen: Mapping[Var, Value], rows: Solutions, state: Structure
+    ) -> Mapping[Var, Value]:
+        """Return the solution like the one `chosen` in which the node picks the least values."""
+        picks = (choice.variables for choice in action.choices if choice.kind == "pick")
+        if not (picked := [v for some in picks for v in some if v.sort in self._least]):
+            return chosen
+        # The contents of options may depend on the picked values, so they are free too.
+        free = {v for content in action.contents for v in content.variables} | {*picked}
+        alike = (row for row in rows if all(row[v] == chosen[v] for v in chosen if v not in free))
+        return min(alike, key=lambda row: [state.carriers[v.sort].index(row[v]) for v in picked])
+
+
+class Walks:
+    """The random walks of one model; the seed determines them and their order.
+
+    `number`: how many have begun. `taken`: the names of the actions that they have taken.
+    `instances`: for each violated claim, the instance of its execution.
     """
 
     def __init__(self, model: Model, scopes: Sequence[Scope], seed: int = 0) -> None:
@@ -75,27 +161,16 @@ class Walks:
         self.number = 0
         self.taken: set[str] = set()
         self.instances: dict[str, Scope] = {}
-        self._machine = machine(model)
-        self._random = random.Random(2 * seed)
+        # Grown instances have their own generator, so that they do not change the other walks.
+        self._rng, self._grown_rng = Random(2 * seed), Random(2 * seed + 1)
+        self._walker = Walker(model, self._rng)
+        self._grown_walker = Walker(model, self._grown_rng, model.orders)
         self._scopes = list(scopes)
         self._starts: dict[Scope, list[Structure]] = {}
         self._known = set(scopes)
         self._grown: list[Scope] = []
-        self._further = random.Random(
-            2 * seed + 1
-        )  # for grown instances, to leave the others alone
         self._ordered = frozenset(model.orders)
         self._spare = self._ordered | _spare(model)
-        self._picked = {
-            action.name: tuple(
-                v
-                for choice in action.choices
-                if choice.kind == "pick"
-                for v in choice.variables
-                if v.sort in self._ordered
-            )
-            for action in model.actions
-        }
 
     @property
     def grown(self) -> bool:
@@ -108,7 +183,7 @@ class Walks:
         return f"random executions of up to {STEPS} steps"
 
     def actions(self, wanted: frozenset[str], work: float) -> frozenset[str]:
-        """Return the names of those `wanted` that were taken, once others hardly come any more."""
+        """Return which of the `wanted` actions are taken before new ones become unlikely."""
         deadline = Deadline(time_left()).after_work(work)
         missing = set(wanted - self.taken)
         last = 0
@@ -116,7 +191,8 @@ class Walks:
             begin = self._begin(deadline)
             if begin is None or not missing or number > _PATIENCE * last + _WALKS:
                 break
-            for _, step, _ in self._walk(begin[1]):
+            for _, step, _ in self._walker.swarm(begin[1]):
+                self.taken.add(step.action.name)
                 if step.action.name in missing:
                     missing.remove(step.action.name)
                     last = number
@@ -144,7 +220,9 @@ class Walks:
             steps: list[Step] = []
             broken = watch.at(start)
             ends = {sort: start.carriers[sort][-1] for sort in self._ordered}
-            for before, step, after in () if broken else self._walk(start, scope in self._grown):
+            walker = self._grown_walker if scope in self._grown else self._walker
+            for before, step, after in () if broken else walker.swarm(start):
+                self.taken.add(step.action.name)
                 steps.append(step)
                 self._grow(scope, ends, step)
                 broken = watch.after(before, step, after)
@@ -160,7 +238,7 @@ class Walks:
     def shortened(
         self, scope: Scope, start: Structure, steps: Sequence[Step], broken: str
     ) -> Reachable:
-        """Return an execution that breaks a claim without what it can do without."""
+        """Return a violating execution without the steps and values that it does not need."""
         steps = self._shortened(start, list(steps), _Watch(self.model, (broken,)))
         trace = replay(self.model, start, steps)
         if trace is None or broken not in violations(self.model, trace):
@@ -172,33 +250,33 @@ class Walks:
         return Reachable(broken, trace, bound)
 
     def _begin(self, deadline: Deadline) -> tuple[Scope, Structure] | None:
-        """Choose an instance and one of its initial states; None if none is found in time."""
+        """Choose an instance and one of its initial states; None if the deadline passes."""
         try:
             return self._chosen(deadline)
         except OutOfTime:
             return None
 
     def _chosen(self, deadline: Deadline) -> tuple[Scope, Structure] | None:
-        if self._grown and self.number % _LONG == _LONG - 1:
-            scope = self._further.choice(self._grown)
+        if self._grown and self.number % _GROWN == _GROWN - 1:
+            scope = self._grown_rng.choice(self._grown)
             if scope not in self._starts:
                 self._starts[scope] = self._initial_states(scope, deadline)
             if self._starts[scope]:
                 self.number += 1
-                return scope, self._further.choice(self._starts[scope])
+                return scope, self._grown_rng.choice(self._starts[scope])
         while self._scopes:
-            # The greater ones can do more, but in a small one more comes together.
-            scope = self._random.choice(self._random.choice((self._scopes[-4:], self._scopes)))
+            # Large instances allow more, but in small ones steps interact more often.
+            scope = self._rng.choice(self._rng.choice((self._scopes[-4:], self._scopes)))
             if scope not in self._starts:
                 self._starts[scope] = self._initial_states(scope, deadline)
             if self._starts[scope]:
                 self.number += 1
-                return scope, self._random.choice(self._starts[scope])
+                return scope, self._rng.choice(self._starts[scope])
             self._scopes.remove(scope)
         return None
 
     def _grow(self, scope: Scope, ends: Mapping[Sort, Value], step: Step) -> None:
-        """Have a greater instance if the step takes the greatest value of an ordered sort."""
+        """Add a larger instance if the step takes the greatest value of an ordered sort."""
         for variable, value in step.arguments.items():
             sort = variable.sort
             if sort in ends and ends[sort] == value:
@@ -209,7 +287,7 @@ class Walks:
                     self._grown.append(greater)
 
     def _with_fewer_values(self, scope: Scope, trace: Trace, broken: str) -> tuple[Scope, Trace]:
-        """Leave out nodes and values that the execution does not use, if it is one without them."""
+        """Remove the nodes and values that the execution does not use, if it still replays."""
         start = trace.states[0]
         given = [(v.sort, value) for step in trace.steps for v, value in step.arguments.items()]
         for symbol in constants(self.model):
@@ -233,7 +311,7 @@ class Walks:
         return scope, trace
 
     def _initial_states(self, scope: Scope, deadline: Deadline) -> list[Structure]:
-        """Return initial states of an instance. Of sets there are the small ones, if not all."""
+        """Return initial states of an instance. A type with many sets has only the small ones."""
         known = dict(carriers(self.model, scope))
         for declaration in self.model.sorts_of(SetSort):
             known[declaration.sort] = small_sets(declaration.element, known)
@@ -241,71 +319,10 @@ class Walks:
         spend(_START * max(1, len(found)))
         return found
 
-    def _walk(
-        self, start: Structure, thrifty: bool = False
-    ) -> Iterator[tuple[Structure, Step, Structure]]:
-        """Take random steps from `start`; yield each between the states before and after it."""
-        chance, state = self._further if thrifty else self._random, start
-        left_out = chance.choice(_LEFT_OUT)
-        actions = [action for action in self.model.actions if chance.random() >= left_out]
-        fair = chance.random() < 0.5
-        weights = {action.name: 1.0 if fair else chance.random() ** 2 for action in actions}
-        times = dict.fromkeys(weights, 0)
-        taken: set[tuple[Value, ...]] = set()
-
-        def turn(action: Action) -> float:
-            return times[action.name] * weights[action.name] + _WHIM * chance.random()
-
-        def choose(action: Action) -> Step | None:
-            known: dict[Var, Value] = {}
-            for variables, rows in self._machine.large_inputs(action, state, ()):
-                known.update(zip(variables, rows.row(chance.randrange(rows.size)), strict=True))
-            choices = self._machine.choices(action, state, known.keys())
-            known |= {p: values[chance.randrange(size_of(values))] for p, values in choices.items()}
-            possible = list(self._machine.enabled(action, state, known))
-            spend(_GUARD + _ROW * len(possible))
-            new = [row for row in possible if (action.name, *row.values()) not in taken]
-            if not new and chance.random() >= _AGAIN:
-                return None
-            if not possible:
-                return None
-            chosen = chance.choice(new or possible)
-            if thrifty and self._picked[action.name]:
-                chosen = self._least(action, chosen, new or possible, state)
-            return Step(action, chosen)
-
-        for _ in range(STEPS):
-            spend(_STEP)
-            step = next(filter(None, map(choose, sorted(actions, key=turn))), None)
-            if step is None:
-                return
-            times[step.action.name] += 1
-            self.taken.add(step.action.name)
-            taken.add((step.action.name, *step.arguments.values()))
-            after = self._machine.apply(step.action, state, step.arguments)
-            yield state, step, after
-            state = after
-
-    def _least(
-        self,
-        action: Action,
-        chosen: Mapping[Var, Value],
-        possible: Sequence[Mapping[Var, Value]],
-        state: Structure,
-    ) -> Mapping[Var, Value]:
-        """Return the step like the one `chosen` in which the node picks the least values."""
-        picked = self._picked[action.name]
-        # What is stored for a value that is picked may be another one with each.
-        free = {v for content in action.contents for v in content.variables} | {*picked}
-        alike = (
-            row for row in possible if all(row[v] == chosen[v] for v in chosen if v not in free)
-        )
-        return min(alike, key=lambda row: [state.carriers[v.sort].index(row[v]) for v in picked])
-
     def _shortened(self, start: Structure, steps: list[Step], watch: _Watch) -> list[Step]:
-        """Leave out what is not needed for the violation: first long stretches, then single steps.
+        """Remove the steps that the violation does not need: first long runs, then single ones.
 
-        What can't be taken any more without what was left out goes with it.
+        A later step that is then disabled is removed too.
         """
         size = len(steps)
         while size:
@@ -339,7 +356,7 @@ class Walks:
 
 
 def _spare(model: Model) -> frozenset[Sort]:
-    """Return the sorts of nodes and values whose number decides nothing, as it does of voters."""
+    """Return the sorts of nodes and values on whose size no threshold or assumption depends."""
     if model.assumptions:
         return frozenset()
     voters = voters_of(model)
@@ -348,9 +365,9 @@ def _spare(model: Model) -> frozenset[Sort]:
 
 
 class _Watch:
-    """Looks for what is broken: of the properties and assertions `names`, or any if None.
+    """Detects violations of the properties and assertions `names`, or of any if None.
 
-    What is broken only since the instance ends is not.
+    A violation does not count if it only occurs because the instance is finite.
     """
 
     def __init__(self, model: Model, names: Collection[str] | None) -> None:
@@ -372,7 +389,7 @@ class _Watch:
         return next((name for name in broken if is_broken(self._model, name, trace)), None)
 
     def after(self, before: Structure, step: Step, state: Structure) -> str | None:
-        """Return the name of what the step has broken, if anything."""
+        """Return the name of a claim that the step violates, if any."""
         changed = step.action.changed
         affected = [one for one in self._properties if not changed.isdisjoint(one[2])]
         spend(_CLAIM * (len(affected) + len(step.action.assertions)))

@@ -1,4 +1,8 @@
-"""Random executions in which leaders have time to replicate, and logs to diverge."""
+"""Random walks in which leaders have time to replicate, and logs to diverge.
+
+Elections and crashes are rare, and one node at a time may be partitioned away. `explore` restarts
+walks from an archive of states, as Go-Explore does (Ecoffet and others, 2021).
+"""
 
 from __future__ import annotations
 
@@ -13,6 +17,7 @@ from accordant.model.sorts import OpaqueSort, OrderedSort
 from accordant.model.system import Action, Crashed, Model, Received
 from accordant.model.term import Symbol
 from accordant.modelcheck.scope import Scope
+from accordant.verdict import Step
 
 _STEPS = (40, 80, 120)
 """The lengths of executions."""
@@ -39,6 +44,7 @@ class Executions(Walks):
                 scopes = [one.resized(declaration.sort.name, size) for one in scopes]
         self._starts = [some for one in scopes if (some := self._initial(one))]
         self._epochs = epochs
+        self._away: Value | None = None
 
     def execution(self) -> list[Structure]:
         """Return the states of one execution; none if the instance has no initial state."""
@@ -76,25 +82,18 @@ class Executions(Walks):
             return rng.choice((0.1, 0.2, 0.4))
         return rng.choice((0.3, 0.6, 1.2))
 
-    def _steps(self, state: Structure) -> Iterator[Structure]:
+    def _steps(self, start: Structure) -> Iterator[Structure]:
         rng, actions = self._rng, self.model.actions
-        taken: set[tuple[Value, ...]] = set()
-        left, away = rng.choice(_STEPS), None
-        for action in rng.choices(actions, [*map(self._weight, actions)], k=8 * left):
-            arguments = self._arguments(action, state, taken)
-            if arguments is None:
-                continue
-            if isinstance(action.trigger, Received):
-                ends = {arguments[action.node], arguments[action.trigger.sender]}
-                if away in ends and len(ends) > 1:
-                    continue
-            for name, holds in self._machine.assertions(action).items():
-                if not holds(state, *(arguments[p] for p in action.parameters)):
-                    self.broken.add(name)
-            before, state = state, self._machine.apply(action, state, arguments)
-            if state is not before:
-                yield state
-                if not rng.randrange(_CALM):
-                    away = rng.choice((None, arguments[action.node]))
-                if not (left := left - 1):
-                    return
+        length, self._away = rng.choice(_STEPS), None
+        attempts = rng.choices(actions, [*map(self._weight, actions)], k=8 * length)
+        for step, state in islice(self._changes(start, attempts), length):
+            yield state
+            if not rng.randrange(_CALM):
+                self._away = rng.choice((None, step.arguments[step.action.node]))
+
+    def _step(self, action: Action, state: Structure) -> Step | None:
+        step = super()._step(action, state)
+        if step is None or not isinstance(action.trigger, Received):
+            return step
+        ends = {step.arguments[action.node], step.arguments[action.trigger.sender]}
+        return None if self._away in ends and len(ends) > 1 else step

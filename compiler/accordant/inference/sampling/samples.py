@@ -22,7 +22,7 @@ from accordant.deadline import Deadline
 from accordant.finite.evaluate import carrier, evaluate
 from accordant.finite.rigid import all_sets, constants, rigid_structure
 from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.successors import initial_structure, machine
+from accordant.finite.successors import initial_structure
 from accordant.inference.pending import has_position
 from accordant.inference.sampling.free_quorums import freed, of_nodes
 from accordant.inference.sampling.sets import making
@@ -46,6 +46,7 @@ from accordant.model.term import (
 )
 from accordant.modelcheck.assumed import assumed_constants
 from accordant.modelcheck.constants import fitting
+from accordant.modelcheck.random_walks import Walker
 from accordant.modelcheck.scope import Scope, carriers, is_sized, most_faulty
 
 if TYPE_CHECKING:
@@ -411,19 +412,15 @@ class _Evaluated(States):
         self.count = len(states)
 
     def roam(self, steps: int, every: int, count: int, seed: int) -> Self:
-        rng = random.Random(seed)
-        found: list[Structure] = []
+        rng, found = random.Random(seed), list[Structure]()
+        walker = Walker(self._model, rng)
         for _ in range(count):
-            state = rng.choice(self._states)
-            next_ = rng.randrange(every)
-            for step in range(rng.randint(1, steps)):
-                after = self._step(state, rng)
-                if after is None or len(found) >= count:
-                    break
-                state = after
-                if step % every == next_:
-                    found.append(state)
-        return type(self)(self._model, found or self._states)
+            start, first = rng.choice(self._states), rng.randrange(every)
+            walk = islice(walker.swarm(start), first, rng.randint(1, steps), every)
+            found += (state for _, _, state in walk)
+            if len(found) >= count:
+                break
+        return type(self)(self._model, found[:count] or self._states)
 
     def discover(self, steps: int, most: int, seed: int) -> Self:
         return self.joined(self.roam(60, 1, min(most, steps // _SLOWER), seed))
@@ -433,18 +430,6 @@ class _Evaluated(States):
 
     def joined(self, others: Self) -> Self:
         return type(self)(self._model, [*self._states, *others._states])
-
-    def _step(self, state: Structure, rng: random.Random) -> Structure | None:
-        """Take a random step, if there is one."""
-        steps = machine(self._model)
-        actions = list(self._model.actions)
-        rng.shuffle(actions)
-        for action in actions:
-            known = {p: rng.choice(v) for p, v in steps.choices(action, state, ()).items()}
-            possible = list(islice(steps.enabled(action, state, known), 64))
-            if possible:
-                return steps.apply(action, state, rng.choice(possible))
-        return None
 
     def sample(self, symbols: Collection[Symbol] | None = None) -> Sample:
         wanted = self._model.symbols if symbols is None else symbols

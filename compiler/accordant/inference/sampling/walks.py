@@ -1,4 +1,4 @@
-"""Reachable states of a model with integers, from random executions of the evaluator.
+"""Reachable states of a model with integers, from weighted random walks (see `Walker`).
 
 Integers and lists are not truncated. Inputs are small, near a literal of the spec, or near a stored
 value, so that comparisons come out both ways. Each walk has its own instance and parameters.
@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import random
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence, Sized
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence, Sized
+from itertools import islice, repeat
 from typing import cast
 
 from msgspec import structs
@@ -20,7 +21,7 @@ from accordant.finite.quorums import evaluate_condition
 from accordant.finite.ranges import computed_sorts
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.successors import extend, initial_structure, machine
+from accordant.finite.successors import extend, initial_structure
 from accordant.finite.sweeps import ghosts
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.query import Query
@@ -58,7 +59,9 @@ from accordant.model.term import (
 )
 from accordant.modelcheck.initial_states import starts
 from accordant.modelcheck.instance import small_sets
+from accordant.modelcheck.random_walks import Solutions, Walker
 from accordant.modelcheck.scope import Scope, carriers, quorum_sets
+from accordant.verdict import Step
 
 _STEPS = (12, 30, 60, 100)
 """The lengths of walks."""
@@ -88,7 +91,7 @@ _LONGEST = 200
 """A walk ends when a list is longer; a step may double it."""
 
 
-class Walks:
+class Walks(Walker):
     """Random executions. `broken` are the claims of the spec that one of them has violated.
 
     With `varied`, there are two values of each opaque type, and counters go further.
@@ -111,9 +114,9 @@ class Walks:
             actions = tuple(_with_any_sets(model, action) for action in actions)
         if actions != model.actions:
             model = structs.replace(model, actions=actions)
-        self.model, self._machine, self._literals = model, machine(model), literals
-        self._rng = random.Random(seed)
-        self._inputs = {a.name: _inputs(a, computed_sorts(model)) for a in model.actions}
+        super().__init__(model, random.Random(seed))
+        self._literals = literals
+        self._drawn = {a.name: _inputs(a, computed_sorts(model)) for a in model.actions}
         self._cases = {action.name: [*_cases(model, action)] for action in model.actions}
         lists = {declaration.sort for declaration in model.sorts_of(ListSort)}
         self._lists = [s for s in model.symbols if s.result in lists]
@@ -134,7 +137,7 @@ class Walks:
         for _ in range(walks if self._starts else 0):
             start = self._rng.choice(self._rng.choice(self._starts))
             start = self._with_clocks(self._with_constants(start))
-            visited = [*self._walk(start, lengths)]
+            visited = [*self._run(start, lengths)]
             kept = sorted(self._rng.sample(range(len(visited)), min(_KEPT, len(visited))))
             for state in (start, *map(visited.__getitem__, kept)):
                 found.append(state)
@@ -196,35 +199,34 @@ class Walks:
             )
         return [*starts(self.model, known, dict(scope.parameters))]
 
-    def _walk(self, state: Structure, lengths: Sequence[int]) -> Iterator[Structure]:
-        """Yield the state after each step that changes it. Each walk favours other actions."""
+    def _run(self, start: Structure, lengths: Sequence[int]) -> Iterator[Structure]:
+        """Yield the states of one walk. Each walk favours other actions."""
         rng, actions = self._rng, self.model.actions
         weights = [
             (0.1 + rng.random()) ** 2 / _RARER.get(type(action.trigger), 1) for action in actions
         ]
-        taken: set[tuple[Value, ...]] = set()
-        left = rng.choice(lengths) if actions else 0
-        for action in rng.choices(actions, weights, k=4 * left) if left else ():
-            arguments = self._arguments(action, state, taken)
-            spend(4e-5)
-            if arguments is None:
-                continue
-            for name, holds in self._machine.assertions(action).items():
-                if not holds(state, *(arguments[p] for p in action.parameters)):
-                    self.broken.add(name)
-            before = self._with_sets(action, state, arguments)
-            state = self._machine.apply(action, before, arguments)
-            if state is not before:
-                yield state
-                left -= 1
-                lists = (one for s in self._lists for one in state.functions[s].values())
-                if not left or any(len(cast(Sized, one)) > _LONGEST for one in lists):
-                    return
+        length = rng.choice(lengths) if actions else 0
+        attempts = rng.choices(actions, weights, k=4 * length) if length else ()
+        for _, state in islice(self._changes(start, map(_counted, attempts)), length):
+            yield state
+            lists = (one for s in self._lists for one in state.functions[s].values())
+            if any(len(cast(Sized, one)) > _LONGEST for one in lists):
+                return
 
-    def _with_sets(
-        self, action: Action, state: Structure, arguments: Mapping[Var, Value]
-    ) -> Structure:
+    def _changes(
+        self, start: Structure, attempts: Iterable[Action]
+    ) -> Iterator[tuple[Step, Structure]]:
+        """Try actions in turn; yield each step that changes the state, and the state after it."""
+        for before, step, after in self.walk(start, repeat(iter(attempts))):
+            for name, holds in self._machine.assertions(step.action).items():
+                if not holds(before, *(step.arguments[p] for p in step.action.parameters)):
+                    self.broken.add(name)
+            if after is not before:
+                yield step, after
+
+    def _before(self, step: Step, state: Structure) -> Structure:
         """Return a state whose carriers have the sets that a step sends."""
+        action, arguments = step.action, step.arguments
         for sort, width, query in self._sent_sets[action.name]:
             sets: defaultdict[Row, set[Row]] = defaultdict(set)
             for row in query(state, *(arguments[p] for p in action.parameters)):
@@ -234,35 +236,26 @@ class Walks:
                     state = extend(self.model, state, sort, one)
         return state
 
-    def _arguments(
-        self, action: Action, state: Structure, taken: set[tuple[Value, ...]]
-    ) -> Mapping[Var, Value] | None:
-        """Return arguments with which an action is enabled, preferably new ones."""
-        rng, inputs = self._rng, self._inputs[action.name]
-        if isinstance(action.trigger, Ticked):
-            return self._tick(action, action.trigger.amount, state)
-        for _ in range(_DRAWS if inputs else 1):
-            known: dict[Var, Value] = {p: self._input(p.sort, state) for p in inputs}
-            for case in map(rng.choice, self._cases[action.name]):
-                known |= {p: evaluate(term, state, {}) for p, term in case.items()}
-            for parameter, values in self._machine.choices(action, state, known).items():
-                known[parameter] = rng.choice(values)
-            rows = [*self._machine.enabled(action, state, known)]
-            if rows:
-                new = [row for row in rows if (action.name, *row.values()) not in taken]
-                chosen = rng.choice(new if new and rng.random() < 0.8 else rows)
-                taken.add((action.name, *chosen.values()))
-                return chosen
-        return None
-
-    def _tick(self, action: Action, amount: Var, state: Structure) -> Mapping[Var, Value] | None:
-        """Return one of the ticks that model checking tries, or often only a part of it."""
-        ticks = [*self._machine.enabled(action, state, {})]
-        if not ticks:
+    def _step(self, action: Action, state: Structure) -> Step | None:
+        """A tick is one of those that model checking tries, or often only a part of it."""
+        if not isinstance(action.trigger, Ticked):
+            return super()._step(action, state)
+        if not (ticks := [*self._machine.enabled(action, state, {})]):
             return None
-        tick = self._rng.choice(ticks)
+        tick, amount = self._rng.choice(ticks), action.trigger.amount
         part = self._rng.choice((1, 1, self._rng.random(), self._rng.random() ** 4))
-        return {**tick, amount: max(1, int(cast(int, tick[amount]) * part))}
+        return Step(action, {**tick, amount: max(1, int(cast(int, tick[amount]) * part))})
+
+    def _inputs(self, action: Action, state: Structure) -> Iterator[dict[Var, Value]]:
+        drawn = self._drawn[action.name]
+        for _ in range(_DRAWS if drawn else 1):
+            known: dict[Var, Value] = {p: self._input(p.sort, state) for p in drawn}
+            for case in map(self._rng.choice, self._cases[action.name]):
+                known |= {p: evaluate(term, state, {}) for p, term in case.items()}
+            yield known
+
+    def _candidates(self, rows: Solutions, new: Solutions) -> Solutions:
+        return new if new and self._rng.random() < 0.8 else rows
 
     def _input(self, sort: Sort, state: Structure) -> Value:
         if sort == INT:
@@ -280,6 +273,11 @@ class Walks:
             assert isinstance(value, int | tuple)
             return (value if isinstance(value, int) else len(value)) + near
         return rng.randint(-3, 12) if kind < 0.65 else rng.randint(1, 3)
+
+
+def _counted(action: Action) -> Action:
+    spend(4e-5)
+    return action
 
 
 def _enlarged(model: Model, scope: Scope) -> Scope:
