@@ -9,6 +9,7 @@ from accordant.frontend import compile_source
 from accordant.inference.clauses.refinement import Refinement
 from accordant.inference.clauses.separation import Separation
 from accordant.inference.clauses.units import Units
+from accordant.inference.logs.walks import Executions
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.printing.declare import declarations
 from accordant.inference.sampling import sizes
@@ -79,6 +80,8 @@ def test_random_executions_send_sets_of_any_size():
     states = walks.states(20, Deadline(None))
     assert max(len(one) for state in states for one in state.carriers[declaration.sort]) > 4
     assert not walks.broken
+    last = Executions(model, sizes.first(model), (), 0).execution()[-1]
+    assert len(last.carriers[declaration.sort]) > 1
 
 
 def test_times_and_ranks_have_different_units():

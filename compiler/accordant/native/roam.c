@@ -1,30 +1,30 @@
-/* Random executions, of which states are handed over as they are: states to learn from.
+/* Samples of reachable states for inference: random walks (`roam`), and novelty search (`discover`).
 
-   Each value is a bit of its own. This text follows steps.h and roam.h, and is the same for all
-   instances: it is given their actions and the size of their states.
+   Each value has a bit of its own. This text follows steps.h and roam.h. Unlike novelty.h, it is
+   compiled once for all instances, and is given their actions and the size of their states.
 
-   Left to chance, an execution uses up the ballots of a small instance before one is finished, and
-   then all nodes soon know all there is to know. So each has habits: how often it takes which action,
-   and which parts of the state stay as they are, as if nodes were slow or cut off (Groce and others,
-   Swarm Testing, 2012). And executions go on from the states that were new: in which a bit has
-   changed, for the first time while a certain other one was set, or was not (Lipovetzky and Geffner,
-   Width and Serialization of Classical Planning Problems, 2012). */
+   A uniform walk uses up the ballots of a small instance before one is finished, and all nodes soon
+   know everything. So each walk has its own configuration, as in swarm testing (Groce and others,
+   2012): a weight for each action, and bits of the state that are frozen, as if nodes were slow or
+   cut off. `discover` starts walks from novel states, in which a step has set a bit while some other
+   bit had a value that it never had then. This is novelty of width 2, and later 3 (Lipovetzky and
+   Geffner, Width and Serialization of Classical Planning Problems, 2012). */
 #pragma GCC optimize("O2")
 
-#define CELLS (1 << 22)                         /* beyond 64 MiB changes share their rows */
+#define CELLS (1 << 22)                         /* beyond 64 MiB changes share rows of `novelty` */
 #define STEP 512                                /* words that take as long to compare as one step */
 #define SUCCESSOR 16                            /* and as one possible step */
 #define PARKING 64                              /* the weight of choosing other groups, over 2^10 */
 #define TURNS 16                                /* how often that may happen before one step */
 #define LONGER(r) (r->groups ? 3 : 1)           /* a call takes more steps than a message */
-#define ROUND 20000                             /* steps after which it is seen how much was new */
+#define ROUND 20000                             /* steps between checks of how many states were novel */
 
-/* A function of an action. `reads`: the bits of the state on which its steps depend. `unasked`: whether
-   a node takes it of its own accord; those disturb. */
-typedef struct { Template take; const Int *constants; const u64 *reads; u64 unasked; } Function;
+/* A function of an action. `reads`: the bits of the state on which its steps depend. `rarity`: 0 if
+   it continues something, 1 if it begins something, 2 for a fault. */
+typedef struct { Template take; const Int *constants; const u64 *reads; u64 rarity; } Function;
 /* `group`: for each of `groups` the bits of a task, or of delayed calls. They are frozen together. */
 typedef struct { const Function *function; u64 functions, words; const u64 *group; u64 groups; } Instance;
-typedef struct { u64 ever, always; } Set;       /* a row of `met`: a sum, then one for each word */
+typedef struct { u64 ever, always; } Set;       /* bits that were set; a row has a checksum, then the words */
 
 typedef struct {
     Walker walker;
@@ -34,13 +34,13 @@ typedef struct {
     u64 parked[W];                              /* the bits of the groups that are frozen */
     u32 *weight, *live;                         /* live: the weight, or 0 while it is known to have no step */
     u64 sum;                                    /* of `live` */
-    struct { u64 seed; u32 power; } habit;      /* one of 2^power bits is frozen, or none */
+    struct { u64 seed; u32 power; } swarm;      /* one of 2^power bits is frozen, or none */
     struct { u64 seed, bits; } frozen[W];
     struct { u32 count, word[W]; u8 has[W]; } used; /* all other words of the state are zero */
-    struct Change { u32 count, word[W]; u64 bits[W]; } changes[2], *change, *spare; /* what a step turns over */
-    Set *met;                                   /* of a change: what was set then; see `meet` */
-    u64 rows, compared;                         /* words in `meet`, and what took as long */
-    u64 context[W];                             /* bits beside each of which a change is another one */
+    struct Change { u32 count, word[W]; u64 bits[W]; } changes[2], *change, *spare; /* the bits that a step flips */
+    Set *novelty;                               /* a row for each change; see `record` */
+    u64 rows, compared;                         /* compared: words in `record`, and other work in that unit */
+    u64 context[W];                             /* a change has a further row for each of these bits */
 } Run;
 
 #define WORKER (r->walker.worker)
@@ -50,10 +50,10 @@ INLINE u32 below(Run *r, u32 count) { return (some_bits(r) >> 32) * count >> 32;
 
 /* The bits of a word that no step changes. */
 INLINE u64 frozen(Run *r, u32 i) {
-    if (r->frozen[i].seed != r->habit.seed) {
-        u64 all = r->habit.power ? ~0ull : 0;
-        for (u32 j = 0; j < r->habit.power; j++) all &= scrambled(r->habit.seed + 8 * i + j);
-        r->frozen[i].seed = r->habit.seed, r->frozen[i].bits = all;
+    if (r->frozen[i].seed != r->swarm.seed) {
+        u64 all = r->swarm.power ? ~0ull : 0;
+        for (u32 j = 0; j < r->swarm.power; j++) all &= scrambled(r->swarm.seed + 8 * i + j);
+        r->frozen[i].seed = r->swarm.seed, r->frozen[i].bits = all;
     }
     return r->frozen[i].bits;
 }
@@ -62,7 +62,7 @@ INLINE void use(Run *r, u32 i) {
     if (!r->used.has[i]) r->used.has[i] = 1, r->used.word[r->used.count++] = i;
 }
 
-/* Take note of a possible step; in the end each is the chosen one with the same chance. */
+/* Offer a successor. Reservoir sampling chooses uniformly among those that change no frozen bit. */
 static void possible(Worker *w) {
     Run *r = (Run *)w;
     struct Change *c = r->spare;
@@ -91,41 +91,41 @@ static Run *open_run(const Instance *instance, u64 seed) {
     return r;
 }
 
-static void close_run(Run *r) { free_pool(&WORKER.pool), free(r->met), free(r); }
+static void close_run(Run *r) { free_pool(&WORKER.pool), free(r->novelty), free(r); }
 
 /* A race has one task wait while others run from start to end. So some groups are frozen for a while,
    and in one execution the same ones are frozen most of the time. */
 static void park(Run *r) {
     memset(r->parked, 0, r->words * 8);
     for (u32 g = 0; g < r->groups; g++)
-        if (below(r, 2 << scrambled(r->habit.seed ^ g) % 3))
+        if (below(r, 2 << scrambled(r->swarm.seed ^ g) % 3))
             for (u32 i = 0; i < r->words; i++) r->parked[i] |= r->group[(u64)g * r->words + i];
     r->sum = 0;
     for (u32 i = 0; i < r->functions; i++) r->sum += r->live[i] = r->weight[i];
 }
 
 /* A task needs each of a long chain of steps, so none of those is rare, and faults are. */
-static void habits_of_tasks(Run *r, u32 calm) {
-    if (below(r, 8)) r->habit.power = 0;
+static void configure_tasks(Run *r, u32 calm) {
+    if (below(r, 8)) r->swarm.power = 0;
     for (u32 i = 0; i < r->functions; i++) {
-        u32 unasked = r->function[i].unasked, halved = unasked ? below(r, below(r, 4) ? 3 : 8) : 0;
-        r->weight[i] = 1 << 19 >> (halved + (unasked > 1) * (3 + calm));
+        u32 rarity = r->function[i].rarity, halved = rarity ? below(r, below(r, 4) ? 3 : 8) : 0;
+        r->weight[i] = 1 << 19 >> (halved + (rarity > 1) * (3 + calm));
     }
     park(r);
 }
 
-static void new_habits(Run *r) {
+static void configure(Run *r) {
     u32 calm = below(r, 5);
-    r->habit.seed = some_bits(r), r->habit.power = below(r, 4) ? 2 + below(r, 4) : 0;
+    r->swarm.seed = some_bits(r), r->swarm.power = below(r, 4) ? 2 + below(r, 4) : 0;
     if (r->groups) {
-        habits_of_tasks(r, calm);
+        configure_tasks(r, calm);
         return;
     }
     r->sum = 0;
     for (u32 i = 0; i < r->functions; i++) {
         u64 x = some_bits(r);
         u32 rare = (x & 0xffff) * 3 >> 16 ? 3 : 12;
-        u32 halved = ((x >> 32) * rare >> 32) + calm * r->function[i].unasked;
+        u32 halved = ((x >> 32) * rare >> 32) + calm * r->function[i].rarity;
         r->sum += r->live[i] = r->weight[i] = 1 << 19 >> halved;
     }
 }
@@ -135,7 +135,7 @@ static void begin_in(Run *r, const u64 *state) {
     while (r->used.count) r->used.has[r->used.word[--r->used.count]] = 0;
     for (u32 i = 0; i < r->words; i++)
         if (state[i]) use(r, i);
-    new_habits(r);
+    configure(r);
 }
 
 /* Take one random step, if there is one that changes the state. A function without one is not asked
@@ -164,10 +164,10 @@ static int step(Run *r) {
     return 1;
 }
 
-/* Note the state beside a change; not zero if a bit is set for the first time, or is not. Most words
-   are zero, so a sum over the others tells whether all is still there that always was. */
-INLINE u64 meet(Run *r, u64 number) {
-    Set *row = r->met + (number < r->rows ? number : number % r->rows) * (r->words + 1), *set = row + 1;
+/* Record the state in a change's row; not zero if some bit is set, or clear, for the first time. Most
+   words are zero, so a sum over the others shows whether a bit that was always set is now clear. */
+INLINE u64 record(Run *r, u64 number) {
+    Set *row = r->novelty + (number < r->rows ? number : number % r->rows) * (r->words + 1), *set = row + 1;
     u64 fresh = 0, sum = 1, before = row->ever, first = before ? 0 : ~0ull;
     r->compared += r->used.count;
     for (u32 k = 0, count = r->used.count; k < count; k++) {
@@ -181,54 +181,53 @@ INLINE u64 meet(Run *r, u64 number) {
     return fresh | (sum ^ before);
 }
 
-/* Whether the last step has led to something new. */
-static int is_new(Run *r) {
+/* Whether the last step has led to a novel state. */
+static int is_novel(Run *r) {
     const struct Change *c = r->change;
     u64 fresh = 0;
     for (u32 k = 0; k < c->count; k++)
         for (u64 some = c->bits[k] & WORKER.s[c->word[k]]; some; some &= some - 1) {
             u64 i = c->word[k] * 64 + FIRST(some);
-            fresh |= meet(r, i);
+            fresh |= record(r, i);
             for (u32 n = 0; n < r->used.count; n++)
                 for (u64 j = r->used.word[n], other = r->context[j] & WORKER.s[j]; other; other &= other - 1)
-                    fresh |= meet(r, i + 64ull * r->words * (1 + j * 64 + FIRST(other)));
+                    fresh |= record(r, i + 64ull * r->words * (1 + j * 64 + FIRST(other)));
         }
     return fresh != 0;
 }
 
-/* Tell changes apart by more bits; return whether there were any left. */
+/* Add bits to the context of changes; return whether there were any left. */
 static int widen(Run *r, int times) {
     for (u32 i = 0; i < r->words; i++) r->context[i] |= times >= 3 ? ~0ull : some_bits(r) & some_bits(r);
     return times <= 3;
 }
 
-/* Add new states to the `count` of `states`, for so many `steps` or until hardly any is new; return
-   how many there are then. Where there is no more `room` they take the places of others, but not of
-   those that were given. */
+/* Add novel states to the `count` of `states`, for so many `steps` or until few are novel; return the
+   new count. Once there is no more `room`, they replace random ones, but not those that were given. */
 u64 discover(const Instance *instance, u64 seed, u64 *states, u64 count, u64 room, u64 steps) {
     Run *r = open_run(instance, seed);
     if (!r) return count;
     u64 words = r->words, given = count, found = 0;
-    r->rows = CELLS / words, r->met = calloc(r->rows * (words + 1), sizeof(Set));
-    u32 *spent = calloc(room, sizeof(u32));     /* steps on the way to a state: they use values up */
-    for (u64 taken = 0, next = ROUND, widened = 0; r->met && spent && taken + r->compared / STEP < steps; taken++) {
+    r->rows = CELLS / words, r->novelty = calloc(r->rows * (words + 1), sizeof(Set));
+    u32 *depths = calloc(room, sizeof(u32));    /* each state's depth; steps use up ordered values */
+    for (u64 taken = 0, next = ROUND, widened = 0; r->novelty && depths && taken + r->compared / STEP < steps; taken++) {
         if (taken >= next) {
             if (found < ROUND / 200 && !widen(r, widened++) && found < 4) break;
             found = 0, next += ROUND;
         }
         int far = !below(r, 32);
         u32 from = below(r, far ? given : count), other = below(r, count);
-        if (spent[other] < spent[from]) from = other;
-        u32 depth = spent[from];
+        if (depths[other] < depths[from]) from = other;
+        u32 depth = depths[from];
         begin_in(r, states + from * words);
         for (u32 left = 1 + below(r, (far ? 64 : 12) * LONGER(r)); left && step(r); left--, taken++, depth++) {
-            if (!is_new(r)) continue;
+            if (!is_novel(r)) continue;
             u64 to = count < room ? count++ : given + below(r, room - given);
             memcpy(states + to * words, WORKER.s, words * 8);
-            spent[to] = depth, found++;
+            depths[to] = depth, found++;
         }
     }
-    free(spent), close_run(r);
+    free(depths), close_run(r);
     return count;
 }
 
@@ -247,8 +246,8 @@ u64 roam(const Instance *instance, u64 seed, const u64 *starts, u64 count, u32 s
     return found;
 }
 
-/* For `count` bits of the state from the bit `first` on: in which of the states they are set. Each
-   gets a row of `size` bytes. */
+/* Transpose `count` bits of the states, from the bit `first` on. Each gets a row of `size` bytes that
+   says in which states it is set. */
 void gather(const Instance *instance, const u64 *states, u64 number, u32 first, u32 count, u8 *to, u64 size) {
     for (u64 i = 0; i < number; i++)
         for (u32 j = first; (j = next_bit(states + i * instance->words, j, first + count)) < first + count; j++)

@@ -1,4 +1,4 @@
-"""An instance, compiled for random executions: states to learn from. roam.c says how they go."""
+"""An instance, compiled to sample its reachable states by the random walks of roam.c."""
 
 from __future__ import annotations
 
@@ -69,9 +69,9 @@ class Roamer:
         return b"".join(self.layout.pack(state).to_bytes(self.size, "little") for state in states)
 
     def discover(self, seed: int, starts: bytes, steps: int, most: int) -> bytes:
-        """Return `starts`, and up to `most` states after them, each of which has something new.
+        """Return `starts`, and up to `most` novel states that are reachable from them.
 
-        So many `steps` are taken at most; the same ones for the same `seed`.
+        It takes at most `steps` steps, which the `seed` determines.
         """
         count = len(starts) // self.size
         room = ctypes.create_string_buffer(starts, self.size * (count + most))
@@ -81,7 +81,7 @@ class Roamer:
     def roam(self, seed: int, starts: bytes, steps: int, every: int, most: int) -> bytes:
         """Return up to `most` states of random executions from `starts`, of up to `steps` steps.
 
-        One of `every` states is returned; the same ones for the same `seed`.
+        On average one in `every` states is returned. The `seed` determines which.
         """
         count = len(starts) // self.size
         room = ctypes.create_string_buffer(self.size * most)

@@ -1,7 +1,7 @@
 """Random reachable states of small instances, stored as bit columns.
 
 A column is an integer with one bit per state, so a formula is evaluated in all states at once.
-Executions run in C, or without a C compiler in the far slower evaluator.
+Walks run in C (`native/roam.c`), or without a C compiler in the far slower evaluator.
 
 Whatever the spec leaves open (constants, owners of ordered values, faulty nodes) is drawn again for
 each initial state. Otherwise a property of one such choice would pass for an invariant.
@@ -11,7 +11,8 @@ from __future__ import annotations
 
 import random
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice, product
 from typing import TYPE_CHECKING, Self, TypeAlias, Union
@@ -273,29 +274,27 @@ def _meaning(
 
 
 def _sample(
-    start: Structure,
-    count: int,
-    symbols: Collection[Symbol],
-    columns: Mapping[Symbol, Mapping[tuple[Row, Value], int]],
+    states: Iterable[tuple[int, Structure]], start: Structure, count: int, symbols: Iterable[Symbol]
 ) -> Sample:
-    """Put columns in order by places. What is not in `columns` is as it was at the start."""
-    full = (1 << count) - 1
+    """Transpose `count` states of the instance of `start`; each comes with its bits in a column."""
+    columns = {symbol: defaultdict[tuple[Row, Value], int](int) for symbol in symbols}
+    for bits, state in states:
+        for symbol, found in columns.items():
+            if symbol.result == BOOL:
+                for row in state.relations[symbol]:
+                    found[row, True] |= bits
+            else:
+                for entry in state.functions[symbol].items():
+                    found[entry] |= bits
     places = {s: {e: i for i, e in enumerate(carrier(start, s))} for s in (BOOL, *start.carriers)}
     cells: dict[tuple[Symbol, Places], Column] = {}
-    for symbol in symbols:
-        found = columns.get(symbol)
+    for symbol, found in columns.items():
         for row in product(*(carrier(start, sort) for sort in symbol.arguments)):
             key = symbol, tuple(places[s][e] for s, e in zip(symbol.arguments, row, strict=True))
             if symbol.result == BOOL:
-                always = full if row in start.relations[symbol] else 0
-                cells[key] = always if found is None else found.get((row, True), 0)
-                continue
-            values = carrier(start, symbol.result)
-            if found is None:
-                here = start.functions[symbol][row]
-                cells[key] = [full if value == here else 0 for value in values]
+                cells[key] = found.get((row, True), 0)
             else:
-                cells[key] = [found.get((row, value), 0) for value in values]
+                cells[key] = [found.get((row, value), 0) for value in places[symbol.result]]
     return Sample({sort: len(elements) for sort, elements in places.items()}, count, cells)
 
 
@@ -368,7 +367,8 @@ class _Packed(States):
     def sample(self, symbols: Collection[Symbol] | None = None) -> Sample:
         layout = self._roamer.layout
         wanted = layout.model.symbols if symbols is None else symbols
-        fixed = _sample(layout.start, self.count, [s for s in wanted if s not in layout.cells], {})
+        rigid = (symbol for symbol in wanted if symbol not in layout.cells)
+        fixed = _sample([((1 << self.count) - 1, layout.start)], layout.start, self.count, rigid)
         cells = dict(fixed.cells)
         for symbol in wanted:
             if symbol in layout.cells:
@@ -433,15 +433,5 @@ class _Evaluated(States):
 
     def sample(self, symbols: Collection[Symbol] | None = None) -> Sample:
         wanted = self._model.symbols if symbols is None else symbols
-        columns: dict[Symbol, dict[tuple[Row, Value], int]] = {symbol: {} for symbol in wanted}
-        for number, state in enumerate(self._states):
-            bit = 1 << number
-            for symbol, found in columns.items():
-                rows: Iterator[tuple[Row, Value]] = (
-                    ((row, True) for row in state.relations[symbol])
-                    if symbol.result == BOOL
-                    else iter(state.functions[symbol].items())
-                )
-                for key in rows:
-                    found[key] = found.get(key, 0) | bit
-        return _sample(self._states[0], self.count, wanted, columns)
+        states = ((1 << number, state) for number, state in enumerate(self._states))
+        return _sample(states, self._states[0], self.count, wanted)

@@ -1,8 +1,8 @@
 """The samples of one model, which all sources of lemmas share.
 
-Each source draws the batches that suit it, and takes its guesses from these alone: a search is
-easily led astray by states that were chosen for another. Before it uses a lemma, it asks the
-store. So what one source has reached refutes the lemmas of all.
+Each source draws the batches that suit it, and guesses lemmas from these alone, since states that
+were chosen for another source easily mislead it. Before it uses a lemma, it tests it on the whole
+store. So a state that any source has reached refutes the lemmas of all.
 """
 
 from __future__ import annotations
@@ -88,11 +88,11 @@ class Store:
         self.batches.append(_Walked(walks.model, owner, states))
 
     def pools(self, owner: object) -> list[Pool]:
-        """Return the instances that someone has sampled."""
+        """Return the instances that a source has sampled."""
         return [one for one in self.batches if isinstance(one, Pool) and one.owner is owner]
 
     def allows(self, formula: Term, tested: object = None) -> bool:
-        """Whether a closed formula holds in all states, apart from those of who `tested` it."""
+        """Whether a closed formula holds in all states, except those of the owner `tested`."""
         symbols = symbols_of(formula)
         for batch in [one for one in self.batches if one.owner is not tested]:
             if symbols.issubset(batch.model.symbols):

@@ -16,13 +16,11 @@ from accordant.modelcheck.scope import Sizes, carriers, with_parameters
 
 
 def instance(model: Model, sizes: Mapping[str, int] | None = None) -> Structure:
-    """Return the initial state of an instance with so many elements of roles and sorts by name.
+    """Return an initial state of the instance with the given sizes of roles and sorts, by name.
 
-    Those left out have two elements, single roles one, and lists that greatest length.
-    The parameters of the spec are the greatest
-    that it allows (as `faults`), the constants of its roles their first values. Of the sets that
-    messages may carry there are all, if these are few, and else the small ones. Raises `ValueError`
-    if the spec allows no such numbers.
+    The default size is two, or one for a single role. Parameters such as `faults` have the greatest
+    values that the spec allows, and constants their first values. A type with many sets has only
+    the small ones. Raises `ValueError` if the spec does not allow the sizes.
     """
     chosen = tuple(
         Sizes(role=2, opaque=2, ordered=2, integer=RADIUS, length=LENGTH)
