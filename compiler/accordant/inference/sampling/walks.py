@@ -116,7 +116,7 @@ class Walks(Walker):
             model = structs.replace(model, actions=actions)
         super().__init__(model, random.Random(seed))
         self._literals = literals
-        self._drawn = {a.name: _inputs(a, computed_sorts(model)) for a in model.actions}
+        self._drawn = {a.name: _input_variables(a, computed_sorts(model)) for a in model.actions}
         self._cases = {action.name: [*_cases(model, action)] for action in model.actions}
         lists = {declaration.sort for declaration in model.sorts_of(ListSort)}
         self._lists = [s for s in model.symbols if s.result in lists]
@@ -191,7 +191,7 @@ class Walks(Walker):
     def _initial(self, scope: Scope) -> list[Structure]:
         known = dict(carriers(self.model, scope))
         sorts = {declaration.sort for declaration in self.model.sorts_of(SetSort)}
-        chosen = {v.sort for action in self.model.actions for v in _inputs(action, sorts)}
+        chosen = {v.sort for action in self.model.actions for v in _input_variables(action, sorts)}
         for declaration in self.model.sorts_of(SetSort):
             some = declaration.sort in chosen
             known[declaration.sort] = (
@@ -289,7 +289,7 @@ def _enlarged(model: Model, scope: Scope) -> Scope:
     return scope
 
 
-def _inputs(action: Action, computed: Collection[Sort]) -> list[Var]:
+def _input_variables(action: Action, computed: Collection[Sort]) -> list[Var]:
     """Return the integers, lists and maps that the environment chooses."""
     found = [v for choice in action.choices if choice.kind == "ask" for v in choice.variables]
     if isinstance(action.trigger, Requested | TimedOut | Forged):
