@@ -1,7 +1,7 @@
 """Random reachable states of small instances, stored as bit columns.
 
 A column is an integer with one bit per state, so a formula is evaluated in all states at once.
-Executions run in C, or without a C compiler in the far slower evaluator.
+Walks run in C (`native/roam.c`), or without a C compiler in the far slower evaluator.
 
 Whatever the spec leaves open (constants, owners of ordered values, faulty nodes) is drawn again for
 each initial state. Otherwise a property of one such choice would pass for an invariant.
@@ -11,7 +11,8 @@ from __future__ import annotations
 
 import random
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice, product
 from typing import TYPE_CHECKING, Self, TypeAlias, Union
@@ -22,7 +23,7 @@ from accordant.deadline import Deadline
 from accordant.finite.evaluate import carrier, evaluate
 from accordant.finite.rigid import all_sets, constants, rigid_structure
 from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.successors import initial_structure, machine
+from accordant.finite.successors import initial_structure
 from accordant.inference.pending import has_position
 from accordant.inference.sampling.free_quorums import freed, of_nodes
 from accordant.inference.sampling.sets import making
@@ -46,6 +47,7 @@ from accordant.model.term import (
 )
 from accordant.modelcheck.assumed import assumed_constants
 from accordant.modelcheck.constants import fitting
+from accordant.modelcheck.random_walks import Walker
 from accordant.modelcheck.scope import Scope, carriers, is_sized, most_faulty
 
 if TYPE_CHECKING:
@@ -272,29 +274,27 @@ def _meaning(
 
 
 def _sample(
-    start: Structure,
-    count: int,
-    symbols: Collection[Symbol],
-    columns: Mapping[Symbol, Mapping[tuple[Row, Value], int]],
+    states: Iterable[tuple[int, Structure]], start: Structure, count: int, symbols: Iterable[Symbol]
 ) -> Sample:
-    """Put columns in order by places. What is not in `columns` is as it was at the start."""
-    full = (1 << count) - 1
+    """Transpose `count` states of the instance of `start`; each comes with its bits in a column."""
+    columns = {symbol: defaultdict[tuple[Row, Value], int](int) for symbol in symbols}
+    for bits, state in states:
+        for symbol, found in columns.items():
+            if symbol.result == BOOL:
+                for row in state.relations[symbol]:
+                    found[row, True] |= bits
+            else:
+                for entry in state.functions[symbol].items():
+                    found[entry] |= bits
     places = {s: {e: i for i, e in enumerate(carrier(start, s))} for s in (BOOL, *start.carriers)}
     cells: dict[tuple[Symbol, Places], Column] = {}
-    for symbol in symbols:
-        found = columns.get(symbol)
+    for symbol, found in columns.items():
         for row in product(*(carrier(start, sort) for sort in symbol.arguments)):
             key = symbol, tuple(places[s][e] for s, e in zip(symbol.arguments, row, strict=True))
             if symbol.result == BOOL:
-                always = full if row in start.relations[symbol] else 0
-                cells[key] = always if found is None else found.get((row, True), 0)
-                continue
-            values = carrier(start, symbol.result)
-            if found is None:
-                here = start.functions[symbol][row]
-                cells[key] = [full if value == here else 0 for value in values]
+                cells[key] = found.get((row, True), 0)
             else:
-                cells[key] = [found.get((row, value), 0) for value in values]
+                cells[key] = [found.get((row, value), 0) for value in places[symbol.result]]
     return Sample({sort: len(elements) for sort, elements in places.items()}, count, cells)
 
 
@@ -367,7 +367,8 @@ class _Packed(States):
     def sample(self, symbols: Collection[Symbol] | None = None) -> Sample:
         layout = self._roamer.layout
         wanted = layout.model.symbols if symbols is None else symbols
-        fixed = _sample(layout.start, self.count, [s for s in wanted if s not in layout.cells], {})
+        rigid = (symbol for symbol in wanted if symbol not in layout.cells)
+        fixed = _sample([((1 << self.count) - 1, layout.start)], layout.start, self.count, rigid)
         cells = dict(fixed.cells)
         for symbol in wanted:
             if symbol in layout.cells:
@@ -411,19 +412,15 @@ class _Evaluated(States):
         self.count = len(states)
 
     def roam(self, steps: int, every: int, count: int, seed: int) -> Self:
-        rng = random.Random(seed)
-        found: list[Structure] = []
+        rng, found = random.Random(seed), list[Structure]()
+        walker = Walker(self._model, rng)
         for _ in range(count):
-            state = rng.choice(self._states)
-            next_ = rng.randrange(every)
-            for step in range(rng.randint(1, steps)):
-                after = self._step(state, rng)
-                if after is None or len(found) >= count:
-                    break
-                state = after
-                if step % every == next_:
-                    found.append(state)
-        return type(self)(self._model, found or self._states)
+            start, first = rng.choice(self._states), rng.randrange(every)
+            walk = islice(walker.swarm(start), first, rng.randint(1, steps), every)
+            found += (state for _, _, state in walk)
+            if len(found) >= count:
+                break
+        return type(self)(self._model, found[:count] or self._states)
 
     def discover(self, steps: int, most: int, seed: int) -> Self:
         return self.joined(self.roam(60, 1, min(most, steps // _SLOWER), seed))
@@ -434,29 +431,7 @@ class _Evaluated(States):
     def joined(self, others: Self) -> Self:
         return type(self)(self._model, [*self._states, *others._states])
 
-    def _step(self, state: Structure, rng: random.Random) -> Structure | None:
-        """Take a random step, if there is one."""
-        steps = machine(self._model)
-        actions = list(self._model.actions)
-        rng.shuffle(actions)
-        for action in actions:
-            known = {p: rng.choice(v) for p, v in steps.choices(action, state, ()).items()}
-            possible = list(islice(steps.enabled(action, state, known), 64))
-            if possible:
-                return steps.apply(action, state, rng.choice(possible))
-        return None
-
     def sample(self, symbols: Collection[Symbol] | None = None) -> Sample:
         wanted = self._model.symbols if symbols is None else symbols
-        columns: dict[Symbol, dict[tuple[Row, Value], int]] = {symbol: {} for symbol in wanted}
-        for number, state in enumerate(self._states):
-            bit = 1 << number
-            for symbol, found in columns.items():
-                rows: Iterator[tuple[Row, Value]] = (
-                    ((row, True) for row in state.relations[symbol])
-                    if symbol.result == BOOL
-                    else iter(state.functions[symbol].items())
-                )
-                for key in rows:
-                    found[key] = found.get(key, 0) | bit
-        return _sample(self._states[0], self.count, wanted, columns)
+        states = ((1 << number, state) for number, state in enumerate(self._states))
+        return _sample(states, self._states[0], self.count, wanted)
