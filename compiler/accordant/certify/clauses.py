@@ -48,13 +48,13 @@ class Clauses:
     def _add_rules(self) -> None:
         opened: set[str] = set()
         for clause in self.all:  # an atom that stays in a clause has clauses of its own
-            positive = tuple(x for x in clause.literals if _head(x) != "not")
+            positive = tuple(x for x in clause.literals if head_of(x) != "not")
             for name in smtlib.atoms(positive):
                 if name in self._rules and name not in opened:
                     opened.add(name)
                     rule = self._rules[name]
                     own = rule.variables[: len(rule.atom) - 1] if rule.atom != name else ()
-                    atom = smtlib.call(name, [self._variable(sort) for _, sort in own])
+                    atom = smtlib.call(name, [self.variable(sort) for _, sort in own])
                     self.all += (
                         self._solved(replace(c, literals=(("not", atom), *c.literals)))
                         for c in self._clauses(atom)
@@ -81,16 +81,17 @@ class Clauses:
         """Return the variables in a term."""
         return [name for name in smtlib.atoms(expr) if name in self.sorts]
 
-    def _variable(self, sort: str) -> str:
+    def variable(self, sort: str) -> str:
+        """Return a new variable."""
         self.sorts[name := f"v{len(self.sorts)}"] = sort
         return name
 
     def _clauses(self, formula: Expr) -> list[Clause]:
-        head = _head(formula)
+        head = head_of(formula)
         if (rule := self._rules.get(head)) is not None:
             given = formula[1:] if isinstance(formula, tuple) else ()
             known = {**dict(enumerate(given)), **self._fixed.get(head, {})}
-            terms = [known.get(i) or self._variable(s) for i, (_, s) in enumerate(rule.variables)]
+            terms = [known.get(i) or self.variable(s) for i, (_, s) in enumerate(rule.variables)]
             values = {name: term for (name, _), term in zip(rule.variables, terms, strict=True)}
             found = self._clauses(smtlib.replaced(rule.body, values))
             return [replace(c, origins=((head, *terms), *c.origins)) for c in found]
@@ -100,7 +101,7 @@ class Clauses:
         inner = [part for part in parts if not self._rules.keys().isdisjoint(smtlib.atoms(part))]
         if not inner and self.variables(formula):
             inner = [part for part in parts if len([*_operands(part, "and")]) > 1]
-        if not inner or (len(parts) == 1 and _head(parts[0]) not in self._rules):
+        if not inner or (len(parts) == 1 and head_of(parts[0]) not in self._rules):
             return [Clause(tuple(parts))]
         cases = [self._clauses(part) for part in inner]
         if len(inner) > 1 and math.prod(map(len, cases)) > self._most:
@@ -135,7 +136,8 @@ def has_witness(term: Expr) -> bool:
     return any(name.startswith("|some") for name in smtlib.atoms(term))
 
 
-def _head(expr: Expr) -> str:
+def head_of(expr: Expr) -> str:
+    """Return the name of a constant, or of the function that is applied."""
     return expr if isinstance(expr, str) else str(expr[0])
 
 

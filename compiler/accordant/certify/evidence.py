@@ -13,10 +13,17 @@ from msgspec.structs import replace
 from accordant.cache import Cache, key_of
 from accordant.certify.clauses import Clauses, Lists
 from accordant.certify.drafts import COROLLARY, Draft
+from accordant.certify.lists import (
+    LIST_ATTEMPTS,
+    ListAttempt,
+    ListSearch,
+    has_list_binder,
+    uses_lists,
+)
 from accordant.certify.matching import as_hints, matched
 from accordant.certify.models import Refinement
 from accordant.certify.sums import Sums
-from accordant.certify.triggers import Tactic
+from accordant.certify.triggers import Tactic, Triggers
 from accordant.model.probes import guard_parts
 from accordant.model.sorts import ListSort
 from accordant.model.system import Model
@@ -95,11 +102,18 @@ class Finder:
         if self.solver == "cvc5":  # it seldom needs instances, and with them any solver will do
             yield core
         has_lists = any(isinstance(of, ListSort) for of in encoder.collections.values())
-        for attempt in dict.fromkeys(
-            a if has_lists else a._replace(lists="all") for a in _ATTEMPTS
-        ):
-            if time.monotonic() >= until or (has_sums and isinstance(attempt.how, Tactic)):
-                continue
+        attempts: list[_Attempt | ListAttempt] = [
+            a if has_lists else a._replace(lists="all")
+            for a in _ATTEMPTS
+            if not (has_sums and isinstance(a.how, Tactic))
+        ]
+        if has_list_binder(encoder, formulas):
+            attempts = [*LIST_ATTEMPTS, *attempts]
+        elif uses_lists(encoder, formulas):
+            attempts.append(LIST_ATTEMPTS[0])
+        for attempt in dict.fromkeys(attempts):
+            if time.monotonic() >= until:
+                break
             if found := self._searched(obligation, encoder, core, attempt, has_sums, until):
                 if self.cache:
                     self.cache.put(key, found)
@@ -146,7 +160,7 @@ class Finder:
         obligation: Obligation,
         encoder: Encoder,
         core: Evidence,
-        attempt: _Attempt,
+        attempt: _Attempt | ListAttempt,
         has_sums: bool,
         until: float,
     ) -> Evidence | None:
@@ -156,6 +170,8 @@ class Finder:
             n for n in obligation.hypotheses if n in core.uses or (attempt.wide and n not in own)
         )
         evidence = replace(core, uses=tuple(n for n in uses if not n.endswith(_BUILT_IN)))
+        if isinstance(attempt, ListAttempt):
+            return ListSearch(encoder, obligation, evidence, attempt).run(until)
         signature, fixed = encoder.signature, {}
         if has_sums:
             sums = Sums(encoder, encoder.query(obligation, evidence).formulas, attempt.sums)
@@ -165,7 +181,7 @@ class Finder:
         clauses = Clauses(ground, laws, fixed, attempt.product)
         clauses.keep(attempt.lists)
         if isinstance(attempt.how, Tactic):
-            found = matched(signature, clauses, attempt.how, attempt.seed, until)
+            found = matched(Triggers(signature, clauses, attempt.how), attempt.seed, until)
         else:
             built = (
                 name for name, one in encoder.operations.items() if one.operator in _CONSTRUCTORS

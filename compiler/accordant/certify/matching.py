@@ -10,7 +10,7 @@ from typing import Any, Final
 import z3
 
 from accordant.certify.clauses import Clauses, Instance
-from accordant.certify.triggers import Tactic, Triggers
+from accordant.certify.triggers import Triggers
 from accordant.proofcheck import smtlib
 from accordant.proofcheck.smtlib import Expr, Signature
 
@@ -18,11 +18,10 @@ _CASES: Final = 64
 """The most instances that one with conditional terms becomes."""
 
 
-def matched(
-    signature: Signature, clauses: Clauses, tactic: Tactic, seed: int, until: float
-) -> list[Instance] | None:
+def matched(triggers: Triggers, seed: int, until: float) -> list[Instance] | None:
     """Return instances that refute the clauses; None if Z3 finds no proof."""
-    formulas = [*Triggers(signature, clauses, tactic).formulas()]
+    signature, clauses, tactic = triggers.signature, triggers.clauses, triggers.tactic
+    formulas = [*triggers.formulas()]
     solver = z3.SimpleSolver(ctx=z3.Context(proof=True))
     solver.set(timeout=int(min(max(1.0, 1000 * (until - time.monotonic())), 2**31)))
     solver.set(rlimit=tactic.budget, random_seed=seed, auto_config=False, mbqi=False)

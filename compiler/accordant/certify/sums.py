@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Sequence, Set
 from itertools import combinations, islice, permutations, product
 from typing import Final
 
@@ -25,8 +25,16 @@ _FACTORS: Final = (((1,), (1, -1)), ((1,), (1, -1), (1, 1), (1, -1, -1)))
 class Sums:
     """The `laws` for some formulas. `fixed` has the keys, by rule and position of the variable."""
 
-    def __init__(self, encoder: Encoder, formulas: Sequence[Expr], stage: int) -> None:
-        self._encoder = encoder
+    def __init__(
+        self,
+        encoder: Encoder,
+        formulas: Sequence[Expr],
+        stage: int,
+        ignored: Set[str] = frozenset(),
+        folds: Set[str] = frozenset(),
+    ) -> None:
+        """The `ignored` sums are not compared, and the `folds` also with themselves."""
+        self._encoder, self._ignored, self._folds = encoder, ignored, folds
         self.laws: list[SumLaw] = []
         self.fixed: dict[str, dict[int, Expr]] = {}
         self._facts = [*dict.fromkeys(subterms(tuple(Ground(encoder.signature, formulas).facts)))]
@@ -45,7 +53,9 @@ class Sums:
 
     def _sums(self, formulas: Sequence[Expr]) -> dict[str, Sum]:
         found = ((name, self._encoder.binders.get(name)) for name in smtlib.atoms(tuple(formulas)))
-        return {name: one for name, one in found if isinstance(one, Sum)}
+        return {
+            name: one for name, one in found if isinstance(one, Sum) and name not in self._ignored
+        }
 
     def _combinations(
         self, sums: dict[str, Sum], stage: int
@@ -54,7 +64,7 @@ class Sums:
         names = [
             name
             for name, one in sums.items()
-            for _ in range(1 + bool(stage and free_in_order(one)))
+            for _ in range(1 + bool((stage or name in self._folds) and free_in_order(one)))
         ]
         # A sum of constants is a multiple of the number of values.
         constants = {one.body.value for one in sums.values() if isinstance(one.body, Number)}
@@ -94,8 +104,13 @@ class Sums:
         return [*islice(product(*found), _KEYS)]
 
     def _fix(self, law: Term, keys: Sequence[tuple[Expr, ...]]) -> None:
-        rule = Ground(self._encoder.signature, [self._encoder.formula(closed(law))]).facts[-1]
+        rule = rule_of(self._encoder, law)
         terms = {f"k{i}_{j}": term for i, key in enumerate(keys) for j, term in enumerate(key)}
         own = {i: terms[v.name] for i, v in enumerate(free_in_order(law)) if v.name in terms}
         if own and isinstance(rule, str):
             self.fixed[rule] = own
+
+
+def rule_of(encoder: Encoder, law: Term) -> Expr:
+    """Return the name of the rule for the free variables of a law, if it has any."""
+    return Ground(encoder.signature, [encoder.formula(closed(law))]).facts[-1]

@@ -39,56 +39,54 @@ class Triggers:
     """The formulas for Z3. The clause with the number `n` has the identifier `qn`."""
 
     def __init__(self, signature: Signature, clauses: Clauses, tactic: Tactic) -> None:
-        self._signature, self._clauses, self._tactic = signature, clauses, tactic
+        self.signature, self.clauses, self.tactic = signature, clauses, tactic
         self._orders = tuple(signature.orders.values())
 
     def formulas(self) -> Iterator[Expr]:
         """Yield them."""
-        variables = self._clauses.variables
-        for number, clause in enumerate(self._clauses.all):
+        variables = self.clauses.variables
+        for number, clause in enumerate(self.clauses.all):
             body = smtlib.joined("or", clause.literals)
             values = [x for x in dict.fromkeys(subterms((body,))) if self._is_value(x)]
             yield from (self._noticed(x) for x in values if not variables(x))
             witnesses = [x for x in values if variables(x) and has_witness(x[0])]
             weight = 3 if witnesses and not clause.is_law else 1
             yield self._quantified(f"q{number}", clause, body, weight)
-            for witness in witnesses if self._tactic.witnesses and not clause.is_law else ():
+            for witness in witnesses if self.tactic.witnesses and not clause.is_law else ():
                 own = set(variables(witness))
                 rest = [x for x in clause.literals if own >= {*variables(x)} and not has_witness(x)]
                 noticing = Clause((*rest, self._noticed(witness)))
                 yield self._quantified(
                     "notice", noticing, smtlib.joined("or", noticing.literals), 3
                 )
-        for sort, elements in {**self._signature.enums, "Bool": ("true", "false")}.items():
+        for sort, elements in {**self.signature.enums, "Bool": ("true", "false")}.items():
             yield from (self._noticed(element, sort) for element in elements)
 
     def _quantified(self, name: str, clause: Clause, body: Expr, weight: int) -> Expr:
-        if not (variables := self._clauses.variables(body)):
+        if not (variables := self.clauses.variables(body)):
             return body
         hints: list[Expr] = [":qid", name, ":weight", str(weight)]
         if name == "notice" and self._is_pattern(witness := clause.literals[-1][1]):
             hints += ":pattern", (witness,)
         for trigger in islice(self._triggers(clause, variables), _TRIGGERS):
             hints += ":pattern", trigger
-        bound = tuple((variable, self._clauses.sorts[variable]) for variable in variables)
+        bound = tuple((variable, self.clauses.sorts[variable]) for variable in variables)
         return ("forall", bound, ("!", body, *hints))
 
     def _is_value(self, term: Expr) -> bool:
-        rank = self._signature.functions.get(term if isinstance(term, str) else str(term[0]))
+        rank = self.signature.functions.get(term if isinstance(term, str) else str(term[0]))
         return rank is not None and rank[1] != "Bool"
 
     def _noticed(self, term: Expr, sort: str = "") -> Expr:
         head = term if isinstance(term, str) else str(term[0])
-        sort = sort or self._clauses.sorts.get(head) or self._signature.functions[head][1]
-        return (self._signature.declare(smtlib.name_of("noticed", sort), (sort,), "Bool"), term)
+        sort = sort or self.clauses.sorts.get(head) or self.signature.functions[head][1]
+        return (self.signature.declare(smtlib.name_of("noticed", sort), (sort,), "Bool"), term)
 
     def _is_pattern(self, term: Expr) -> bool:
         """Whether it has a variable, and no arithmetic or formula, which Z3 can't match."""
         heads = (part[0] for part in subterms((term,)) if isinstance(part, tuple))
-        known = all(
-            head in self._signature.functions and head not in self._orders for head in heads
-        )
-        return known and isinstance(term, tuple) and bool(self._clauses.variables(term))
+        known = all(head in self.signature.functions and head not in self._orders for head in heads)
+        return known and isinstance(term, tuple) and bool(self.clauses.variables(term))
 
     def _triggers(self, clause: Clause, variables: list[str]) -> Iterator[Expr]:
         terms = dict.fromkeys(subterms(clause.literals))
@@ -98,15 +96,15 @@ class Triggers:
             return
         negated = (x[1] for x in clause.literals if isinstance(x, tuple) and x[0] == "not")
         starts = [[atom for atom in negated if self._is_pattern(atom)]]
-        if self._tactic.backward:
+        if self.tactic.backward:
             starts += ([x] for x in patterns if not self._is_value(x) and x not in starts[0])
         for start in starts:
             choices: list[list[Expr]] = []
             for variable in (v for v in variables if v not in smtlib.atoms(tuple(start))):
                 reads = [x for x in patterns if variable in x and self._is_value(x)]
-                is_index = reads and self._clauses.sorts[variable] == "Int"
+                is_index = reads and self.clauses.sorts[variable] == "Int"
                 reads = [x for x in reads if is_index]
-                only = reads and (clause.is_law or not self._tactic.backward)
+                only = reads and (clause.is_law or not self.tactic.backward)
                 choices.append(reads if only else [self._noticed(variable), *reads])
             yield from (tuple(dict.fromkeys((*start, *some))) for some in product(*choices))
 

@@ -42,7 +42,13 @@ class Shift(_Part, frozen=True, tag="shift"):
     sum: str
 
 
-SumLaw: TypeAlias = Comparison | Regrouping | Shift
+class Fold(_Part, frozen=True, tag="fold"):
+    """Asks for `laws.of_fold` of a sum or comprehension over a list."""
+
+    binder: str
+
+
+SumLaw: TypeAlias = Comparison | Regrouping | Shift | Fold
 
 
 class Evidence(_Part, frozen=True):

@@ -15,7 +15,7 @@ from accordant.model.sorts import ListSort, MapSort
 from accordant.model.system import Model
 from accordant.model.term import Sort, Term
 from accordant.proofcheck import laws, smtlib
-from accordant.proofcheck.certificate import Comparison, Evidence, Regrouping, Shift, SumLaw
+from accordant.proofcheck.certificate import Comparison, Evidence, Fold, Regrouping, Shift, SumLaw
 from accordant.proofcheck.obligations import Obligation
 from accordant.proofcheck.smtlib import Expr, Signature
 from accordant.proofcheck.terms import closed, free_in_order, numbered, substitute
@@ -80,8 +80,11 @@ class Encoder:
         is_exact &= not any(_sort_name(sort) in names for sort in self.collections)
         found = self._laws(names)
         for hint in evidence.laws:
-            found[law := self.formula(closed(self._sum_law(hint, names)))] = None
-            names |= smtlib.atoms(law)
+            for law in self._asked(hint, names):
+                found[encoded := self.formula(closed(law))] = None
+                names |= smtlib.atoms(encoded)
+            if isinstance(hint, Fold):  # later hints may name the length of a new comprehension
+                found |= self._laws(names)
         found |= self._laws(names) if evidence.laws else {}
         return Query(own, hypotheses, tuple(found), is_exact)
 
@@ -123,7 +126,7 @@ class Encoder:
                 if isinstance(binder, t.Sum) and smtlib.name(quorum.member.name) in names:
                     yield from laws.of_quorum(quorum, binder)
 
-    def _sum_law(self, hint: SumLaw, names: dict[str, None]) -> Term:
+    def _asked(self, hint: SumLaw, names: dict[str, None]) -> list[Term]:
         def named(name: str) -> t.Sum:
             found = self.binders.get(name) if name in names else None
             if not isinstance(found, t.Sum):
@@ -136,13 +139,17 @@ class Encoder:
         match hint:
             case Comparison():
                 if len({sorts(name) for _, name in hint.sums}) == 1 and 0 <= hint.keys <= _KEYS:
-                    return laws.comparison([(f, named(name)) for f, name in hint.sums], hint.keys)
+                    return [laws.comparison([(f, named(name)) for f, name in hint.sums], hint.keys)]
             case Regrouping():
                 if set(hint.outer) <= set(range(len(sorts(hint.sum)))):
-                    return laws.regrouping(named(hint.sum), hint.outer)
+                    return [laws.regrouping(named(hint.sum), hint.outer)]
             case Shift():
                 if sorts(hint.sum) == (t.INT,):
-                    return laws.shift(named(hint.sum))
+                    return [laws.shift(named(hint.sum))]
+            case Fold():
+                binder = self.binders.get(hint.binder) if hint.binder in names else None
+                if binder is not None and (found := laws.of_fold(binder, self.collections)):
+                    return found
         raise BadEvidence("it asks for a law that does not apply to its sums")
 
     def sort(self, sort: Sort) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import assert_never
 
 from accordant.model import term as t
@@ -53,6 +53,15 @@ def substitute(
         return _with_parts(part, parts)
 
     return walk(term, values, first, True)
+
+
+def rewritten(term: Term, rule: Callable[[Term], Term | None]) -> Term:
+    """Replace the outermost subterms for which `rule` has a result. No variable is renamed."""
+    if (result := rule(term)) is not None:
+        return result
+    if isinstance(term, t.Quantified | t.Sum | t.Join):
+        return _bind(term, term.variables, rewritten(term.body, rule))
+    return _with_parts(term, tuple([rewritten(part, rule) for part in t.children(term)]))
 
 
 def _is_numbered(name: str) -> bool:
