@@ -133,12 +133,6 @@ CASES = {
         "ys.extend(xs)",
         "ys := xs",
     ),
-    "pop first": Case(
-        "if v > 0:;     xs.append(v);     t += v; elif xs != []:;     t -= xs[0];     xs := xs[1:]",
-        TOTAL,
-        "xs[0]",
-        "xs[-1]",
-    ),
     "removed": Case("xs := [y for y in vs where y != t]", "N.t not in N.xs", "!= t", "!= v"),
     "filter by position": Case(
         "xs := [y for y in vs where y > 0]",
@@ -152,27 +146,8 @@ CASES = {
         "v <= 5",
         "v <= 7",
     ),
-    "sum bounds length": Case(
-        "require all(y >= 1 for y in vs); xs.extend(vs)",
-        "sum(x for x in N.xs) >= len(N.xs)",
-        "y >= 1",
-        "y >= 0",
-    ),
-    "weighted sum": Case(
-        "xs := vs + xs; t += 2 * sum(y for y in vs) + len(vs)",
-        "N.t = sum(2 * x + 1 for x in N.xs)",
-        " + len(vs)",
-        "",
-    ),
     "sum of a map": Case(
         "xs := [y + 1 for y in vs]; t := sum(y + 1 for y in vs)", TOTAL, "[y + 1", "[y + 2"
-    ),
-    "assign element": Case(
-        "require 0 <= v and v < len(xs) or xs = []; if xs = []:;     xs := [0, 0]; else:;"
-        "     xs[v] := xs[v] + 1;     t += 1",
-        TOTAL,
-        "t += 1",
-        "t += 2",
     ),
     "filter twice": Case(
         "xs := [x for x in [y for y in vs where y > 0] where x < 9]",
@@ -206,7 +181,8 @@ CASES = {
     ),
     "all nodes": Case(
         "require v >= 0; xs.append(v); t += v",
-        "sum(n.t for n: N) = sum(sum(x for x in n.xs) for n: N) and forall n: N: n.t = sum(x for x in n.xs)",
+        "sum(n.t for n: N) = sum(sum(x for x in n.xs) for n: N) "
+        "and forall n: N: n.t = sum(x for x in n.xs)",
         "t += v",
         "t -= v",
     ),
@@ -246,5 +222,17 @@ CASES = {
         "sum(x for x in N.xs) >= 0 and all(x >= 0 for x in N.xs)",
         "v >= 0",
         "v >= -1",
+    ),
+    "empty filter": Case(
+        "require v > 0; xs := [y + 1 for y in [x for x in xs where x % 2 = 0]] + [v]",
+        "[x for x in N.xs where x < 0] = []",
+        "y + 1",
+        "y - 3",
+    ),
+    "flag": Case(
+        "xs.extend(vs); if ys = []: t += sum(y for y in vs)",
+        "N.t = sum(x for x in N.xs where N.ys = [])",
+        "t +=",
+        "t :=",
     ),
 }

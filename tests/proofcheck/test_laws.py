@@ -8,15 +8,16 @@ from accordant.finite.evaluate import evaluate
 from accordant.finite.quorums import evaluate_condition
 from accordant.finite.structure import Structure
 from accordant.model import term as t
-from accordant.model.operations import at, contains, empty, entry, get, length, plus, unit
+from accordant.model.operations import at, contains, empty, entry, get, length, plus, sliced, unit
 from accordant.model.term import BOOL, INT, ONE, ZERO, Var
 from accordant.proofcheck import laws
-from accordant.proofcheck.terms import closed, substitute
+from accordant.proofcheck.terms import closed, free_in_order, numbered, substitute
 
 from tests.compiling import model_of
 from tests.fuzz.walks import walks
 from tests.prove.test_collection_laws import (
     CLOCK,
+    COLLECTIONS,
     INTS,
     KEY,
     NESTED,
@@ -28,6 +29,7 @@ from tests.prove.test_collection_laws import (
 
 A, M, N = Var("A", INTS.sort), Var("M", CLOCK.sort), Var("N", CLOCK.sort)
 P, Q, F, X = Var("p", KEY), Var("q", KEY), Var("f", BOOL), Var("i_", INT)
+Y, ROWS, ROWS_OF_PAIRS = Var("y", INT), Var("R", NESTED.sort), Var("S", PAIRS.sort)
 INSIDE = t.And((t.at_most(ZERO, X), t.negation(t.at_most(length(A), X))))
 ITEM = at(A, X, 0, INT)
 
@@ -64,6 +66,64 @@ def test_list_comprehensions(body):
     join = t.Join((X,), t.ite(INSIDE, body, empty(INTS.sort)))
     for law in laws.of_list_comprehension(INTS, join):
         assert_valid(law, 400)
+
+
+def over(whole, item, index=X):
+    """The sum or comprehension of an item over the positions of a list."""
+    inside = t.And((t.at_most(ZERO, index), t.negation(t.at_most(length(whole), index))))
+    kind, nothing = (t.Sum, ZERO) if item.sort == INT else (t.Join, empty(item.sort))
+    return kind((index,), t.ite(inside, item, nothing))
+
+
+def fold_laws(binder):
+    return [*laws.of_fold(substitute(binder, numbered(free_in_order(binder))), COLLECTIONS)]
+
+
+TAIL, ROW = sliced(A, Y, length(A)), at(ROWS, X, 0, INTS.sort)
+FOLDS = {
+    "sum": over(A, ITEM),
+    "positions": over(A, t.arithmetic("-", t.arithmetic("*", ITEM, t.Number(2)), X)),
+    "neighbors": over(A, t.ite(t.at_most(ITEM, at(A, t.arithmetic("+", X, ONE), 0, INT)), Y, X)),
+    "slice": over(TAIL, t.ite(F, at(TAIL, X, 0, INT), ITEM)),
+    "columns": over(ROWS_OF_PAIRS, t.ite(at(ROWS_OF_PAIRS, X, 1, BOOL), X, Y)),
+    "nested": over(ROWS, over(ROW, t.ite(F, at(ROW, Y, 0, INT), X), Y)),
+    "filter": over(A, t.ite(t.at_most(Y, ITEM), unit(INTS.sort, [ITEM]), empty(INTS.sort))),
+    "two each": over(A, plus(unit(INTS.sort, [ITEM]), unit(INTS.sort, [X]))),
+}
+
+
+@pytest.mark.parametrize("name", FOLDS)
+def test_folds(name):
+    found, rng = fold_laws(FOLDS[name]), Random(0)
+    assert len(found) >= 4
+    for law in found:
+        variables, applied = sorted(t.free_variables(law), key=str), 0
+        for _ in range(40):
+            values = {variable: _draw(variable.sort, rng) for variable in variables}
+            for part in t.conjuncts(law.left):  # random values seldom satisfy an equation
+                if isinstance(part, t.Equal | t.Iff) and isinstance(part.left, Var):
+                    values[part.left] = evaluate(part.right, STATE, values)
+            applied += evaluate(law.left, STATE, values)
+            assert evaluate(law, STATE, values), (law, values)
+        assert applied
+
+
+def test_only_a_binder_over_all_positions_of_a_list_is_a_fold():
+    later = t.And((t.at_most(ONE, X), INSIDE.operands[1]))
+    assert not fold_laws(t.Sum((X,), t.ite(later, ITEM, ZERO)))
+    assert not fold_laws(t.Sum((X,), t.ite(INSIDE, ITEM, Y)))
+    assert not fold_laws(t.Sum((X, F), t.ite(INSIDE, ITEM, ZERO)))
+    assert not fold_laws(over(sliced(A, X, Y), ONE))
+    assert not fold_laws(over(M, X))
+    assert not fold_laws(over(A, entry(SET.sort, [ITEM])))
+
+
+def test_a_fold_keeps_what_makes_an_inner_sum_finite():
+    default = t.Operation("length", (empty(INTS.sort),), INT)
+    inner = t.Sum((P,), t.ite(contains(M, [P]), ITEM, default))
+    sums = [part for law in fold_laws(over(A, inner)) for part in t.subterms(law)]
+    found = [one for one in sums if isinstance(one, t.Sum) and one.variables[0].sort == KEY]
+    assert {one.body.otherwise for one in found} == {default}
 
 
 def test_map_comprehensions():

@@ -102,15 +102,17 @@ class Finder:
         if self.solver == "cvc5":  # it seldom needs instances, and with them any solver will do
             yield core
         has_lists = any(isinstance(of, ListSort) for of in encoder.collections.values())
-        attempts: list[_Attempt | ListAttempt] = [
+        general = [
             a if has_lists else a._replace(lists="all")
             for a in _ATTEMPTS
             if not (has_sums and isinstance(a.how, Tactic))
         ]
+        attempts: list[_Attempt | ListAttempt] = [*general]
         if has_list_binder(encoder, formulas):
-            attempts = [*LIST_ATTEMPTS, *attempts]
-        elif uses_lists(encoder, formulas):
-            attempts.append(LIST_ATTEMPTS[0])
+            attempts[:0] = LIST_ATTEMPTS
+        elif uses_lists(encoder, formulas):  # before model-based instantiation, which is slow
+            first = next(i for i, a in enumerate(general) if not isinstance(a.how, Tactic))
+            attempts.insert(first, LIST_ATTEMPTS[0])
         for attempt in dict.fromkeys(attempts):
             if time.monotonic() >= until:
                 break

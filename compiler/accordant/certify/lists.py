@@ -40,6 +40,7 @@ _WEIGHT: Final = 7
 class ListAttempt(NamedTuple):
     """`sums`: how many sums one law may compare, besides a range. `wide`: with all axioms.
 
+    Three sums are compared only over the same list.
     With `any_key`, a sum is also bounded by its summand at each position that the search meets.
     """
 
@@ -51,8 +52,8 @@ class ListAttempt(NamedTuple):
 
 LIST_ATTEMPTS: Final = (
     ListAttempt(Tactic(500_000)),
-    ListAttempt(Tactic(500_000), sums=1),
-    ListAttempt(Tactic(1_000_000), sums=2),
+    ListAttempt(Tactic(1_500_000), sums=1),
+    ListAttempt(Tactic(1_500_000), sums=2),
     ListAttempt(Tactic(2_000_000, depth=20), sums=1, any_key=True),
     ListAttempt(Tactic(3_000_000), sums=3, wide=True),
 )
@@ -61,14 +62,17 @@ LIST_ATTEMPTS: Final = (
 def uses_lists(encoder: Encoder, formulas: Sequence[Expr]) -> bool:
     """Whether an operation on a list occurs."""
     operations = map(encoder.operations.get, smtlib.atoms(tuple(formulas)))
-    sorts = (part.sort for one in operations if one is not None for part in one.arguments)
-    return any(isinstance(encoder.collections.get(sort), ListSort) for sort in sorts)
+    return any(_is_list(encoder, x) for one in operations if one is not None for x in one.arguments)
 
 
 def has_list_binder(encoder: Encoder, formulas: Sequence[Expr]) -> bool:
     """Whether a sum or comprehension that reads or builds a list occurs."""
     parts = (part for one in _binders(encoder, formulas).values() for part in t.subterms(one))
-    return any(isinstance(encoder.collections.get(part.sort), ListSort) for part in parts)
+    return any(_is_list(encoder, part) for part in parts)
+
+
+def _is_list(encoder: Encoder, term: t.Term) -> bool:
+    return isinstance(encoder.collections.get(term.sort), ListSort)
 
 
 def _binders(encoder: Encoder, formulas: Iterable[Expr]) -> dict[str, t.Sum | t.Join]:
@@ -83,7 +87,7 @@ class ListSearch:
         self, encoder: Encoder, obligation: Obligation, evidence: Evidence, attempt: ListAttempt
     ) -> None:
         self._encoder, self._obligation, self._evidence = encoder, obligation, evidence
-        self._query, self._tactic = encoder.query(obligation, evidence), attempt.tactic
+        self._query, self._attempt = encoder.query(obligation, evidence), attempt
         self._folds: set[str] = set()
         self._replaced: set[str] = set()  # binders that equal a fold, and their lengths
         self._fixed: Mapping[str, Mapping[int, Expr]] = {}
@@ -104,29 +108,43 @@ class ListSearch:
             Ground(signature, query.formulas), Ground(signature, query.laws), self._fixed
         )
         clauses.all = [clause for clause in clauses.all if not self._is_repeated(clause)]
+        if self._attempt.sums > 2:
+            clauses.all = [self._over_one_list(clauses, clause) for clause in clauses.all]
         bounded = [*self._with_bounds(clauses)]
         clauses.all = [*bounded, *(new for one in bounded for new in _shifted(clauses, one))]
-        found = matched(_ListTriggers(self._encoder, clauses, self._tactic), 0, until)
+        found = matched(
+            _ListTriggers(self._encoder, clauses, self._attempt.tactic, self._range), 0, until
+        )
         if found is None:
             return None
         return structs.replace(self._evidence, instances=as_hints(clauses, found))
 
     def _compared(self, hint: SumLaw) -> int:
-        return (
-            sum(name != self._range for _, name in hint.sums) if isinstance(hint, Comparison) else 1
-        )
+        """Return how many sums a law is about, besides a range."""
+        if not isinstance(hint, Comparison):
+            return 1
+        return sum(name != self._range for _, name in hint.sums)
 
     def _is_repeated(self, clause: Clause) -> bool:
-        """Whether it is a law of a comprehension, which the fold that equals it has too."""
-        names = smtlib.atoms(clause.literals)
-        return (
+        """Whether it is a law of one comprehension, which the fold that equals it has too."""
+        found = _binders(self._encoder, clause.literals)
+        joins = {name for name, one in found.items() if isinstance(one, t.Join)}
+        return clause.is_law and bool(joins) and found.keys() <= self._replaced
+
+    def _over_one_list(self, clauses: Clauses, clause: Clause) -> Clause:
+        """Return a comparison of sums with one variable for all lists of a sort."""
+        found = _binders(self._encoder, clause.literals).values()
+        if not (
             clause.is_law
-            and self._folds.isdisjoint(names)
-            and any(
-                isinstance(self._encoder.binders[name], t.Join)
-                for name in names.keys() & self._replaced
-            )
-        )
+            and found
+            and has_witness(clause.literals)
+            and all(type(x) is t.Sum for x in found)
+        ):
+            return clause
+        lists = {self._encoder.sort(sort) for sort in self._encoder.collections}
+        own = [v for v in clauses.variables(clause.literals) if clauses.sorts[v] in lists]
+        last = {clauses.sorts[variable]: variable for variable in own}
+        return _instance(clause, {variable: last[clauses.sorts[variable]] for variable in own})
 
     def _ask(self, hints: Sequence[SumLaw]) -> None:
         self._evidence = structs.replace(self._evidence, laws=(*self._evidence.laws, *hints))
@@ -147,7 +165,7 @@ class ListSearch:
             hints = []
             for name, binder in _binders(self._encoder, self._query.formulas).items():
                 is_new = name not in self._folds and name not in self._replaced
-                if is_new and (found := laws.of_fold(binder, self._encoder.collections)):
+                if is_new and (found := [*laws.of_fold(binder, self._encoder.collections)]):
                     hints.append(Fold(name))
                     self._folds.update(fold := self._named(found[1]))
                     if name not in fold:
@@ -249,18 +267,18 @@ class _ListTriggers(Triggers):
     equations of the obligation, and memberships that were not themselves derived from a position.
     """
 
-    def __init__(self, encoder: Encoder, clauses: Clauses, tactic: Tactic) -> None:
+    def __init__(self, encoder: Encoder, clauses: Clauses, tactic: Tactic, size: str) -> None:
+        """`size` names the sum that counts a range."""
         super().__init__(encoder.signature, clauses, tactic)
-        self._binders = encoder.binders
+        self._binders, self._range = encoder.binders, size
         self._collections = {encoder.sort(sort) for sort in encoder.collections}
         self._constructors: set[str] = set()
         self._members: set[str] = set()
         for name, one in encoder.operations.items():
             if one.operator in ("unit", "+", "slice"):
                 self._constructors.add(name)
-            elif one.operator == "contains":
-                if isinstance(encoder.collections.get(one.arguments[0].sort), ListSort):
-                    self._members.add(name)
+            elif one.operator == "contains" and _is_list(encoder, one.arguments[0]):
+                self._members.add(name)
 
     def formulas(self) -> Iterator[Expr]:
         """Yield them."""
@@ -328,6 +346,8 @@ class _ListTriggers(Triggers):
                 return [(self._marked(atom),)]
         heads = self._binders if has_binder else self._constructors
         candidates = [x for x in patterns if x[0] in heads]
+        # The size of a range alone would apply each sum to each list.
+        candidates = [x for x in candidates if x[0] != self._range] or candidates
         if has_binder and (whole := self._of_law(variables, candidates)):
             return whole
         anchors, missing = list[Expr](), set(variables)

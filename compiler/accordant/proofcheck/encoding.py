@@ -148,7 +148,7 @@ class Encoder:
                     return [laws.shift(named(hint.sum))]
             case Fold():
                 binder = self.binders.get(hint.binder) if hint.binder in names else None
-                if binder is not None and (found := laws.of_fold(binder, self.collections)):
+                if binder is not None and (found := [*laws.of_fold(binder, self.collections)]):
                     return found
         raise BadEvidence("it asks for a law that does not apply to its sums")
 

@@ -141,53 +141,50 @@ def of_list_comprehension(of: ListSort, join: t.Join) -> Iterator[Term]:
     )
 
 
-def of_fold(one: t.Sum | t.Join, sorts: Mapping[Sort, ListSort | MapSort]) -> list[Term]:
-    """Return that a sum or comprehension over a list is a monoid homomorphism; else nothing.
+def of_fold(one: t.Sum | t.Join, sorts: Mapping[Sort, ListSort | MapSort]) -> Iterator[Term]:
+    """Yield that a sum or comprehension over a list is a monoid homomorphism; else nothing.
 
     Such a binder adds up `item(xs[k], k)` for `0 <= k < len(xs)`, in ascending order. Let `F(a, i)`
     add up `item(a[k], i + k)` for `0 <= k < len(a)`. Then the binder is `F(xs, 0)`, and `F` of no
     or one element is nothing or its item. The positions of `a + b` are those of `a` and then those
     of `b`, and `+` is associative on integers and on lists, so `F(a + b, i)` is
-    `F(a, i) + F(b, i + len(a))`. This holds for any item, so its constant subterms become further
-    arguments of `F`, which lets binders before and after a step share it.
+    `F(a, i) + F(b, i + len(a))`. A concatenation is at least as long as each of its items.
+
+    This holds for any item, so its constant subterms become further arguments of `F`, which lets
+    binders before and after a step share it. Those in an inner sum or comprehension stay, since
+    they may be what makes it finite.
 
     The variables of `one` must be numbered, so that none is shadowed or has a name used here.
     """
     index, body, is_sum = one.variables[0], one.body, isinstance(one, t.Sum)
     nothing = ZERO if is_sum else Operation("empty", (), one.sort)
     if len(one.variables) > 1 or isinstance(sorts.get(one.sort), MapSort):
-        return []
+        return
     if not isinstance(body, t.Ite) or body.otherwise != nothing:
-        return []
-    guard = t.conjuncts(body.condition)
+        return
+    guard, outer = t.conjuncts(body.condition), t.free_variables(one)
     for whole in t.subterms(body.condition):
-        inside = t.conjuncts(_between(ZERO, index, _length(whole)))
-        is_list = isinstance(of := sorts.get(whole.sort), ListSort)
-        if is_list and {*inside} <= {*guard} and index not in t.free_variables(whole):
+        of, inside = sorts.get(whole.sort), t.conjuncts(_between(ZERO, index, _length(whole)))
+        if isinstance(of, ListSort) and {*inside} <= {*guard} and t.free_variables(whole) <= outer:
             break
     else:
-        return []
-    assert isinstance(of, ListSort)
-    element, outer = variables("e", leaves(of.element)), t.free_variables(one)
+        return
+    element, constants = variables("e", leaves(of.element)), dict[Var, Term]()
     reads = dict(zip(_row(of, whole, index), element, strict=True))
-    constants: dict[Var, Term] = {}
 
     def abstracted(part: Term) -> Term | None:
-        if isinstance(part, t.Number | t.Truth) or part == nothing:
-            return part
-        if t.free_variables(part) <= outer:
+        if t.free_variables(part) <= outer and not isinstance(part, t.Number) and part != nothing:
             constants[name := Var(f"p_{len(constants)}", part.sort)] = part
             return name
-        return reads.get(part)
+        return rewritten(part, reads.get) if isinstance(part, t.Sum | t.Join) else reads.get(part)
 
     kept = t.conjunction(part for part in guard if part not in inside)
     item = rewritten(t.ite(kept, body.then, nothing), abstracted)
 
     def item_at(source: Term, position: Term, offset: Term) -> Term:
-        values = dict(zip(element, _row(of, source, position), strict=True))
-        return substitute(
-            item, {**{p: p for p in constants}, **values, index: _plus(offset, position)}
-        )
+        values: dict[Var, Term] = {variable: variable for variable in t.free_variables(item)}
+        values.update(zip(element, _row(of, source, position), strict=True))
+        return substitute(item, {**values, index: _plus(offset, position)})
 
     def fold(source: Var, offset: Var) -> Term:
         within = _between(ZERO, _K, _length(source))
@@ -195,18 +192,17 @@ def of_fold(one: t.Sum | t.Join, sorts: Mapping[Sort, ListSort | MapSort]) -> li
 
     # Arguments are given by equations, because the encoding identifies a binder by its text.
     a, b, c = variables("l", [of.sort] * 3)
-    parts = fold(a, _I), fold(b, _J)
-    return [
-        _given(
-            _same((a, _I, *constants), (whole, ZERO, *constants.values())), t.equal(one, parts[0])
-        ),
-        _given(t.equal(_length(a), ZERO), t.equal(parts[0], nothing)),
-        _given(t.equal(_length(a), ONE), t.equal(parts[0], item_at(a, ZERO, _I))),
-        _given(
-            _same((c, _J), (Operation("+", (a, b), of.sort), _plus(_I, _length(a)))),
-            t.equal(fold(c, _I), _plus(*parts) if is_sum else Operation("+", parts, one.sort)),
-        ),
-    ]
+    first, second, size = fold(a, _I), fold(b, _J), _length(a)
+    both = _plus(first, second) if is_sum else Operation("+", (first, second), one.sort)
+    own = _same((a, _I, *constants), (whole, ZERO, *constants.values()))
+    yield _given(own, t.equal(one, first))
+    yield _given(t.equal(size, ZERO), t.equal(first, nothing))
+    yield _given(t.equal(size, ONE), t.equal(first, item_at(a, ZERO, _I)))
+    joined = _same((c, _J), (Operation("+", (a, b), of.sort), _plus(_I, size)))
+    yield _given(joined, t.equal(fold(c, _I), both))
+    if not is_sum:
+        longer = t.at_most(_length(item_at(a, _K, _I)), _length(first))
+        yield _given(_between(ZERO, _K, size), longer)
 
 
 # --- maps, and sets inside other values ----------------------------------------------------------
