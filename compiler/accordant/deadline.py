@@ -97,6 +97,11 @@ class Deadline:
             return 0.0
         return float("inf") if self._end is None else self._end - time.monotonic()
 
+    @property
+    def work_left(self) -> float:
+        """The work that is left, whatever the clock says; infinite if it is not limited."""
+        return max(0.0, min((most - own.done for own, most in self._work), default=float("inf")))
+
     def within(self, seconds: float) -> Deadline:
         """Return the earlier of this deadline and `seconds` from now."""
         earlier = Deadline(min(self.remaining, seconds))
@@ -132,6 +137,11 @@ def time_left() -> float:
     """Return the seconds until the nearest enclosing limit; infinite if there is none."""
     limit = _limit.get()
     return float("inf") if limit is None else max(0.0, limit.remaining)
+
+
+def allowance(work: float) -> Deadline:
+    """Return the deadline of a search: so much more work, or the enclosing time limit."""
+    return Deadline(time_left()).after_work(work)
 
 
 @contextmanager
