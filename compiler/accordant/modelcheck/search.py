@@ -3,7 +3,7 @@
 Random executions come first (`random_walks`), since they cost little. Then the native engine
 explores small instances (`explicit/reachability.py`), and searches larger ones for deep violations
 (`explicit/deep.py`). What is left, and everything where there is no C compiler, goes to bounded
-model checking (`bmc/driver.py`). A model with integers also goes there briefly before the
+model checking (`bmc/`). A model with integers also goes there briefly before the
 exploration, which knows only small integers.
 
 The first execution that a complete exploration finds is a shortest one of its instance. No single
@@ -27,8 +27,6 @@ from accordant.finite.timed import has_ticks
 from accordant.model.system import Assertion, Model
 from accordant.model.term import FALSE
 from accordant.modelcheck.armed import preferring_armed, with_armed_timers
-from accordant.modelcheck.bmc.boolean_search import BooleanSearch
-from accordant.modelcheck.bmc.driver import BoundedSearch
 from accordant.modelcheck.enumeration import search_scopes, sweep_scopes, with_fewer_voters
 from accordant.modelcheck.explicit.deep import DeepSearch
 from accordant.modelcheck.explicit.reachability import Sweep
@@ -99,17 +97,10 @@ class Search:
         """The claims for which only the sweep may have something left to search."""
 
     @cached_property
-    def _symbolic(self) -> SymbolicSearch | None:
-        """The unrollings of a model with integers; no other model has to load Z3."""
-        if not has_computed_values(self.model):
-            return None
-        from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
+    def _bounded(self) -> SymbolicSearch:
+        from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch  # loads Z3
 
         return SymbolicSearch(self.model, self._ranks, self.options.layers)
-
-    @cached_property
-    def _bounded(self) -> BoundedSearch:
-        return self._symbolic or BooleanSearch(self.model, self._ranks, self.options.layers)
 
     @cached_property
     def _armed(self) -> Search:
@@ -174,7 +165,7 @@ class Search:
         met = self._rounded(met)
         if met is not None:
             self.sweep.begin_with(with_fewer_voters(self.model, self.walks.instances[met.name]))
-        if self._symbolic is not None:
+        if has_computed_values(self.model):
             early, _ = self._unroll(
                 name, deadline.within(min(_EARLY_SECONDS, deadline.remaining / 4))
             )
@@ -206,9 +197,9 @@ class Search:
 
     def _rounded(self, met: Reachable | None) -> Reachable | None:
         """Return a random execution with fewer ticks and round clock values, if it has clocks."""
-        if met is None or self.model.clocks is None or self._symbolic is None:
+        if met is None or self.model.clocks is None or not has_computed_values(self.model):
             return met
-        found = self._symbolic.simplified(met.name, self.walks.instances[met.name], met.trace)
+        found = self._bounded.simplified(met.name, self.walks.instances[met.name], met.trace)
         better = found.trace.steps != met.trace.steps and is_broken(
             self.model, met.name, found.trace
         )
@@ -225,7 +216,7 @@ class Search:
 
     def _unroll(self, name: str | None, deadline: Deadline) -> tuple[Reachable | NotReached, bool]:
         """Return what the solver finds, and whether it looked at all that it was to look at."""
-        execution = self._bounded.violation(name, deadline)
+        execution = self._bounded.violation(name, deadline.after_work(deadline.remaining))
         if execution is None:
             return self.not_reached(name), self._bounded.is_complete(name)
         if is_broken(self.model, execution.name, execution.trace):
@@ -266,6 +257,7 @@ class Search:
         if missing - seen and has_ticks(self.sweep.model):
             seen |= self._taken_in_time(missing - seen, deadline.within(deadline.remaining * 3 / 4))
         missing -= seen
+        deadline = deadline.after_work(deadline.remaining)
         taken, words = self._bounded.enabled(missing, deadline) if missing else (set[str](), "")
         return frozenset(seen | taken), "; ".join(filter(None, (self.walks.bound, words)))
 

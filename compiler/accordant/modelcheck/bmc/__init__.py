@@ -1,1 +1,1 @@
-"""Bounded model checking: steps grounded to circuits and unrolled in a SAT solver."""
+"""Bounded model checking: steps grounded to circuits, for a SAT solver or Z3."""

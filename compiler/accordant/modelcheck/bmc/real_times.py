@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from itertools import pairwise
 
-from accordant.deadline import Deadline, OutOfTime
+from accordant.deadline import Deadline, OutOfTime, allowance
 from accordant.finite.priority import HandlerPriority, refused
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure
@@ -21,8 +21,8 @@ from accordant.modelcheck.replay import replay, violations
 from accordant.modelcheck.scope import Scope
 from accordant.verdict import Step, Trace
 
-_SECONDS, _ROUNDING_SECONDS = 10.0, 2.0
-"""The most time for finding the times, and for making them round."""
+_WORK, _ROUNDING_WORK = 10.0, 2.0
+"""The most work for finding the times, and for making them round."""
 
 _SETS = 4
 """How many different sets of one type the execution may use."""
@@ -38,11 +38,11 @@ def with_real_times(
     """
     sets = tuple((d.sort.name, _SETS) for d in model.sorts_of(SetSort))
     scope = Scope(tuple(dict((*sets, *scope.sizes)).items()), scope.parameters)
-    deadline, rivals = Deadline(_SECONDS), HandlerPriority(model)
+    deadline, priority = allowance(_WORK), HandlerPriority(model)
     try:
         unrolling = SymbolicUnrolling(model, scope, True, deadline)
         circuit = unrolling.circuit
-        layers = unrolling.follow(refused(rivals.earlier[a.name], a, False) for a in actions)
+        layers = unrolling.follow(refused(priority.earlier[a.name], a, False) for a in actions)
         kept = [broken(unrolling, layers, claim), *(one.active for one in layers)]
         fixed = [symbol for symbol in constants(model) if symbol.kind != "start"]
         kept += _holding(unrolling.first, fixed, None, states[0], values=True)
@@ -54,7 +54,7 @@ def with_real_times(
         return None
     unrolling.deadline = Deadline(None)
     with suppress(OutOfTime):
-        deadline = Deadline(_ROUNDING_SECONDS)
+        deadline = allowance(_ROUNDING_WORK)
         round_clocks(unrolling, layers, kept, deadline)
         circuit.shrink(kept, [n for layer in layers for n in layer.unknowns()], deadline)
     solved = (step for layer in layers if (step := layer.step()))
@@ -63,7 +63,7 @@ def with_real_times(
     if trace is None or claim not in violations(model, trace):
         return None
     taken = zip(trace.states, trace.steps, strict=False)
-    return None if any(rivals.take(s, one.action, one.arguments) for s, one in taken) else trace
+    return None if any(priority.take(s, one.action, one.arguments) for s, one in taken) else trace
 
 
 def _holding(

@@ -11,6 +11,9 @@ This module knows nothing of models and terms.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from itertools import chain, pairwise
 from typing import TypeAlias
 
 from pysat.solvers import Solver as PysatSolver
@@ -86,6 +89,16 @@ class Circuit:
                 -self.conjunction((-condition, -otherwise)),
             )
         )
+
+    def more_than(self, count: int, literals: Iterable[Literal]) -> Literal:
+        """Return a literal that is true exactly if more than `count` of `literals` are."""
+        reached = [TRUE_LITERAL, *[FALSE_LITERAL] * (count + 1)]  # at least 0, 1, … so far
+        for literal in literals:
+            reached[1:] = [
+                self.disjunction((already, self.conjunction((almost, literal))))
+                for almost, already in pairwise(reached)
+            ]
+        return reached[-1]
 
     def implies(self, left: Literal, right: Literal) -> bool:
         """Whether `left` implies `right` by the form of one gate: `x` implies `x or y`."""
@@ -211,3 +224,67 @@ class Solver:
     def close(self) -> None:
         """Free the solver's memory."""
         self._solver.delete()
+
+
+@dataclass(frozen=True, slots=True)
+class Assignment:
+    """A solution: the variables that are `true`, and the values of integer nodes (see `smt`)."""
+
+    true: frozenset[Literal]
+    integers: dict[int, int] = field(default_factory=dict)
+
+    def __getitem__(self, node: int) -> int:
+        return self.integers.get(node, 0)
+
+
+class SolvedCircuit(Circuit):
+    """A growing circuit with its own solver. `assignment` is the last solution found."""
+
+    gate_work = 1.5e-5
+    """The work of grounding, per gate that it makes."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.assignment = Assignment(frozenset())
+        self._defined: set[int] = set()
+        self._counted = 0
+
+    @cached_property
+    def sat(self) -> Solver:
+        """The SAT solver."""
+        solver = Solver()
+        solver.add([[TRUE_LITERAL]])
+        return solver
+
+    def count_work(self) -> None:
+        """Spend the work of making the gates that are new since the last call."""
+        new, self._counted = self.count - self._counted, self.count
+        spend(self.gate_work * new)
+
+    def require(self, clauses: Iterable[Sequence[Literal]]) -> None:
+        """Add clauses."""
+        given = [[*clause] for clause in clauses]
+        self.sat.add([*self.definitions(chain.from_iterable(given), self._defined), *given])
+
+    def solve(self, assumptions: Sequence[Literal], deadline: Deadline) -> bool:
+        """Return whether there is a solution in which `assumptions` hold. Raises `OutOfTime`."""
+        self.count_work()
+        self.sat.add(self.definitions(assumptions, self._defined))
+        if found := self.sat.solve(assumptions, deadline):
+            self.assignment = Assignment(self.sat.model)
+        return found
+
+    def prefer(self, kept: list[Literal], wishes: Sequence[Literal], deadline: Deadline) -> None:
+        """Add to `kept`, of which `assignment` is a solution, each wish that leaves one, in order.
+
+        `assignment` stays a solution of `kept`, even if this raises `OutOfTime`.
+        """
+        waiting = [[wish for wish in wishes if abs(wish) != TRUE_LITERAL]]
+        while waiting:
+            some, true = waiting.pop(), self.assignment.true
+            # A solution may give any value to a gate that no question has needed.
+            met = all(wish in true and abs(wish) not in self._operands for wish in some)
+            if met or self.solve([*kept, *some], deadline):
+                kept += some
+            elif half := len(some) // 2:
+                waiting += [some[half:], some[:half]]

@@ -10,16 +10,21 @@ This module knows nothing of models and terms, apart from the operators.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
 from functools import cached_property
 from math import inf
 from typing import Any, Final, TypeAlias
 
 import z3
 
-from accordant.deadline import Deadline, OutOfTime, spend
+from accordant.deadline import Deadline, OutOfTime, spend, time_left
 from accordant.model.term import Operator, calculate
-from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Circuit, Literal
+from accordant.modelcheck.bmc.sat import (
+    FALSE_LITERAL,
+    TRUE_LITERAL,
+    Assignment,
+    Literal,
+    SolvedCircuit,
+)
 
 Node: TypeAlias = int
 
@@ -29,27 +34,23 @@ _DIVISIONS: Final = {"//": z3.Z3_mk_div, "%": z3.Z3_mk_mod}
 _SMALL: Final = 1 << 64
 """Ranges are kept only for integers that are near enough to be listed."""
 
+_STEP_WORK: Final = 3e-7
+"""The work of one of the steps that Z3 counts (`rlimit`)."""
 
-@dataclass(frozen=True, slots=True)
-class Assignment:
-    """A solution: the variables that are `true`, and the values of numbers and unknowns."""
-
-    true: frozenset[Literal]
-    integers: dict[Node, int]
-
-    def __getitem__(self, node: Node) -> int:
-        return self.integers.get(node, 0)
+_MOST: Final = (1 << 32) - 1
+"""The greatest value of Z3's limits."""
 
 
-class IntegerCircuit(Circuit):
-    """A growing circuit and its solver. `assignment` is the last solution found.
+class IntegerCircuit(SolvedCircuit):
+    """A growing circuit that Z3 solves.
 
     `limits`: the greatest sizes that solutions are restricted to, by what has such a size.
     """
 
+    gate_work = 3e-5
+
     def __init__(self) -> None:
         super().__init__()
-        self.assignment = Assignment(frozenset(), {})
         self._solver = z3.SimpleSolver(ctx=z3.Context())
         self._context = self._solver.ctx.ref()
         self._kept = z3.AstVector(ctx=self._solver.ctx)
@@ -216,6 +217,7 @@ class IntegerCircuit(Circuit):
 
     def solve(self, assumptions: Sequence[Literal], deadline: Deadline) -> bool:
         """Return whether there is a solution in which `assumptions` hold. Raises `OutOfTime`."""
+        self.count_work()
         deadline.check()
         if FALSE_LITERAL in assumptions:
             return False
@@ -225,11 +227,13 @@ class IntegerCircuit(Circuit):
                 switch = self.variable()
                 self._assumed[literal] = self._formulas[switch]
                 self.require([(-switch, literal)])
-        solver.set("timeout", max(1, int(min(deadline.remaining, 1e6) * 1000)))
+        steps = deadline.work_left / _STEP_WORK
+        milliseconds = 1000 * min(deadline.remaining, time_left())
+        solver.set(rlimit=int(min(steps + 1, _MOST)), timeout=int(min(milliseconds + 1, _MOST)))
         atoms = _array([self._assumed[literal] for literal in assumptions])
         answer = z3.Z3_solver_check_assumptions(self._context, solver.solver, *atoms)
         before, self._steps = self._steps, solver.statistics().get_key_value("rlimit count")
-        spend(1e-3 + 3e-7 * (self._steps - before))
+        spend(1e-3 + _STEP_WORK * (self._steps - before))
         if answer == z3.Z3_L_UNDEF:
             raise OutOfTime
         if answer == z3.Z3_L_TRUE:
@@ -249,19 +253,6 @@ class IntegerCircuit(Circuit):
                 true.add(int(name[1:]))
         return Assignment(frozenset(true), integers)
 
-    def prefer(self, kept: list[Literal], wishes: Sequence[Literal], deadline: Deadline) -> None:
-        """Add to `kept`, which has a solution, each wish that still leaves one, in order.
-
-        `assignment` stays a solution of `kept`, even if this raises `OutOfTime`.
-        """
-        waiting = [[wish for wish in wishes if abs(wish) != TRUE_LITERAL]]
-        while waiting:
-            some = waiting.pop()
-            if self.solve([*kept, *some], deadline):
-                kept += some
-            elif half := len(some) // 2:
-                waiting += [some[half:], some[:half]]
-
     def shrink(self, kept: list[Literal], unknowns: Iterable[Node], deadline: Deadline) -> None:
         """Bring each unknown as near to zero as `kept` allows, by bisection; see `prefer`."""
         for node in unknowns:
@@ -277,6 +268,16 @@ class IntegerCircuit(Circuit):
             if self.assignment[node] < 0:
                 self.solve([*kept, self.equal(node, self.number(high))], deadline)
             kept.append(self.equal(node, self.number(self.assignment[node])))
+
+
+class BooleanCircuit(IntegerCircuit):
+    """The circuit of a model that needs no integers. CaDiCaL solves it, and much faster than Z3."""
+
+    gate_work = SolvedCircuit.gate_work
+    variable = SolvedCircuit.variable
+    conjunction = SolvedCircuit.conjunction
+    require = SolvedCircuit.require
+    solve = SolvedCircuit.solve
 
 
 def _array(terms: Sequence[Any]) -> tuple[int, Any]:

@@ -14,6 +14,7 @@ from itertools import chain, combinations, product
 from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
 
 from accordant.deadline import Deadline
+from accordant.finite.integers import has_computed_values
 from accordant.finite.ranges import collection_sorts, column_sorts
 from accordant.finite.structure import Row, Value
 from accordant.model.layout import Flat, leaves
@@ -36,7 +37,7 @@ from accordant.model.term import (
 from accordant.modelcheck.bmc.expander import Choice, Place, PlaceRow, cases_of
 from accordant.modelcheck.bmc.ground import Grounder
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Literal
-from accordant.modelcheck.bmc.smt import IntegerCircuit, Node
+from accordant.modelcheck.bmc.smt import BooleanCircuit, IntegerCircuit, Node
 from accordant.modelcheck.scope import Scope
 
 Cell: TypeAlias = "Place | Choice"
@@ -118,13 +119,15 @@ class CellGrounder(Grounder):
     circuit: IntegerCircuit
 
     def __init__(self, model: Model, scope: Scope, deadline: Callable[[], Deadline]) -> None:
-        super().__init__(model, scope, IntegerCircuit())
+        self.remembers_all = boolean = not has_computed_values(model)
+        super().__init__(model, scope, BooleanCircuit() if boolean else IntegerCircuit())
         self.keys: dict[Symbol, Callable[[int], Sequence[Node]]] = {}
         self.collections = SymbolicCollections(self)
         self._deadline = deadline
 
     def check_time(self) -> None:
-        """Raise `OutOfTime` after the deadline."""
+        """Count the work of grounding so far, and raise `OutOfTime` after the deadline."""
+        self.circuit.count_work()
         self._deadline().check()
 
     def set_table(self, symbol: Symbol, compute: Callable[[PlaceRow], Cell]) -> None:

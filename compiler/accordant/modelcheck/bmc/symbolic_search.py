@@ -1,22 +1,28 @@
-"""Bounded model checking of a model with integers.
+"""Bounded model checking (Biere et al.: Symbolic Model Checking without BDDs, 1999).
 
-Random executions and the native engine try only a small range of integers. Here they are unknowns
-of Z3, so a bug is found whichever values it needs. An execution is given as few steps, and as
-small integers, as time allows, and replayed in the evaluator.
+The steps of several finite instances are unrolled by iterative deepening, with the smaller
+instances ahead. An instance that exceeds its share of the work is dropped, since the smaller ones
+may still go further. Integers are unknowns of the solver, so a bug is found whichever values it
+needs. An execution is given as few steps, and as small integers, as a fixed amount of work allows,
+and is replayed in the evaluator.
+
+A depth counts single steps where Z3 solves the formula. For the SAT solver it counts rounds (see
+`symbolic_unrolling`), which reports call layers.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from itertools import takewhile
 from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.deadline import Deadline, OutOfTime
+from accordant.deadline import Deadline, OutOfTime, allowance, time_left
+from accordant.finite.integers import has_computed_values
 from accordant.model.sorts import IntegerSort
 from accordant.model.system import Model, Ticked
-from accordant.modelcheck.bmc.driver import BoundedSearch, Turn
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.symbolic_clocks import round_clocks
 from accordant.modelcheck.bmc.symbolic_unrolling import (
@@ -29,11 +35,11 @@ from accordant.modelcheck.replay import ReplayError, replay, violations
 from accordant.modelcheck.scope import Scope
 from accordant.verdict import Reachable, Trace
 
-_HEAD_START: Final = 3
-"""How many steps an instance is ahead of the next greater one."""
+_STEPS_AHEAD, _ROUNDS_AHEAD = 3, 1
+"""How far an instance is ahead of the next greater one."""
 
-_SIMPLER_SECONDS: Final = 3.0
-"""Time for fewer steps, and again for smaller integers, even after the deadline."""
+_SIMPLER_WORK: Final = 3.0
+"""The work for fewer steps, and again for smaller integers, even after the deadline."""
 
 _COUNTED: Final = {"lists": "elements", "maps": "integer or list keys", "ranges": "integers"}
 
@@ -42,17 +48,60 @@ class BeyondLimits(OutOfTime):
     """There is no solution within the limits of the grounding, which the message names."""
 
 
-class SymbolicSearch(BoundedSearch):
-    """Unrolls formulas for Z3, one step per layer."""
+class SymbolicSearch:
+    """Questions about the executions of up to some `depth`; they share their unrollings.
 
-    _SHARES, _RETRIES = 2, False
+    `ranks` has the instances, each with a measure of its cost. A claim is named by a property or an
+    assertion, or by None for any of them. The instances share the work that a deadline allows; its
+    seconds only end the search.
+    """
 
     def __init__(self, model: Model, ranks: Mapping[Scope, int], depth: int) -> None:
-        free: dict[Scope, int] = {}
+        self._model, self._depth = model, depth
+        self._in_rounds = not has_computed_values(model)
+        self._ranks: dict[Scope, int] = {}
         for scope, rank in ranks.items():
-            free.setdefault(with_free_parameters(model, scope), rank)
-        super().__init__(model, free, depth)
+            self._ranks.setdefault(with_free_parameters(model, scope), rank)
         self._unrollings: dict[Scope, SymbolicUnrolling] = {}
+        self._clear: dict[str | None, dict[Scope, int]] = {}  # depths without a violation
+
+    def violation(self, name: str | None, deadline: Deadline) -> Reachable | None:
+        """Return a short execution that breaks a claim. Another call continues where this one ends.
+
+        Raises `ReplayError` if the evaluator does not agree with the solver.
+        """
+
+        def attempt(scope: Scope, depth: int, limit: Deadline) -> bool:
+            unrolling = self._open(scope, limit)
+            return unrolling.circuit.solve(
+                [broken(unrolling, self._steps(unrolling, depth), name)], limit
+            )
+
+        found = _deepen(self._turns(), attempt, self._clear.setdefault(name, {}), deadline, 2)
+        return None if found is None else self._shortest(found[0], name, found[1])
+
+    def is_complete(self, name: str | None) -> bool:
+        """Whether the search for a violation has reached its bounds in every instance."""
+        clear = self._clear.get(name, {})
+        return all(depth <= clear.get(scope, -1) for scope, depth in self._turns())
+
+    def enabled(self, names: set[str], deadline: Deadline) -> tuple[set[str], str]:
+        """Look for steps of some actions. Return the actions seen, and in words how far it went."""
+        missing, reached = set(names), dict[Scope, int]()
+
+        def attempt(scope: Scope, depth: int, limit: Deadline) -> bool:
+            unrolling = self._open(scope, limit)
+            circuit, layers = unrolling.circuit, self._steps(unrolling, depth)
+            while missing:
+                wanted = (x for one in layers for n, x in one.fires.items() if n in missing)
+                if not circuit.solve([circuit.disjunction(wanted)], limit):
+                    break
+                missing.difference_update(s.action.name for one in layers if (s := one.step()))
+            return False
+
+        turns = (turn for turn in self._turns() if turn[1])
+        _deepen(takewhile(lambda _: missing, turns), attempt, reached, deadline, 3)
+        return names - missing, self._describe_depths(reached)
 
     def has_initial_state(self, scope: Scope, deadline: Deadline) -> bool:
         """Return whether the scope has an initial state that satisfies the axioms.
@@ -62,16 +111,16 @@ class SymbolicSearch(BoundedSearch):
         unrolling = self._open(with_free_parameters(self._model, scope), deadline)
         found = unrolling.circuit.solve([], deadline)
         if not found and unrolling.circuit.limits:
-            raise BeyondLimits(self._values([unrolling.scope]))
+            raise BeyondLimits(self._values([unrolling]))
         return found
 
     def simplified(self, name: str | None, scope: Scope, trace: Trace) -> Reachable:
         """Return a violation by a subsequence of a trace's actions, with round clock values.
 
-        It is the trace itself if the solver finds no other in time.
+        It is the trace itself if the solver finds no other with its work.
         """
         with suppress(OutOfTime):
-            limit = Deadline(2 * _SIMPLER_SECONDS)
+            limit = allowance(2 * _SIMPLER_WORK)
             scope = with_free_parameters(self._model, scope)
             unrolling = SymbolicUnrolling(self._model, scope, True, limit)
             layers = unrolling.follow(step.action for step in trace.steps)
@@ -79,7 +128,7 @@ class SymbolicSearch(BoundedSearch):
             if unrolling.circuit.solve(kept, limit):
                 ticks = [isinstance(step.action.trigger, Ticked) for step in trace.steps]
                 order = sorted(range(len(layers)), key=lambda number: not ticks[number])
-                within = "shorter ones may exist (out of time)"
+                within = None
                 with suppress(OutOfTime):
                     unrolling.circuit.prefer(kept, [-layers[i].active for i in order], limit)
                     within = "no single step can be removed"
@@ -87,47 +136,36 @@ class SymbolicSearch(BoundedSearch):
         names = (found for found in violations(self._model, trace) if name in (None, found))
         return self._reachable(min(names), scope, trace, f"with {scope.describe(self._model)}")
 
-    def _violates(self, scope: Scope, name: str | None, depth: int, deadline: Deadline) -> bool:
-        unrolling = self._open(scope, deadline)
-        return unrolling.circuit.solve(self._broken(unrolling, name, depth), deadline)
-
     def describe(self, name: str | None) -> str:
         """Return in words how far the search for a violation has gone; empty if nowhere."""
         return self._describe_depths(self._clear.get(name, {}))
 
-    def _taken(
-        self, scope: Scope, depth: int, names: Collection[str], deadline: Deadline
-    ) -> Iterator[str]:
-        unrolling, missing = self._open(scope, deadline), set(names)
-        circuit, layers = unrolling.circuit, [unrolling.layer(i) for i in range(depth)]
-        while circuit.solve(
-            [circuit.disjunction(one.fires[n] for one in layers for n in missing)], deadline
-        ):
-            taken = missing & {step.action.name for one in layers if (step := one.step())}
-            missing -= taken
-            yield from taken
-
     def _describe_depths(self, depths: Mapping[Scope, int]) -> str:
+        unit = "layers" if self._in_rounds else "steps"
         parts = [
-            f"up to {depth} steps with {scope.describe(self._model)}"
+            f"up to {depth} {unit} with {scope.describe(self._model)}"
             for scope, depth in depths.items()
             if depth
         ]
-        return f"executions of {'; '.join(parts)} (with {self._values(depths)})" if parts else ""
+        values = self._values(self._unrollings[scope] for scope in depths)
+        note = (
+            "in a layer each action is taken at most once" if self._in_rounds else f"with {values}"
+        )
+        return f"executions of {'; '.join(parts)} ({note})" if parts else ""
 
-    def _values(self, scopes: Iterable[Scope]) -> str:
-        """Return in words which integers, lists and maps the search has covered."""
-        return _covered(self._unrollings[scope] for scope in scopes)
+    def _values(self, unrollings: Iterable[SymbolicUnrolling]) -> str:
+        """Return in words which integers, lists and maps some unrollings cover, if any."""
+        limits = {what: size for one in unrollings for what, size in one.circuit.limits.items()}
+        texts = (f"{what} of up to {n} {_COUNTED[what]}" for what, n in sorted(limits.items()))
+        return ", ".join(("any integers", *texts)) if not self._in_rounds else ""
 
-    def _enabling_turns(self) -> Iterator[Turn]:
-        return ((scope, depth) for scope, depth in self._turns() if depth)
-
-    def _turns(self) -> Iterator[Turn]:
+    def _turns(self) -> Iterator[tuple[Scope, int]]:
         """Yield instances and depths. Beyond six, depths go in twos."""
-        last = self._depth + _HEAD_START * max(self._ranks.values(), default=0)
+        ahead = _ROUNDS_AHEAD if self._in_rounds else _STEPS_AHEAD
+        last = self._depth + ahead * max(self._ranks.values(), default=0)
         for turn in range(last + 1):
             for scope, rank in self._ranks.items():
-                depth = turn - _HEAD_START * rank
+                depth = turn - ahead * rank
                 if depth == self._depth or (
                     0 <= depth < self._depth and (depth < 6 or depth % 2 == 0)
                 ):
@@ -139,33 +177,34 @@ class SymbolicSearch(BoundedSearch):
         self._unrollings[scope].deadline = deadline
         return self._unrollings[scope]
 
-    def _broken(self, unrolling: SymbolicUnrolling, name: str | None, depth: int) -> list[Literal]:
-        """Return that an execution of `depth` steps at most ends with a violation."""
-        circuit, state = unrolling.circuit, unrolling.state(depth)
-        cases = [-state.closed(p.formula) for p in self._model.properties if name in (None, p.name)]
-        for number in range(depth):
-            later = [-unrolling.layer(number + 1).active] if number + 1 < depth else []
-            cases.append(circuit.conjunction((unrolling.layer(number).fails(name), *later)))
-        return [circuit.disjunction(cases)]
+    def _steps(self, unrolling: SymbolicUnrolling, depth: int) -> list[Layer]:
+        if self._in_rounds:
+            return unrolling.rounds(depth)
+        return [unrolling.layer(number) for number in range(depth)]
 
-    def _shortest(
-        self, scope: Scope, name: str | None, depth: int, deadline: Deadline
-    ) -> Reachable:
-        unrolling = self._unrollings[scope]
-        circuit = unrolling.circuit
-        unrolling.deadline = Deadline(None)  # the formula is grounded already
-        kept = self._broken(unrolling, name, depth)
-        layers = [unrolling.layer(number) for number in range(depth)]
-        within = "shorter ones may exist (out of time)"
+    def _shortest(self, scope: Scope, name: str | None, depth: int) -> Reachable:
+        """Minimise the execution that the solver has just found, and replay it.
+
+        It gets the fewest steps for its rounds first, which is much easier than the fewest of all.
+        """
+        unrolling, clear = self._unrollings[scope], self._clear[name].get(scope, -1)
+        circuit, within, in_rounds = unrolling.circuit, None, self._in_rounds
+        layers = self._steps(unrolling, depth)
+        limit = unrolling.deadline = allowance(_SIMPLER_WORK * (1 + in_rounds))
         with suppress(OutOfTime):
-            limit = Deadline(_SIMPLER_SECONDS)
-            while taken := [layer for layer in layers if layer.step()]:
-                fewer = len(taken) - 1
-                known = fewer <= self._clear[name].get(unrolling.scope, -1)
-                if known or not circuit.solve([*kept, -layers[fewer].active], limit):
+            while (fewer := sum(one.step() is not None for one in layers) - 1) > clear:
+                steps = layers if in_rounds else [unrolling.layer(i) for i in range(fewer)]
+                too_many = circuit.more_than(fewer, (one.active for one in steps))
+                if circuit.solve([broken(unrolling, steps, name), -too_many], limit):
+                    layers = steps
+                elif in_rounds and fewer > depth:
+                    within = f"no execution of up to {depth} layers has fewer steps"
+                    in_rounds = False
+                else:
                     break
             within = "no execution has fewer steps"
-        return self._finished(unrolling, layers, kept, name, within)
+        unrolling.deadline = Deadline(None)  # the formula is grounded already
+        return self._finished(unrolling, layers, [broken(unrolling, layers, name)], name, within)
 
     def _finished(
         self,
@@ -173,9 +212,13 @@ class SymbolicSearch(BoundedSearch):
         layers: Sequence[Layer],
         kept: list[Literal],
         name: str | None,
-        within: str,
+        within: str | None,
     ) -> Reachable:
-        """Keep the actions of the last solution, make its integers small, and replay it."""
+        """Keep the actions of the last solution, make its integers small, and replay it.
+
+        `within` says what is known of its length, if anything.
+        """
+        within = within or "shorter ones may exist" + " (out of time)" * (time_left() <= 0)
         circuit, model = unrolling.circuit, self._model
         unrolling.deadline = Deadline(None)
         for layer in layers:
@@ -183,15 +226,16 @@ class SymbolicSearch(BoundedSearch):
             kept.append(-layer.active if step is None else layer.fires[step.action.name])
         unknowns = [*unrolling.first.unknowns, *(n for layer in layers for n in layer.unknowns())]
         with suppress(OutOfTime):
-            round_clocks(unrolling, layers, kept, Deadline(_SIMPLER_SECONDS))
+            round_clocks(unrolling, layers, kept, allowance(_SIMPLER_WORK))
         with suppress(OutOfTime):
-            circuit.shrink(kept, unknowns, Deadline(_SIMPLER_SECONDS))
+            circuit.shrink(kept, unknowns, allowance(_SIMPLER_WORK))
         start = unrolling.first.solution()
         trace = replay(model, start, [step for layer in layers if (step := layer.step())])
         names = [] if trace is None else [n for n in violations(model, trace) if name in (None, n)]
         if trace is None or not names:
             raise ReplayError("an execution that the solver found does not replay")
-        words = f"with {unrolling.scope.describe(model)} and {_covered([unrolling])}, {within}"
+        bounds = filter(None, (unrolling.scope.describe(model), self._values([unrolling])))
+        words = f"with {' and '.join(bounds)}, {within}"
         return self._reachable(min(names), unrolling.scope, trace, words)
 
     def _reachable(self, name: str, scope: Scope, trace: Trace, words: str) -> Reachable:
@@ -204,8 +248,27 @@ class SymbolicSearch(BoundedSearch):
         return Reachable(name, replace(trace, parameters=tuple(values.items())), words)
 
 
-def _covered(unrollings: Iterable[SymbolicUnrolling]) -> str:
-    """Return in words which integers, lists and maps some unrollings cover."""
-    limits = {what: size for one in unrollings for what, size in one.circuit.limits.items()}
-    texts = (f"{what} of up to {size} {_COUNTED[what]}" for what, size in sorted(limits.items()))
-    return ", ".join(("any integers", *texts))
+def _deepen(
+    turns: Iterable[tuple[Scope, int]],
+    attempt: Callable[[Scope, int, Deadline], bool],
+    reached: dict[Scope, int],
+    deadline: Deadline,
+    shares: int,
+) -> tuple[Scope, int] | None:
+    """Return the first turn whose attempt succeeds. `reached` records those that finish without.
+
+    An attempt gets one of so many `shares` of the work that is left.
+    """
+    dropped: set[Scope] = set()
+    for scope, depth in turns:
+        if deadline.remaining <= 0:
+            break
+        if scope in dropped or depth <= reached.get(scope, -1):
+            continue
+        try:
+            if attempt(scope, depth, deadline.after_work(max(1.0, deadline.work_left / shares))):
+                return scope, depth
+            reached[scope] = depth
+        except OutOfTime:
+            dropped.add(scope)
+    return None

@@ -1,7 +1,12 @@
-"""Steps of a model with integers, one after another in one circuit (see `symbolic`).
+"""The unrolling of a model's steps in one circuit (see `symbolic`).
 
 A step has a literal for each action, of which one at most is true. Parameters are free values that
 the actions share, so an integer input is one unknown of the solver and can have any size.
+
+A *round* is a sequence of optional steps, one for each action, so that long executions need few
+rounds (serial steps, in Dubrovin, Junttila and Heljanko: Exploiting Step Semantics for Efficient
+Bounded Model Checking of Asynchronous Systems, 2012). Each step is taken in the state after the one
+before it, so every solution is an execution; and an execution of n steps fits in n rounds.
 """
 
 from __future__ import annotations
@@ -29,7 +34,7 @@ from accordant.model.system import (
     quantities,
 )
 from accordant.model.term import Apply, Sort, Symbol, Term, Var, exists
-from accordant.modelcheck.bmc.sat import Literal
+from accordant.modelcheck.bmc.sat import TRUE_LITERAL, Literal
 from accordant.modelcheck.bmc.smt import Node
 from accordant.modelcheck.bmc.symbolic import Cell, SymbolicGrounder, plain
 from accordant.modelcheck.bmc.symbolic_domains import has_spans
@@ -146,32 +151,43 @@ class SymbolicUnrolling:
         self.circuit = rigid.circuit
         self.first = rigid.initial() if from_initial else rigid.arbitrary()
         self._layers: list[Layer] = []
+        self._rounds: list[Layer] = []
 
     def layer(self, number: int) -> Layer:
         """Return a step, counted from 0. It is taken only if the one before it is."""
         while len(self._layers) <= number:
-            layer = Layer(self.state(len(self._layers)))
+            layer = Layer(self.after(self._layers))
             self.circuit.require([-layer.active, last.active] for last in self._layers[-1:])
             self._layers.append(layer)
         return self._layers[number]
+
+    def rounds(self, number: int) -> list[Layer]:
+        """Return the steps of so many rounds from the first state, apart from those of `layer`."""
+        actions, steps = self.rigid.model.actions, self._rounds
+        while len(steps) < number * len(actions):
+            steps.append(Layer(self.after(steps), [actions[len(steps) % len(actions)]]))
+        return steps[: number * len(actions)]
+
+    def after(self, layers: Sequence[Layer]) -> SymbolicGrounder:
+        """Return the state after some steps from the first one."""
+        return layers[-1].after if layers else self.first
 
     def follow(self, actions: Iterable[Action]) -> list[Layer]:
         """Append a layer for each action, in which it is taken or nothing happens."""
         first = len(self._layers)
         for action in actions:
-            self._layers.append(Layer(self.state(len(self._layers)), (action,)))
+            self._layers.append(Layer(self.after(self._layers), (action,)))
         return self._layers[first:]
-
-    def state(self, steps: int) -> SymbolicGrounder:
-        """Return the state after so many layers."""
-        return self.layer(steps - 1).after if steps else self.first
 
 
 def broken(unrolling: SymbolicUnrolling, layers: Sequence[Layer], name: str | None) -> Literal:
-    """Return that `name` is violated after the layers, or in the step of the last one."""
-    state = unrolling.state(len(layers))
+    """Return that `name` is violated after the layers, or in the last step that they take."""
+    circuit, state, is_last = unrolling.circuit, unrolling.after(layers), TRUE_LITERAL
     cases = [-state.closed(p.formula) for p in state.model.properties if name in (None, p.name)]
-    return unrolling.circuit.disjunction([*cases, *(layer.fails(name) for layer in layers[-1:])])
+    for layer in reversed(layers):
+        cases.append(circuit.conjunction((layer.fails(name), is_last)))
+        is_last = circuit.conjunction((is_last, -layer.active))
+    return circuit.disjunction(cases)
 
 
 def with_free_parameters(model: Model, scope: Scope) -> Scope:
