@@ -26,10 +26,12 @@ _MOVES = {
         "samples evidence columns table program sizes free_quorums sets"
     ),
     ("accordant.infer", "accordant.inference.search"): (
-        "search=loop argument attempts breaks=cti steps=cti_solver transition explain "
+        "search=loop argument attempts breaks=cti steps=cti_solver explain "
         "guesses=candidates general=generalize looser=strengthen prices=costs instances "
         "origins=provenance proof=induction"
     ),
+    ("accordant.infer", "accordant.modelcheck.bmc"): "transition",
+    ("accordant.inference.search", "accordant.modelcheck.bmc"): "transition",
     ("accordant.infer", "accordant.inference.printing"): (
         "phrase=formulas plainly=implications meaning=grouping titles=names declare spec_names"
     ),
@@ -39,7 +41,9 @@ _MOVES = {
         "headroom by_hand=interactive walks=random_walks elsewhere=trace_transfer search "
         "beside=background kinds=alternatives"
     ),
-    ("accordant.explore", "accordant.modelcheck.bmc"): "sat ground expansion unrolling",
+    ("accordant.explore", "accordant.modelcheck.bmc"): (
+        "sat ground expansion=transition unrolling=symbolic_unrolling"
+    ),
     ("accordant.explore", "accordant.modelcheck.explicit"): (
         "every_state=exhaustive visit=breadth_first sweep=reachability shared=parallel sample"
     ),

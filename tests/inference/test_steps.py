@@ -9,8 +9,7 @@ from accordant.finite.successors import machine
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.sampling.sizes import with_free_quorums
 from accordant.inference.search.cti_solver import StepSolver
-from accordant.modelcheck.bmc.expansion import Expansion
-from accordant.modelcheck.bmc.unrolling import Unrolling
+from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling
 from accordant.prove.facts import prove_facts, usable
 from msgspec.structs import replace
 
@@ -22,15 +21,16 @@ from tests.inference.specimens import ELECTION, random_lemmas, registration, sma
 @pytest.mark.default_cases("shard_transfer")
 @pytest.mark.parametrize("name", ["paxos", "shard_transfer"])
 def test_a_step_is_found_where_the_search_for_executions_has_one(name: str) -> None:
-    """That grounds each way to take a step, and each row of a claim, whatever its elements."""
+    """That grounds each row of a claim, whatever its elements."""
     model, never = compile_spec(f"specs/{name}.accord").model.without_instances, Deadline(None)
-    steps, expansion = StepSolver(model, smallest(model), never), Expansion(model, smallest(model))
-    every = Unrolling(expansion, from_initial=False)
-    every.grow()
+    steps = StepSolver(model, smallest(model), never)
+    every = SymbolicUnrolling(model, smallest(model), False, never)
     answers = set()
     for lemma in random_lemmas(vocabulary(model), 60):
-        holds = expansion.holds(lemma.formula)
-        broken = every.solve([every.literal(0, holds), -every.literal(1, holds)], never)
+        before, after = (
+            state.closed(lemma.formula) for state in (every.first, every.layer(0).after)
+        )
+        broken = every.circuit.solve([before, -after], never)
         assert (steps.needed(lemma, []) is None) == broken
         answers.add(broken)
         if broken:

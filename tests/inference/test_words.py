@@ -10,11 +10,9 @@ from accordant.inference.declaration import Declaration
 from accordant.inference.lemma import Lemma
 from accordant.inference.printing.declare import declarations
 from accordant.inference.printing.formulas import FormulaPrinter, name_variables
-from accordant.modelcheck.bmc.expansion import Expansion
-from accordant.modelcheck.bmc.unrolling import Unrolling
+from accordant.modelcheck.bmc.transition import State
 from accordant.modelcheck.scope import carriers
 from accordant.pipeline.lemmas import extended
-from msgspec.structs import replace
 
 from tests.compiling import compile_spec
 from tests.inference.specimens import random_lemmas, registration, smallest
@@ -71,11 +69,11 @@ def test_a_declaration_says_what_its_lemma_does(name: str) -> None:
         said += declarations(one.model, [lemma], taken)
         taken.append(said[-1].name)
     model = extended(one, said).model
-    expansion = Expansion(replace(model, actions=()), smallest(one.model))
-    states = Unrolling(expansion, from_initial=False)
+    state = State(model, smallest(one.model))
+    state.circuit.require(state.clauses)
     for lemma, read, text in zip(lemmas, model.properties[-len(said) :], said, strict=True):
-        same = expansion.circuit.equivalence(*map(expansion.holds, (lemma.formula, read.formula)))
-        assert not states.solve([-states.literal(0, same)], Deadline(None)), text.text
+        same = state.circuit.equivalence(*map(state.before.closed, (lemma.formula, read.formula)))
+        assert not state.circuit.solve([-same], Deadline(None)), text.text
 
 
 def test_a_quorum_has_reported_less_than_a_value_or_still_can() -> None:

@@ -6,12 +6,13 @@ from itertools import islice
 from random import Random
 
 import pytest
+from accordant.deadline import Deadline
 from accordant.describe.executions import counterexample_text
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.inference.find import Options, find
 from accordant.lower import sharing, storage
-from accordant.modelcheck.bmc.expansion import Expansion
+from accordant.modelcheck.bmc.transition import Transition
 from accordant.modelcheck.cone_of_influence import relevant
 from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.breadth_first import NativeVisit
@@ -96,9 +97,8 @@ safety s: forall n: Node: n.done implies output O({each("n.b{}")}) at n
 
 
 def test_grounding_does_not_enumerate_shared_subterms():
-    expansion = Expansion(model_of(spec("max", 24)), Scope((("Node", 2), ("T", 3))))
-    assert len(expansion.instances) == 2
-    assert len(expansion.clauses) < 10_000
+    step = Transition(model_of(spec("max", 24)), Scope((("Node", 2), ("T", 3))), Deadline(None))
+    assert step.circuit.count < 10_000
 
 
 def test_symmetry_reduction_takes_a_message_with_more_than_sixteen_columns():

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from itertools import product
+from collections.abc import Iterator
 
 import pytest
 from accordant.deadline import Deadline
@@ -25,13 +25,11 @@ from accordant.model.term import (
     Term,
     Var,
 )
-from accordant.modelcheck.bmc.expansion import Expansion
 from accordant.modelcheck.bmc.ground import Grounder, conjuncts
-from accordant.modelcheck.bmc.sat import Literal
-from accordant.modelcheck.bmc.unrolling import Unrolling
+from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Literal
+from accordant.modelcheck.bmc.transition import State, Transition
 from accordant.modelcheck.scope import Scope
 
-from tests.compiling import model_of
 from tests.finite.random_actions import random_action
 from tests.finite.vocabulary import (
     LESS,
@@ -45,7 +43,6 @@ from tests.finite.vocabulary import (
     ZERO,
     RandomTerms,
 )
-from tests.prove.specimens import SHARED_GHOST, model_of_file
 
 NEVER = Deadline(None)
 
@@ -97,18 +94,30 @@ def random_scope(rng: random.Random) -> Scope:
     return Scope((("Node", rng.randint(1, 3)), ("Time", rng.randint(1, 3)), ("Value", 2)))
 
 
-def random_state(rng: random.Random, unrolling: Unrolling) -> tuple[Structure, list[Literal]]:
-    """Fix the first state at random; return it and the assumptions that fix it."""
-    expansion = unrolling.expansion
-    chosen: list[Literal] = []
-    for variable in range(2, expansion.rigid_end + expansion.width):
-        literal = unrolling.literal(0, variable if rng.random() < 0.5 else -variable)
-        if unrolling.solve([*chosen, literal], NEVER):
-            chosen.append(literal)
-        else:
-            chosen.append(-literal)
-    assert unrolling.solve(chosen, NEVER)
-    return unrolling.structure(0), chosen
+def random_state(
+    rng: random.Random, step: Transition, chosen: list[Literal]
+) -> tuple[Structure, list[Literal]]:
+    """Fix a state at random where `chosen` hold; return it and the assumptions that fix it."""
+    step.circuit.prefer(chosen, [rng.choice((x, -x)) for x in step.state], NEVER)
+    true = step.circuit.assignment.true
+    return step.structure(true), [x if x in true else -x for x in step.state]
+
+
+def meaning(ground: Grounder, structure: Structure) -> Iterator[Literal]:
+    """Yield that the mutable symbols are as in a structure."""
+    for symbol in (s for s in ground.model.symbols if s.mutable):
+        for places in ground.rows(symbol.arguments):
+            row = tuple(
+                ground.carriers[s][p] for s, p in zip(symbol.arguments, places, strict=True)
+            )
+            if symbol.result == BOOL:
+                literal = ground.relations[symbol][places]
+                yield literal if row in structure.relations[symbol] else -literal
+            else:
+                cell = ground.functions[symbol][places]
+                place = ground.carriers[symbol.result].index(structure.functions[symbol][row])
+                cases = {cell: TRUE_LITERAL} if isinstance(cell, int) else dict(cell)
+                yield cases.get(place, FALSE_LITERAL)
 
 
 @pytest.mark.default_cases("18", "21", "30")
@@ -117,38 +126,28 @@ def test_steps_are_the_evaluators_steps(seed: int) -> None:
     rng = random.Random(seed)
     action = random_action(rng)
     model = vocabulary_model(action)
-    expansion = Expansion(model, random_scope(rng))
-    unrolling = Unrolling(expansion, from_initial=False)
-    unrolling.grow()
-    structure, state = random_state(rng, unrolling)
-    known = {tuple(expansion.arguments(i).values()): i for i in expansion.instances}
-    enabled = 0
-    for values in product(*(expansion.ground.carriers[p.sort] for p in action.parameters)):
-        arguments = dict(zip(action.parameters, values, strict=True))
+    step = Transition(model, random_scope(rng), NEVER)
+    circuit, carriers = step.circuit, step.before.carriers
+    # Without the guard, so that there is a state in any case.
+    guard = step.guards[action.name]
+    circuit.require(c for c in step.clauses if c != [-step.taken[action.name], guard])
+    assert circuit.solve([guard], NEVER) or circuit.solve([], NEVER)
+    structure, state = random_state(rng, step, [guard] * circuit.solve([guard], NEVER))
+    inputs = [dict(step.choice(term)) for term in step._parameters[action.name].values()]
+    for places in step.before.rows([p.sort for p in action.parameters]):
+        pairs = zip(action.parameters, places, strict=True)
+        arguments = {p: carriers[p.sort][place] for p, place in pairs}
         if not all(evaluate(c.formula, structure, arguments) for c in action.contents):
             continue  # the random guards do depend on what is not there
-        instance = known.get(values)
+        given = [*state, *(one[place] for one, place in zip(inputs, places, strict=True))]
         possible = bool(evaluate(action.guard, structure, arguments))
-        if instance is None:
-            assert not possible
-            continue
-        fires = unrolling.literal(0, instance.fire)
-        after = machine(model).apply(action, structure, arguments)
-        if any(not _partial(after, symbol) for symbol in SYMBOLS if symbol.unique):
-            continue
-        assert unrolling.solve([*state, fires], NEVER) == possible
+        assert circuit.solve([*given, guard], NEVER) == possible
         if possible:
-            enabled += 1
-            alone = [-unrolling.literal(0, i.fire) for i in expansion.instances if i != instance]
-            assert unrolling.solve([*state, fires, *alone], NEVER)
-            assert unrolling.structure(1).fingerprint() == after.fingerprint()
-        if enabled > 25:
-            break
-
-
-def _partial(structure: Structure, symbol: Symbol) -> bool:
-    keys = [row[: -symbol.unique] for row in structure.relations[symbol]]
-    return len(keys) == len(set(keys))
+            assert step.step(circuit.assignment.true).arguments == arguments
+            after = machine(model).apply(action, structure, arguments)
+            assert not circuit.solve(
+                [*given, -circuit.conjunction(meaning(step.after, after))], NEVER
+            )
 
 
 def test_negated_conjuncts_keep_the_meaning() -> None:
@@ -173,11 +172,10 @@ def test_a_shadowing_quantifier_leaves_the_outer_variable_alone() -> None:
     x = Var("x", NODE)
     inner = Quantified("exists", (x,), _seen(x))
     formula = Quantified("forall", (x,), _both(_seen(x), inner, _seen(x)))
-    expansion = Expansion(vocabulary_model(), Scope((("Node", 2), ("Time", 1), ("Value", 1))))
-    plain = expansion.holds(Quantified("forall", (x,), _seen(x)))
-    unrolling = Unrolling(expansion, from_initial=False)
-    same = expansion.circuit.equivalence(plain, expansion.holds(formula))
-    assert not unrolling.solve([-unrolling.literal(0, same)], NEVER)
+    state = State(vocabulary_model(), Scope((("Node", 2), ("Time", 1), ("Value", 1))))
+    plain = state.before.closed(Quantified("forall", (x,), _seen(x)))
+    same = state.circuit.equivalence(plain, state.before.closed(formula))
+    assert not state.circuit.solve([-same], NEVER)
 
 
 def _seen(node: Var) -> Term:
@@ -187,35 +185,3 @@ def _seen(node: Var) -> Term:
 
 def _both(*terms: Term) -> Term:
     return And(terms)
-
-
-def test_one_layer_holds_only_steps_that_commute() -> None:
-    """Any order of the steps of a layer is possible and leads to the same state."""
-    for model in (model_of(SHARED_GHOST), model_of_file("paxos.accord")):
-        rng = random.Random(3)
-        sizes = [(d.sort.name, 2) for d in model.sorts if d.kind in ("role", "opaque", "ordered")]
-        expansion = Expansion(model, Scope(tuple(sizes)))
-        unrolling = Unrolling(expansion, from_initial=False)
-        unrolling.grow()
-        active = [unrolling.literal(0, literal) for literal in expansion.active.values()]
-        together = 0
-        for _ in range(60):
-            some = rng.sample(expansion.instances, 2)
-            fires = [unrolling.literal(0, i.fire) for i in some]
-            wishes = [a for a in active if rng.random() < 0.5]
-            if not (unrolling.solve([*fires, *wishes], NEVER) or unrolling.solve(fires, NEVER)):
-                continue
-            fired = unrolling.fired(0)
-            start, end = unrolling.structure(0), unrolling.structure(1)
-            rng.shuffle(fired)
-            together += len(fired) > 1
-            state = start
-            for instance in fired:
-                arguments = expansion.arguments(instance)
-                contents = {v for c in instance.action.contents for v in c.variables}
-                chosen = {v: e for v, e in arguments.items() if v not in contents}
-                taken = list(machine(model).enabled(instance.action, state, chosen))
-                assert taken, instance.action.name
-                state = machine(model).apply(instance.action, state, taken[0])
-            assert state.fingerprint() == end.fingerprint()
-        assert together > 5

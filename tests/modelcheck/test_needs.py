@@ -9,8 +9,7 @@ import pytest
 from accordant.deadline import Deadline
 from accordant.frontend import compile_file
 from accordant.modelcheck.agenda import Agenda
-from accordant.modelcheck.bmc.expansion import Expansion
-from accordant.modelcheck.bmc.unrolling import Unrolling
+from accordant.modelcheck.bmc.transition import State
 from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.needs import (
@@ -96,10 +95,11 @@ def test_the_solver_finds_no_violating_state_below_the_least_sizes(name):
     usual, needs, checked = next(uniform_scopes(model, 3)), claim_needs(model), 0
     for sort, size in {pair for own in needs.values() for pair in own.items()}:
         for scope in with_parameters(model, usual.resized(sort, size - 1).sizes):
-            states = Unrolling(Expansion(model, scope), from_initial=False)
+            state = State(model, scope)
+            state.circuit.require(state.clauses)
             for claim in (p for p in model.properties if needs[p.name].get(sort) == size):
-                broken = states.literal(0, -states.expansion.holds(claim.formula))
-                assert not states.solve([broken], Deadline(None)), claim.name
+                broken = -state.before.closed(claim.formula)
+                assert not state.circuit.solve([broken], Deadline(None)), claim.name
                 checked += 1
     assert checked
 

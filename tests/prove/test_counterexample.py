@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
+from itertools import count
+from types import SimpleNamespace
+
 import pytest
-from accordant.deadline import Deadline
-from accordant.finite.structure import Structure
 from accordant.model.system import Model
-from accordant.modelcheck.bmc.expansion import Expansion
-from accordant.modelcheck.bmc.unrolling import Unrolling
-from accordant.modelcheck.replay import take
-from accordant.modelcheck.scope import Scope
+from accordant.model.term import Sort
+from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.prove.counterexample import Context, CounterexampleFinder, refutes
-from accordant.prove.finite_models import minimise
-from accordant.verdict import Counterexample, Obligation, Step
+from accordant.verdict import Counterexample, Obligation, Refuted
 
 from tests.compiling import model_of
 from tests.prove.specimens import ASSERTING, facts_of, model_of_file
@@ -26,10 +24,6 @@ def context_without(model: Model, *names: str) -> Context:
 
 def preserved(model: Model, name: str, action: str) -> Obligation:
     return Obligation("preserved", name, next(a for a in model.actions if a.name == action))
-
-
-def size(structure: Structure) -> int:
-    return sum(len(c) for c in structure.carriers.values())
 
 
 @pytest.mark.default_cases("two_phase_commit.accord-roles1")
@@ -102,39 +96,52 @@ def test_what_refutes_nothing_is_not_a_counterexample() -> None:
     assert not refutes(context, obligation, Counterexample(found.after or found.before, None, None))
 
 
-def test_a_large_structure_is_made_small() -> None:
+SHELF = """protocol Shelf
+
+opaque Item
+opaque Label
+
+request Put(item: Item)
+
+role Node:
+    durable items: set Item
+    on request Put(item):
+        items += item
+
+safety room: forall n: Node: not (FULL)
+"""
+
+
+@pytest.mark.parametrize(
+    ("full", "sizes"),
+    [
+        (
+            "exists a, b, c, d in n.items: a != b and a != c and a != d"
+            " and b != c and b != d and c != d",
+            (4, 1),
+        ),
+        ("(exists a, b in n.items: a != b) and (forall k, l: Label: k = l)", (2, 1)),
+    ],
+    ids=["four", "uneven"],
+)
+def test_other_sizes_are_tried_before_an_obligation_is_left_open(full, sizes) -> None:
+    model = model_of(SHELF.replace("FULL", full))
+    obligation = preserved(model, "room", "Node.on_request_put")
+    assert CounterexampleFinder(context_without(model)).find(obligation) is None
+    report = verify(model, VerifyOptions(search=False))
+    (found,) = (
+        r.verdict.counterexample for r in report.obligations if isinstance(r.verdict, Refuted)
+    )
+    assert tuple(len(found.before.carriers[Sort(name)]) for name in ("Item", "Label")) == sizes
+    rows = [row for s, rows in found.before.relations.items() if s.mutable for row in rows]
+    assert len(rows) == sizes[0] - 1
+
+
+def test_a_counterexample_does_not_depend_on_the_clock(monkeypatch) -> None:
     model = model_of_file("two_phase_commit.accord")
     context = context_without(model, "commit_is_unanimous")
     obligation = preserved(model, "unanimity", "Participant.on_do_commit")
-    found = _large(context, obligation)
-    smaller = minimise(context, obligation, found, seconds=60)
-    assert refutes(context, obligation, smaller)
-    assert size(smaller.before) < size(found.before)
-    assert len(smaller.before.carriers[model.sort("Participant").sort]) == 1
-    assert len(smaller.before.carriers[model.sort("Transaction").sort]) == 1
-
-
-def _large(context: Context, obligation: Obligation) -> Counterexample:
-    """Return a counterexample with many elements and whatever the solver puts there."""
-    model = context.model
-    assert obligation.action is not None
-    scope = Scope((("Coordinator", 1), ("Participant", 3), ("Transaction", 3)))
-    expansion = Expansion(model, scope)
-    unrolling = Unrolling(expansion, from_initial=False)
-    unrolling.grow()
-    goal = next(p.formula for p in model.properties if p.name == obligation.name)
-    instances = [i for i in expansion.instances if i.action.name == obligation.action.name]
-    taken = expansion.circuit.disjunction(i.fire for i in instances)
-    assumptions = [unrolling.literal(0, expansion.holds(h.formula)) for h in context.hypotheses]
-    assumptions += [unrolling.literal(0, taken), unrolling.literal(1, -expansion.holds(goal))]
-    others = [i for i in expansion.instances if i.action.name != obligation.action.name]
-    assumptions += [-unrolling.literal(0, i.fire) for i in others]
-    assert unrolling.solve(assumptions, Deadline(None))
-    before = unrolling.structure(0)
-    for instance in unrolling.fired(0):
-        result = take(model, before, Step(instance.action, expansion.arguments(instance)))
-        assert result is not None
-        found = Counterexample(before, *result)
-        if refutes(context, obligation, found):
-            return found
-    raise AssertionError("no single step breaks it")
+    usual = CounterexampleFinder(context).find(obligation)
+    monkeypatch.setattr("accordant.deadline.time", SimpleNamespace(monotonic=count(0, 60).__next__))
+    found = CounterexampleFinder(context).find(obligation)
+    assert (found.before.fingerprint(), found.step) == (usual.before.fingerprint(), usual.step)

@@ -27,9 +27,9 @@ from accordant.inference.search.cti_solver import StepSolver
 from accordant.inference.search.induction import Proofs
 from accordant.inference.search.loop import MINIMIZING, Search, Stuck
 from accordant.inference.search.sparse import SparseTransition, narrowed
-from accordant.inference.search.transition import Transition
 from accordant.inference.source import LAST_SECONDS, SCHEMA_CREDIT, Found, Source, last
 from accordant.model.system import Model, Property
+from accordant.modelcheck.bmc.transition import Transition
 from accordant.modelcheck.scope import Scope
 from accordant.verdict import Counterexample
 

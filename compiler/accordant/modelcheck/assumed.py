@@ -1,7 +1,7 @@
-"""Constants that meet what a spec assumes of them, in an instance.
+"""All values of the constants that satisfy a spec's assumptions in an instance.
 
-Of the meanings that constants can have, hardly any may do: of 20,000 ways to link three nodes with
-each other and give them numbers, some forty make a ring. So the solver finds them.
+Few may do: of 20,000 ways to link three nodes with each other and give them numbers, some forty
+make a ring. So a solver enumerates them, with a blocking clause for each solution.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ def assumed_constants(
     solver = Solver()
     solver.add([[TRUE_LITERAL], *clauses, *ground.circuit.definitions(roots, set())])
     symbols = constants(model)
-    random, wanted = Random(0), list[Literal]()
+    rng, wanted = Random(0), list[Literal]()
     while solver.solve(wanted, deadline) or solver.solve((), deadline):
         true = solver.model
         found: dict[Symbol, Meaning] = {}
@@ -105,4 +105,4 @@ def assumed_constants(
         if not chosen:
             return
         solver.add([[-literal for literal in chosen]])
-        wanted = [-literal for literal in random.sample(chosen, min(2, len(chosen)))]
+        wanted = [-literal for literal in rng.sample(chosen, min(2, len(chosen)))]

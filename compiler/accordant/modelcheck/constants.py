@@ -1,8 +1,8 @@
-"""Constants of which a spec's assumptions hold: what a cluster is set up with.
+"""Random constants that satisfy a spec's assumptions, with which a cluster is set up.
 
-What a spec assumes may speak of constants alone: that the nodes form a ring, that no two have one
-identity. Constants drawn at random hardly ever are so, and then no node ever takes a step. So they
-are found by a solver, which is pushed towards other ones each time.
+An assumption may be about constants alone: that the nodes form a ring, or have distinct identities.
+Values drawn at random rarely satisfy it, and then no node ever takes a step. So random values are
+given to a solver as assumptions, and one of each unsat core is dropped until the rest has a model.
 """
 
 from __future__ import annotations
@@ -27,9 +27,9 @@ from accordant.model.term import (
     free_variables,
     symbols_of,
 )
-from accordant.modelcheck.bmc.expansion import Expansion
+from accordant.modelcheck.bmc.ground import Grounder
 from accordant.modelcheck.bmc.sat import Literal
-from accordant.modelcheck.bmc.unrolling import Unrolling
+from accordant.modelcheck.bmc.transition import State
 from accordant.modelcheck.scope import Scope, sized_sorts
 
 _VALUES = 3
@@ -63,36 +63,36 @@ def fitting(
     formulas = assumed_of_constants(model)
     if not formulas:
         return
-    chance = random.Random(0)
-    still = _rigid(model, formulas)
+    rng = random.Random(0)
+    rigid = _rigid(model, formulas)
     size = max(_VALUES, *totals.values()) + 1
-    sizes = tuple((name, totals.get(name, size)) for name in sized_sorts(still))
+    sizes = tuple((name, totals.get(name, size)) for name in sized_sorts(rigid))
     try:
         scope = Scope(sizes, tuple(parameters.items()))
-        if has_computed_values(still):
+        if has_computed_values(rigid):
             from accordant.modelcheck.bmc.symbolic_constants import initial_states  # loads Z3
 
-            yield from cycle(initial_states(still, scope, deadline))
+            yield from cycle(initial_states(rigid, scope, deadline))
             return
-        expansion = Expansion(still, scope, deadline)
-        unrolling = Unrolling(expansion, from_initial=False)
-        if not unrolling.solve([], deadline):
+        state = State(rigid, scope)
+        circuit = state.circuit
+        circuit.require(state.clauses)
+        if not circuit.solve([], deadline):
             return
         while True:
-            wishes = list(_wishes(expansion, chance))
-            while not unrolling.solve(wishes, deadline):
-                core = set(unrolling.solver.core())
-                dropped = chance.choice([wish for wish in wishes if wish in core])
-                wishes.remove(dropped)
-            yield unrolling.structure(0)
+            wishes = list(_wishes(state.before, rng))
+            while not circuit.solve(wishes, deadline):
+                core = set(circuit.sat.core())
+                wishes.remove(rng.choice([wish for wish in wishes if wish in core]))
+            yield state.structure(circuit.assignment.true)
     except OutOfTime:
         return
 
 
 def _rigid(model: Model, formulas: tuple[Term, ...]) -> Model:
     """Return the model without all that changes, in which the formulas hold."""
-    spoken = {sort for f in formulas for s in symbols_of(f) for sort in (*s.arguments, s.result)}
-    sorts = tuple(d for d in model.sorts if not d.composite or d.sort in spoken)
+    used = {sort for f in formulas for s in symbols_of(f) for sort in (*s.arguments, s.result)}
+    sorts = tuple(d for d in model.sorts if not d.composite or d.sort in used)
     known = {d.sort for d in sorts} | {BOOL}
     return replace(
         model,
@@ -118,16 +118,15 @@ def _rigid(model: Model, formulas: tuple[Term, ...]) -> Model:
     )
 
 
-def _wishes(expansion: Expansion, chance: random.Random) -> Iterator[Literal]:
+def _wishes(ground: Grounder, rng: random.Random) -> Iterator[Literal]:
     """Yield a random value for each constant of each node, in a random order."""
-    ground = expansion.ground
     rows: list[Literal] = []
-    for symbol in constants(expansion.model):
+    for symbol in constants(ground.model):
         if symbol.result == BOOL:
-            rows += [chance.choice((v, -v)) for v in ground.relations[symbol].values()]
+            rows += [rng.choice((v, -v)) for v in ground.relations[symbol].values()]
         else:
             for choice in ground.functions[symbol].values():
                 if not isinstance(choice, int):
-                    rows.append(chance.choice([literal for _, literal in choice]))
-    chance.shuffle(rows)
+                    rows.append(rng.choice([literal for _, literal in choice]))
+    rng.shuffle(rows)
     yield from rows

@@ -8,7 +8,7 @@ verdicts depend on them, so a change here changes results. `agenda` shares time 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from itertools import islice, product
+from itertools import combinations_with_replacement, islice, product
 from typing import Final, TypeAlias
 
 from accordant.finite.integers import counter_literals
@@ -30,6 +30,7 @@ from accordant.modelcheck.scope import (
     faults,
     is_single,
     meets,
+    sized_sorts,
     uniform_scopes,
     varied,
     voters_of,
@@ -56,6 +57,9 @@ _LARGER: Final = range(4, 8)
 
 _PLANS: Final = ((1, 2), (1, OPERATIONS), (2, 2), (3, 2), (2, OPERATIONS), (3, OPERATIONS))
 """Nodes of a role and operations, in the order in which linearizability is checked."""
+
+_UNEVEN: Final = 256
+"""How many combinations of sizes are tried for a counterexample to induction."""
 
 _CLIENTS: Final = 2
 """The most nodes of a role that takes requests and has no quorum."""
@@ -202,6 +206,23 @@ def induction_scopes(model: Model, sums: bool) -> Iterator[Scope]:
             yield from uniform_scopes(model, size)
     for size in (1, 2, 3) if model.quorums else ():
         yield from uniform_scopes(model, size, free_quorums=True)
+
+
+def uneven_scopes(model: Model, needs: Needs, free_quorums: bool) -> Iterator[Scope]:
+    """Yield instances of up to four elements of each sort that `induction_scopes` may lack.
+
+    First one sort or all have four. Then come the smallest combinations of sizes, which serve
+    where assumptions tie sizes together, or the even instances are too large. All meet the `needs`.
+    """
+    names = sized_sorts(model, free_quorums)
+    free = [name for name in names if not is_single(model, name)]
+    plans = [{**dict.fromkeys(free, 2), name: 4} for name in free]
+    plans.append(dict.fromkeys(free, 4))
+    grown = (c for n in range(3 * len(free)) for c in combinations_with_replacement(free, n))
+    plans += ({name: 1 + some.count(name) for name in free} for some in islice(grown, _UNEVEN))
+    named = (tuple((name, min(4, plan.get(name, 1))) for name in names) for plan in plans)
+    for sizes in dict.fromkeys(_enlarged(one, needs) for one in named):
+        yield from with_parameters(model, sizes, free_quorums)
 
 
 def resized_scopes(model: Model, scope: Scope, name: str, size: int) -> Iterator[Scope]:

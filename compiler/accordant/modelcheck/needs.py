@@ -12,7 +12,7 @@ from functools import lru_cache
 from itertools import product
 from typing import TypeAlias
 
-from accordant.deadline import Deadline, OutOfTime
+from accordant.deadline import OutOfTime, allowance
 from accordant.finite.integers import has_computed_values
 from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort, SetSort
 from accordant.model.system import Model
@@ -30,6 +30,7 @@ from accordant.model.term import (
     Term,
     Truth,
     Var,
+    conjunction,
     forall,
     implication,
 )
@@ -84,39 +85,35 @@ def counterexample_sizes(model: Model, results: Iterable[ObligationResult]) -> t
 
 
 def is_inductive(
-    model: Model, scope: Scope, names: Collection[str] | None, seconds: float
+    model: Model, scope: Scope, names: Collection[str] | None, work: float
 ) -> bool | None:
-    """Whether the claims together are inductive in an instance; None if that is not known in time.
+    """Whether the claims together are inductive in an instance; None if that takes more work.
 
     This only decides where to search, and is in no verdict.
     """
     if has_computed_values(model) or model.sorts_of(SetSort) or model.positions is not None:
         return None  # the solver's instance would differ from that of the search
     # `explore` does not load a SAT solver unless it gets here.
-    from accordant.modelcheck.bmc.expansion import Expansion
-    from accordant.modelcheck.bmc.unrolling import Unrolling
+    from accordant.modelcheck.bmc.transition import State, Transition
 
-    deadline = Deadline(seconds)
+    deadline = allowance(work)
+    claims = conjunction(p.formula for p in model.properties if names is None or p.name in names)
     try:
-        expansion = Expansion(model, scope, deadline)
-        circuit = expansion.circuit
-        holds = circuit.conjunction(
-            expansion.holds(p.formula) for p in model.properties if names is None or p.name in names
+        step = Transition(model, scope, deadline)
+        circuit = step.circuit
+        circuit.require(step.clauses)
+        after = step.after.closed(claims)
+        breaks = (
+            circuit.conjunction(
+                (step.takes(a), circuit.disjunction((-after, step.fails(a, names))))
+            )
+            for a in model.actions
         )
-        fails = circuit.disjunction(
-            circuit.conjunction((*instance.guard, -literal))
-            for instance in expansion.instances
-            for name, literal in instance.assertions.items()
-            if names is None or name in names
-        )
-        start, step = Unrolling(expansion, True), Unrolling(expansion, False)
-        step.grow()
-        before = step.literal(0, holds)
-        return not (
-            step.solve([before, step.literal(1, -holds)], deadline)
-            or step.solve([before, step.literal(0, fails)], deadline)
-            or start.solve([start.literal(0, -holds)], deadline)
-        )
+        if circuit.solve([step.before.closed(claims), circuit.disjunction(breaks)], deadline):
+            return False
+        start = State(model, scope)
+        start.circuit.require([*start.clauses, [start.is_initial()]])
+        return not start.circuit.solve([-start.before.closed(claims)], deadline)
     except OutOfTime:
         return None
 

@@ -23,7 +23,7 @@ from msgspec import structs
 
 from accordant.deadline import Deadline, time_left
 from accordant.errors import UsageError
-from accordant.finite.integers import has_computed_values, has_integers
+from accordant.finite.integers import has_integers
 from accordant.model.claims import assertions_of, has_claims, selects_all
 from accordant.model.claims import names_of as names_of
 from accordant.model.system import Eventuality, Model, Property
@@ -545,21 +545,13 @@ class _Verification:
         return None if found is None else Refuted(found)
 
     def _larger_counterexample(self, answer: Answer) -> Refuted | None:
-        """Ask Z3 for a state in which an obligation fails that no small structure refutes."""
+        """Try further sizes for an obligation that no small structure refutes."""
         seconds = min(self.options.counterexample_seconds, self.patience)
         obligation = answer.obligation
         if isinstance(answer.outcome, Proved) or seconds <= 0 or not self._of_the_spec(obligation):
             return None
-        if has_computed_values(self.model):  # `finder` has asked Z3 already
-            return None
-        from accordant.prove.finite_models import find_structure, from_encoded, minimise  # loads Z3
-
-        state = find_structure(self.work, answer.task, seconds=seconds, seed=self.options.seed)
-        if state is None:
-            return None
-        context = self.finder.context
-        found = from_encoded(context, obligation, state.structure, state.arguments)
-        return None if found is None else Refuted(minimise(context, obligation, found))
+        found = self.finder.find_uneven(obligation, seconds)
+        return None if found is None else Refuted(found)
 
     def _of_the_spec(self, obligation: Obligation) -> bool:
         """Whether the obligation is about something in the spec.

@@ -8,20 +8,20 @@ are real sets of nodes; in the last instances they are abstract, and only the pr
 An instance is grounded once, and obligations are told apart by the solver's assumptions. The solver
 is CaDiCaL, or Z3 for a model with integers, lists or maps. There integers are unbounded and sums
 exact, unlike in the prover's abstraction. The evaluators check a result before it is returned.
+All limits count work, so the result does not depend on the machine.
 """
 
 from __future__ import annotations
 
 import typing
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TypeAlias
+from typing import NamedTuple, TypeAlias
 
 from msgspec import structs
-from pysat.card import CardEnc, EncType
 
-from accordant.deadline import Deadline, OutOfTime
+from accordant.deadline import Deadline, OutOfTime, allowance
 from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import has_computed_values, is_keyed
 from accordant.finite.structure import Structure
@@ -29,11 +29,11 @@ from accordant.finite.successors import machine
 from accordant.model.system import Axiom, Model, Property
 from accordant.model.tags import padding_invariants
 from accordant.model.term import BOOL, Term
-from accordant.modelcheck.bmc.expansion import Expansion
-from accordant.modelcheck.bmc.sat import Literal
-from accordant.modelcheck.bmc.unrolling import Unrolling
+from accordant.modelcheck.bmc.sat import FALSE_LITERAL, Literal
+from accordant.modelcheck.bmc.transition import State, Transition
 from accordant.modelcheck.confirm import confirm, confirm_initial, confirm_step
-from accordant.modelcheck.enumeration import induction_scopes, resized_scopes
+from accordant.modelcheck.enumeration import induction_scopes, resized_scopes, uneven_scopes
+from accordant.modelcheck.needs import claim_needs
 from accordant.modelcheck.replay import ReplayError, is_initial, take
 from accordant.modelcheck.scope import Scope, is_single
 from accordant.prove.obligations import uses_sums
@@ -42,8 +42,8 @@ from accordant.verdict import Counterexample, Obligation, Step
 _Start: TypeAlias = typing.Literal["initial", "step", "state"]
 """What an instance has: the initial state, any state and a step from it, or any state alone."""
 
-_SMALLER_SECONDS = 5.0
-"""The least time for minimizing. Without it, a counterexample that was found late would have all
+_SMALLER_WORK = 5.0
+"""The least work for minimizing. Without it, a counterexample that was found late would have all
 that the solver happened to put there."""
 
 
@@ -144,28 +144,50 @@ class CounterexampleFinder:
         self.context = context
         self._integers = has_computed_values(context.model)
         self._sums = self._integers and uses_sums(context.model)
-        self._expansions: dict[tuple[Scope, bool], Expansion] = {}
         self._instances: dict[tuple[Scope, _Start], _Grounded | _Symbolic] = {}
 
     def find(self, obligation: Obligation, seconds: float = 10.0) -> Counterexample | None:
-        """Return a small counterexample to `obligation`, or None if none was found in time.
+        """Return a small counterexample to `obligation`; None if none is found with so much work.
 
         Raises `ReplayError` if the evaluator does not agree with the solver.
         """
-        deadline, model = Deadline(seconds), self.context.model
+        deadline = allowance(seconds)
         try:
-            scope = self._first(induction_scopes(model, self._sums), obligation, deadline)
-            if scope is None:
-                return None
-            scope = self._smallest(scope, obligation, deadline.within(deadline.remaining / 2))
-            # Z3 can't be interrupted, so it always gets a limit.
-            again = Deadline(max(_SMALLER_SECONDS, seconds) if self._integers else None)
-            instance, assumptions = self._question(scope, obligation, again)
-            if not instance.solve(assumptions, again):
-                raise ReplayError("a satisfiable question became unsatisfiable")
+            first = self._first(
+                induction_scopes(self.context.model, self._sums), obligation, deadline
+            )
         except OutOfTime:
             return None
-        left = Deadline(max(_SMALLER_SECONDS, deadline.remaining))
+        return None if first is None else self._finished(first, obligation, deadline)
+
+    def find_uneven(self, obligation: Obligation, work: float = 10.0) -> Counterexample | None:
+        """Like `find`, in the `uneven_scopes` of a model without integers, lists or maps.
+
+        An instance that takes more than a third of the work is skipped. Abstract quorums come last.
+        """
+        if self._integers:
+            return None
+        model, end = self.context.model, allowance(work)
+        needs = claim_needs(model).get(obligation.name, {})
+        kinds = {False: end.after_work(work * 2 / 3), True: end} if model.quorums else {False: end}
+        for free_quorums, deadline in kinds.items():
+            for scope in uneven_scopes(model, needs, free_quorums):
+                if deadline.remaining <= 0:
+                    break
+                with suppress(OutOfTime):
+                    if first := self._first([scope], obligation, deadline.after_work(work / 3)):
+                        return self._finished(first, obligation, allowance(work))
+                self._instances.pop((scope, _start(obligation)), None)  # there are too many to keep
+        return None
+
+    def _finished(
+        self, first: _Solved, obligation: Obligation, deadline: Deadline
+    ) -> Counterexample | None:
+        """Return the counterexample in an instance, or in a smaller one, minimised and checked."""
+        model = self.context.model
+        half = deadline.after_work(deadline.work_left / 2)
+        scope, instance, assumptions = self._smallest(first, obligation, half)
+        left = allowance(max(_SMALLER_WORK, deadline.work_left))
         found = replayed(model, obligation, *instance.minimised(obligation, assumptions, left))
         if found is None:
             raise ReplayError(f"the step that breaks {obligation.name} is not enabled")
@@ -177,9 +199,9 @@ class CounterexampleFinder:
         found = structs.replace(found, real=not scope.free_quorums)
         return confirmed_counterexample(self.context, obligation, found)
 
-    def independent(self, names: Iterable[str], seconds: float = 5.0) -> frozenset[str]:
+    def independent(self, names: Iterable[str], work: float = 5.0) -> frozenset[str]:
         """Return those of the properties that a small state breaks in which all others hold."""
-        deadline, model = Deadline(seconds), self.context.model
+        deadline, model = allowance(work), self.context.model
         missing, found = list(names), set[str]()
         with suppress(OutOfTime):
             for scope in induction_scopes(model, self._sums):
@@ -196,35 +218,29 @@ class CounterexampleFinder:
 
     def _first(
         self, scopes: Iterable[Scope], obligation: Obligation, deadline: Deadline
-    ) -> Scope | None:
+    ) -> _Solved | None:
         """Return the first of the scopes that has a counterexample."""
+        hypotheses = self.context.hypotheses if obligation.action else ()
+        goal = goal_of(self.context.model, obligation)
         for scope in scopes:
-            instance, assumptions = self._question(scope, obligation, deadline)
-            if instance.solve(assumptions, deadline):
-                return scope
+            instance = self._instance(scope, _start(obligation), deadline)
+            given = [instance.holds(p.formula) for p in hypotheses]
+            given += instance.violation(obligation, goal)
+            if instance.solve(given, deadline):
+                return _Solved(scope, instance, given)
         return None
 
-    def _smallest(self, scope: Scope, obligation: Obligation, deadline: Deadline) -> Scope:
-        """Lower the sizes sort by sort as long as there is a counterexample, and time."""
+    def _smallest(self, best: _Solved, obligation: Obligation, deadline: Deadline) -> _Solved:
+        """Lower the sizes sort by sort as long as there is a counterexample, and work left."""
         model, before = self.context.model, None
         with suppress(OutOfTime):
-            while scope != before:
-                before = scope
-                for name, size in scope.sizes:
+            while best.scope != before:
+                before = best.scope
+                for name, size in before.sizes:
                     if size > 1 and not is_single(model, name):
-                        smaller = resized_scopes(model, scope, name, size - 1)
-                        scope = self._first(smaller, obligation, deadline) or scope
-        return scope
-
-    def _question(
-        self, scope: Scope, obligation: Obligation, deadline: Deadline
-    ) -> tuple[_Grounded | _Symbolic, list[Literal]]:
-        """Return an instance, and the assumptions under which a solution is a counterexample."""
-        initial = obligation.action is None
-        instance = self._instance(scope, "initial" if initial else "step", deadline)
-        given = [instance.holds(p.formula) for p in self.context.hypotheses if not initial]
-        goal = goal_of(self.context.model, obligation)
-        return instance, [*given, *instance.violation(obligation, goal)]
+                        smaller = resized_scopes(model, best.scope, name, size - 1)
+                        best = self._first(smaller, obligation, deadline) or best
+        return best
 
     def _instance(self, scope: Scope, start: _Start, deadline: Deadline) -> _Grounded | _Symbolic:
         model = self.context.model
@@ -234,28 +250,24 @@ class CounterexampleFinder:
 
             scope = with_free_parameters(model, scope)
         if (scope, start) not in self._instances:
-            self._instances[scope, start] = (
-                _Symbolic(model, scope, start, facts, deadline)
-                if self._integers
-                else _Grounded(self._expansion(scope, start != "state", facts, deadline), start)
-            )
+            kind = _Symbolic if self._integers else _Grounded
+            self._instances[scope, start] = kind(model, scope, start, facts, deadline)
         instance = self._instances[scope, start]
         if isinstance(instance, _Symbolic):
             instance.unrolling.deadline = deadline  # it grounds each formula when that is read
         return instance
 
-    def _expansion(
-        self, scope: Scope, actions: bool, facts: Sequence[Term], deadline: Deadline
-    ) -> Expansion:
-        """Return the grounded model. Its `actions` take most of the time."""
-        if (scope, actions) not in self._expansions:
-            model = self.context.model
-            made = Expansion(
-                model if actions else structs.replace(model, actions=()), scope, deadline
-            )
-            made.rigid.extend([[made.holds(fact)] for fact in facts])
-            self._expansions[scope, actions] = made
-        return self._expansions[scope, actions]
+
+class _Solved(NamedTuple):
+    """An instance whose last solution, under the `assumptions`, is a counterexample."""
+
+    scope: Scope
+    instance: _Grounded | _Symbolic
+    assumptions: list[Literal]
+
+
+def _start(obligation: Obligation) -> _Start:
+    return "initial" if obligation.action is None else "step"
 
 
 def replayed(
@@ -271,38 +283,30 @@ def replayed(
 
 
 class _Grounded:
-    """An instance in the SAT solver. One node at most takes a step."""
+    """An instance in the SAT solver."""
 
-    def __init__(self, expansion: Expansion, start: _Start) -> None:
-        self._expansion = expansion
-        unrolling = self._unrolling = Unrolling(expansion, from_initial=start == "initial")
-        self.solve = unrolling.solve
-        if start == "step":
-            unrolling.grow()
-            active = [unrolling.literal(0, literal) for literal in expansion.active.values()]
-            if len(active) > 1:
-                alone = CardEnc.atmost(
-                    active, 1, top_id=unrolling.fresh(), encoding=EncType.seqcounter
-                )
-                unrolling.reserve(alone.nv)
-                unrolling.solver.add(alone.clauses)
-
-    def holds(self, formula: Term) -> Literal:
-        """Return the literal of a formula in the first state."""
-        return self._unrolling.literal(0, self._expansion.holds(formula))
+    def __init__(
+        self, model: Model, scope: Scope, start: _Start, facts: Sequence[Term], deadline: Deadline
+    ) -> None:
+        state = Transition(model, scope, deadline) if start == "step" else State(model, scope)
+        self._state, self.solve, self.holds = state, state.circuit.solve, state.before.closed
+        # A state that is shown has no gaps in its counters.
+        successors = (state.before.relations[symbol] for symbol in model.counters.values())
+        given = [x for table in successors for x in table.values() if x != FALSE_LITERAL]
+        given += map(self.holds, facts)
+        if start == "initial":
+            given.append(state.is_initial())
+        state.circuit.require([*state.clauses, *([literal] for literal in given)])
 
     def violation(self, obligation: Obligation, goal: Term) -> list[Literal]:
         """Return the literals that say that the action is taken and the goal fails."""
-        if obligation.action is None:
+        step, action = self._state, obligation.action
+        if action is None:
             return [-self.holds(goal)]
-        expansion, literal = self._expansion, self._unrolling.literal
-        circuit = expansion.circuit
-        steps = [i for i in expansion.instances if i.action.name == obligation.action.name]
+        assert isinstance(step, Transition)
         if obligation.kind == "preserved":
-            taken = circuit.disjunction(step.fire for step in steps)
-            return [literal(1, -expansion.holds(goal)), literal(0, taken)]
-        failing = (circuit.conjunction((i.fire, -i.assertions[obligation.name])) for i in steps)
-        return [literal(0, circuit.disjunction(failing))]
+            return [step.takes(action), -step.after.closed(goal)]
+        return [step.takes(action), step.fails(action, [obligation.name])]
 
     def minimised(
         self, obligation: Obligation, assumptions: Sequence[Literal], deadline: Deadline
@@ -312,40 +316,28 @@ class _Grounded:
         Greedy: each true row is made false, and each value initial, if there still is a
         counterexample then. At the deadline what is reached so far is returned.
         """
-        if obligation.action is None:
-            return self._unrolling.structure(0), None
-        best, model = self._read(), self._unrolling.solver.model
-        kept, waiting = list(assumptions), [self._wishes()]
+        state, circuit = self._state, self._state.circuit
+        if not isinstance(state, Transition):
+            return state.structure(circuit.assignment.true), None
         with suppress(OutOfTime):
-            while waiting:
-                # If all can be had together, so can each after those before it.
-                wishes = waiting.pop()
-                if not model.issuperset(wishes):
-                    if not self.solve([*kept, *wishes], deadline):
-                        half = len(wishes) // 2
-                        waiting += [part for part in (wishes[half:], wishes[:half]) if half]
-                        continue
-                    best, model = self._read(), self._unrolling.solver.model
-                kept += wishes
-        return best
+            circuit.prefer(list(assumptions), list(self._wishes()), deadline)
+        return state.structure(circuit.assignment.true), state.step(circuit.assignment.true)
 
-    def _wishes(self) -> list[Literal]:
-        """Return what would make the state before smaller, most of all first."""
-        expansion, ground = self._expansion, self._expansion.ground
-        initial = {abs(c[0]): c[0] for c in expansion.initial if len(c) == 1}
-        wishes = []
-        for symbol in expansion.mutable:
+    def _wishes(self) -> Iterator[Literal]:
+        """Yield what would make the state before the step smaller, in the order of the symbols."""
+        ground, model = self._state.before, self._state.model
+        initial = {update.symbol: update for update in model.initial}
+        for symbol in (symbol for symbol in model.symbols if symbol.mutable):
             if symbol.result == BOOL:
-                wishes += [-literal for literal in ground.relations[symbol].values()]
-            else:
-                for choice in ground.functions[symbol].values():
-                    assert not isinstance(choice, int)
-                    wishes += [v for _, v in choice if initial.get(v, -v) == v]
-        return [self._unrolling.literal(0, wish) for wish in wishes]
-
-    def _read(self) -> tuple[Structure, Step]:
-        (fired,) = self._unrolling.fired(0)
-        return self._unrolling.structure(0), Step(fired.action, self._expansion.arguments(fired))
+                yield from (-literal for literal in ground.relations[symbol].values())
+                continue
+            value = ground.expression(initial[symbol].value)
+            for row, choice in ground.functions[symbol].items():
+                assert not isinstance(choice, int)
+                for formal, place in zip(initial[symbol].formals, row, strict=True):
+                    ground.bind(formal, place)
+                first = value()
+                yield from (literal for place, literal in choice if place == first)
 
 
 class _Symbolic:

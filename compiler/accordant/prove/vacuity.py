@@ -2,7 +2,7 @@
 
 Small structures show that the axioms are consistent, that there is an initial state, and which
 actions can happen. What they do not show is an error only where the solver has proved it
-(`Evidence`), and a note otherwise.
+(`Evidence`), and a note otherwise. The searches count work; a time limit only ends them.
 
 The result for a model without errors is cached under the model's digest, as the set of its
 redundant properties. Reading it loads no solver.
@@ -10,26 +10,27 @@ redundant properties. Reading it loads no solver.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Set
 from dataclasses import dataclass, replace
+from math import inf
 from typing import TYPE_CHECKING
 
 from accordant.cache import Cache, key_of
-from accordant.deadline import Deadline, OutOfTime, limited, time_left
+from accordant.deadline import GRACE, Deadline, OutOfTime, allowance, budget, limited, time_left
 from accordant.model.system import Action, Model, Recovered, Requested, Started, TimedOut
 from accordant.model.term import FALSE, TRUE, conjuncts, never
 from accordant.prove.obligations import Obligations, Task, consequence, exclusion
 from accordant.prove.solve import solve
+from accordant.prove.theory import Theory
 from accordant.verdict import Finding, Obligation, Proved
 
 if TYPE_CHECKING:
     from accordant.modelcheck.search import Search
     from accordant.prove.counterexample import CounterexampleFinder
 
-_SECONDS = 20.0  # for executions of every action; one that is not seen by then is a note
-_WALK_SECONDS = 0.5  # for random executions that spare the solver the actions they take
-_FOLLOWERS_SECONDS = 5.0  # for what follows from the rest, which is good to know and no more
+_WORK = 20.0  # for executions of every action; one that is not seen by then is a note
+_WALK_WORK = 0.5  # for random executions that spare the solver the actions they take
+_PROOF_WORK = 5.0  # for one proof, and for all that follows from the other properties
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,10 +53,10 @@ class Evidence:
 def findings(
     model: Model, search: Search, evidence: Evidence | None = None, seconds: float = 5.0
 ) -> tuple[Finding, ...]:
-    """Return the findings about `model`, worst first; `seconds` bound the searching."""
+    """Return the findings about `model`, worst first; `seconds` is the work of the searches."""
     evidence = evidence or Evidence()
     found: list[Finding] = []
-    deadline = Deadline(seconds)
+    deadline = allowance(seconds)
     if evidence.inconsistent:
         found.append(
             Finding("error", "inconsistent", model.name, "no structure satisfies the axioms", None)
@@ -147,7 +148,7 @@ def _actions(model: Model, search: Search, evidence: Evidence, deadline: Deadlin
     found = []
     seen, bound = evidence.seen | _implied(model), evidence.looked
     if not bound:
-        seen, bound = search.find_enabled(max(0.0, deadline.remaining), seen)
+        seen, bound = search.find_enabled(deadline.work_left, seen)
     for action in model.actions:
         if action.name in seen or action.skips:
             continue
@@ -192,22 +193,23 @@ def vacuity_of_whole(
     `shown`: the actions that an execution, known already, has shown to be possible. `proved`: all
     obligations are. Only then is it asked which invariants follow from others, and only then do the
     properties say that an action can never happen. Without `notes` it is not asked what is only
-    good to know, and nothing is kept.
+    good to know, and nothing is kept. `seconds` is a time limit.
     """
-    end = time.monotonic() + seconds
     model = search.model
-    left = max(0.5, min(_SECONDS, seconds))
     marked = _implied(model)
-    seen, looked = search.find_enabled(left, shown | marked) if search.scopes else (shown, "")
-    unseen = frozenset(a.name for a in model.actions if not a.skips) - seen - marked
-    evidence = Evidence(
-        seen=seen - marked,
-        looked=looked or "nothing",
-        inconsistent=not search.scopes and _inconsistent(work),
-        dead=frozenset(name for name in unseen if proved and _excluded(work, name)),
-        redundant=_followers(work, finder) if proved and notes else frozenset(),
-    )
-    found = findings(model, search, evidence, max(0.5, end - time.monotonic()))
+    with budget(seconds) as limit:
+        seen, looked = search.find_enabled(_WORK, shown | marked) if search.scopes else (shown, "")
+        if not proved and limit.remaining <= 0:
+            return ()  # the report fails anyway, and would only list what nobody looked for
+        unseen = frozenset(a.name for a in model.actions if not a.skips) - seen - marked
+        evidence = Evidence(
+            seen=seen - marked,
+            looked=looked or "nothing",
+            inconsistent=not search.scopes and _inconsistent(work),
+            dead=frozenset(name for name in sorted(unseen) if proved and _excluded(work, name)),
+            redundant=_followers(work, finder) if proved and notes else frozenset(),
+        )
+        found = findings(model, search, evidence, inf)
     if proved and notes and cache is not None and all(f.kind == "redundant" for f in found):
         cache.store(_digest(model), evidence.redundant)
     return found
@@ -221,10 +223,9 @@ def vacuity_of_part(
     Only the properties in `proved` may exclude an action: the others could be false. The long
     search for executions of every action is left out, since it yields only notes.
     """
-    deadline = time.monotonic() + seconds
     model = search.model
     wanted = frozenset(a.name for a in model.actions if not a.skips) - _implied(model)
-    seen = frozenset(search.walks.actions(wanted, _WALK_SECONDS) if search.scopes else ())
+    seen = frozenset(search.walks.actions(wanted, _WALK_WORK) if search.scopes else ())
     unseen = [action for action in work.model.actions if action.name in wanted - seen]
     unproved = {property_.name for property_ in model.properties} - proved
     exclusions = replace(
@@ -232,7 +233,7 @@ def vacuity_of_part(
         properties=tuple(p for p in work.properties if p.name not in unproved),
         tasks=tuple(exclusion(work, action) for action in unseen),
     )
-    answers = solve(exclusions, timeout=max(0.5, deadline - time.monotonic()), effort="quick")
+    answers = solve(exclusions, timeout=max(0.5, seconds), effort="quick")
     evidence = Evidence(
         seen=seen,
         looked="random executions",
@@ -243,7 +244,7 @@ def vacuity_of_part(
             if isinstance(answer.outcome, Proved)
         ),
     )
-    found = findings(model, search, evidence, max(0.5, deadline - time.monotonic()))
+    found = findings(model, search, evidence, inf)
     return tuple(finding for finding in found if finding.kind != "unseen_action")
 
 
@@ -276,22 +277,25 @@ def _followers(work: Obligations, finder: CounterexampleFinder) -> frozenset[str
 
     A small structure in which all others hold and the one does not settles most of them.
     """
-    seconds = min(_FOLLOWERS_SECONDS, time_left())
-    deadline = time.monotonic() + seconds
+    deadline = allowance(_PROOF_WORK)
     names = [p.name for p in finder.context.model.properties if p.kind == "invariant"]
     try:
-        independent = limited(seconds, lambda: finder.independent(names, seconds))
+        independent = limited(None, lambda: finder.independent(names, _PROOF_WORK))
     except OutOfTime:  # these are only notes, and the finder is not used after them
         return frozenset()
     return frozenset(
         name
         for name in names
         if name not in independent
-        and time.monotonic() < deadline
-        and _holds(consequence(work, name))
+        and deadline.remaining > 0
+        and _holds(consequence(work, name), deadline)
     )
 
 
-def _holds(work: Obligations) -> bool:
-    (answer,) = solve(work, timeout=5.0)
-    return isinstance(answer.outcome, Proved)
+def _holds(work: Obligations, deadline: Deadline | None = None) -> bool:
+    """Whether the only task is proved. A proof that can find an error outlasts the time limit."""
+    from accordant.prove.prover import Prover  # loads Z3
+
+    (task,) = work.tasks
+    deadline = deadline or Deadline(max(time_left(), GRACE)).after_work(_PROOF_WORK)
+    return Prover(Theory.of(work), 0).prove(task, "short", (), deadline).status == "unsat"

@@ -15,10 +15,11 @@ from accordant.model.term import Sort, Symbol
 from accordant.modelcheck.bmc.ground import Grounder
 from accordant.modelcheck.bmc.sat import TRUE_LITERAL
 from accordant.modelcheck.scope import Scope
-from accordant.prove.finite_models import find_structure
+from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.fragment import alternations
 from accordant.prove.obligations import obligations
 from accordant.prove.relational import relationalise
+from accordant.verdict import Obligation
 
 from tests.compiling import compile_text, model_of
 from tests.features.counters.test_replicated_log import TEXT, changed
@@ -73,18 +74,12 @@ def test_the_grounder_has_the_same_meaning() -> None:
 
 def test_a_structure_from_the_solver_has_no_gaps() -> None:
     model = model_of(changed("when index = last.next:", "when index > last:"))
-    work = obligations(model, relationalise(model))
-    task = next(
-        t
-        for t in work.tasks
-        if t.obligation.name == "no_gaps"
-        and t.obligation.action is not None
-        and t.obligation.action.handler == "on_entry"
-    )
-    found = find_structure(work, task)
+    action = next(a for a in model.actions if a.handler == "on_entry")
+    finder = CounterexampleFinder(Context(model, model.properties))
+    found = finder.find(Obligation("preserved", "no_gaps", action))
     assert found is not None
-    assert len(found.structure.carriers[INDEX]) == 3
-    assert found.structure.relations[NEXT] == pairs(found.structure)
+    assert len(found.before.carriers[INDEX]) == 3
+    assert found.before.relations[NEXT] == pairs(found.before)
 
 
 def test_the_axioms_of_a_counter_have_no_alternation() -> None:

@@ -13,7 +13,6 @@ from math import inf
 from accordant.inference.atoms.atom import needs_witness, occurrences
 from accordant.inference.lemma import Lemma
 from accordant.inference.printing.implications import Implication, as_implication
-from accordant.inference.search.transition import counted
 from accordant.model.forms import instantiate
 from accordant.model.term import (
     INT,
@@ -29,6 +28,7 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
+from accordant.modelcheck.bmc.transition import counted
 
 _MOST = 6
 """The most lemmas in one formula."""

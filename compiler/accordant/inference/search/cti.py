@@ -7,24 +7,22 @@ the same value in 64 *worlds*, one per bit, that agree in the core and are other
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from itertools import product
 from typing import TypeAlias
 
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.structure import Structure
 from accordant.inference.lemma import Lemma
 from accordant.inference.sampling.samples import Column, Places, Sample
 from accordant.model.sorts import OrderedSort
 from accordant.model.system import Assertion, Model, Property
 from accordant.model.term import BOOL, Sort, Symbol
+from accordant.modelcheck.bmc.transition import Core
 from accordant.verdict import Step
 
 Claim: TypeAlias = Property | Assertion | Lemma
 """An invariant, or an assertion that must hold whenever a step reaches it."""
-
-Core: TypeAlias = dict[tuple[Symbol, Row], Sequence[Value]]
-"""Cells of a state, each with the values that it may have."""
 
 _WORLDS = 64
 _ALL = (1 << _WORLDS) - 1

@@ -21,12 +21,12 @@ from accordant.inference.lemma import Lemma, Part
 from accordant.inference.pending import scoped
 from accordant.inference.printing.tasks import TaskNames
 from accordant.inference.search.cti import CTI, Claim
-from accordant.inference.search.transition import Transition, counted
 from accordant.model.sorts import OpaqueSort, RoleSort, SetSort
 from accordant.model.system import Action, Assertion, Model, Property
 from accordant.model.term import BOOL, Sort, symbols_of
 from accordant.modelcheck.bmc.ground import Grounder
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Clause, Literal, Solver
+from accordant.modelcheck.bmc.transition import Transition, counted
 from accordant.modelcheck.scope import Scope
 
 Row: TypeAlias = tuple[int, ...]

@@ -16,10 +16,11 @@ from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.evaluate import carrier, evaluate
 from accordant.finite.structure import Structure, Value
 from accordant.inference.lemma import Lemma
-from accordant.inference.search.cti import CTI, Claim, Core
+from accordant.inference.search.cti import CTI, Claim
 from accordant.inference.selection import Selection
 from accordant.model.system import Action, Assertion, Model, Property
 from accordant.model.term import BOOL, Apply, Or, Quantified, Term, Var, children, symbols_of
+from accordant.modelcheck.bmc.transition import Core
 from accordant.prove.blocking import BlockingInstantiation, TightInstantiation
 from accordant.prove.instantiation import HORIZON, WORK, Instantiation, Result
 from accordant.prove.obligations import Task

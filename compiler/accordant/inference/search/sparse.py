@@ -14,8 +14,6 @@ from msgspec.structs import replace
 
 from accordant.deadline import Deadline
 from accordant.finite.structure import Row, Structure
-from accordant.inference.search.cti import Core
-from accordant.inference.search.transition import Transition
 from accordant.model.forms import instantiate, numbered, rebuild, rename, transform
 from accordant.model.substitute import exists_conjunction
 from accordant.model.system import Model, Update
@@ -36,6 +34,7 @@ from accordant.model.term import (
 )
 from accordant.modelcheck.bmc.ground import Formula, Grounder
 from accordant.modelcheck.bmc.sat import Literal
+from accordant.modelcheck.bmc.transition import Core, Transition
 from accordant.modelcheck.scope import Scope
 
 _SLOTS = 3

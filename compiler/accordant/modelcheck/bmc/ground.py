@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from copy import copy
 from itertools import combinations, product
@@ -26,7 +25,6 @@ from accordant.model.system import Model
 from accordant.model.tags import paddings
 from accordant.model.term import (
     BOOL,
-    Apply,
     Sort,
     Symbol,
     Term,
@@ -190,19 +188,6 @@ class Grounder(Expander):
                 self.bind(column, place)
             if allowed() == FALSE_LITERAL:
                 yield [-literal]
-
-    def define(self, name: str, term: Term) -> Apply:
-        """Return a stand-in for a term, which is grounded once per value of its free variables.
-
-        `name` must be new, and nothing may be substituted for the variables.
-        """
-        variables = tuple(sorted(self.free(term), key=lambda variable: variable.name))
-        symbol = Symbol(name, tuple(v.sort for v in variables), term.sort, mutable=True)
-        if term.sort == BOOL:
-            self.relations[symbol] = defaultdict(self.formula(term))
-        else:
-            self.functions[symbol] = defaultdict(self.expression(term))
-        return Apply(symbol, variables)
 
     @staticmethod
     def one_value(table: dict[PlaceRow, Place | Choice]) -> Iterator[list[Literal]]:

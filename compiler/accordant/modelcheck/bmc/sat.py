@@ -38,7 +38,6 @@ class Circuit:
         self.count = 1
         self._operands: dict[int, tuple[int, ...]] = {}  # gate -> sorted operands, two or more
         self._gates: dict[tuple[int, ...], int] = {}
-        self._inputs: dict[int, frozenset[int]] = {}
 
     def variable(self) -> Literal:
         """Return a new free variable."""
@@ -100,12 +99,6 @@ class Circuit:
             ]
         return reached[-1]
 
-    def implies(self, left: Literal, right: Literal) -> bool:
-        """Whether `left` implies `right` by the form of one gate: `x` implies `x or y`."""
-        if left == right:
-            return True
-        return right in self._operands.get(left, ()) or -left in self._operands.get(-right, ())
-
     def definitions(self, roots: Iterable[Literal], defined: set[int]) -> list[Clause]:
         """Return the clauses that define all gates below `roots` that are not in `defined`.
 
@@ -145,24 +138,6 @@ class Circuit:
             return known[literal]
 
         return frozenset().union(*map(why, roots))
-
-    def inputs(self, literal: Literal) -> frozenset[Literal]:
-        """Return the free variables below `literal`, each signed as it occurs.
-
-        If `x` is in the result and `-x` is not, making `x` true never makes `literal` false.
-        """
-        gate = abs(literal)
-        found = self._inputs.get(gate)
-        if found is None:
-            operands = self._operands.get(gate)
-            if gate == TRUE_LITERAL:
-                found = frozenset()
-            elif operands is None:
-                found = frozenset((gate,))
-            else:
-                found = frozenset().union(*(self.inputs(operand) for operand in operands))
-            self._inputs[gate] = found
-        return found if literal > 0 else frozenset(-item for item in found)
 
 
 class Solver:

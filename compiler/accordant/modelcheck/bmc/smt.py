@@ -16,7 +16,7 @@ from typing import Any, Final, TypeAlias
 
 import z3
 
-from accordant.deadline import Deadline, OutOfTime, spend, time_left
+from accordant.deadline import Deadline, OutOfTime, spend
 from accordant.model.term import Operator, calculate
 from accordant.modelcheck.bmc.sat import (
     FALSE_LITERAL,
@@ -228,7 +228,7 @@ class IntegerCircuit(SolvedCircuit):
                 self._assumed[literal] = self._formulas[switch]
                 self.require([(-switch, literal)])
         steps = deadline.work_left / _STEP_WORK
-        milliseconds = 1000 * min(deadline.remaining, time_left())
+        milliseconds = 1000 * deadline.remaining
         solver.set(rlimit=int(min(steps + 1, _MOST)), timeout=int(min(milliseconds + 1, _MOST)))
         atoms = _array([self._assumed[literal] for literal in assumptions])
         answer = z3.Z3_solver_check_assumptions(self._context, solver.solver, *atoms)

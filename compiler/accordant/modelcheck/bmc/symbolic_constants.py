@@ -30,7 +30,7 @@ def initial_states(
     ground = SymbolicGrounder(model, scope, lambda: deadline)
     if carriers is not None:
         ground.carriers = with_ranges(model, {**ground.carriers, **carriers})
-    circuit, random = ground.circuit, Random(0)
+    circuit, rng = ground.circuit, Random(0)
 
     def has(sort: Sort, cell: Cell, value: Value) -> Literal:
         return ground.same(sort, cell, ground.constant(sort, value))
@@ -46,7 +46,7 @@ def initial_states(
         for symbol in model.clocks.starts if model.clocks else ():  # whoever asks varies these
             circuit.require([has(INT, cell, 0)] for cell in ground.free_cells(symbol).values())
     while circuit.solve([], deadline):
-        wishes = [has(sort, cell, random.choice(ground.carriers[sort])) for sort, cell in cells]
-        circuit.prefer([], random.sample(wishes, len(wishes)), deadline)
+        wishes = [has(sort, cell, rng.choice(ground.carriers[sort])) for sort, cell in cells]
+        circuit.prefer([], rng.sample(wishes, len(wishes)), deadline)
         yield ground.solution()
         circuit.require([[-has(sort, cell, ground.element(sort, cell)) for sort, cell in cells]])

@@ -12,7 +12,7 @@ before it, so every solution is an execution; and an execution of n steps fits i
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from itertools import combinations
 
@@ -21,23 +21,13 @@ from msgspec import structs
 from accordant.deadline import Deadline
 from accordant.model.sorts import IntegerSort
 from accordant.model.substitute import substitute
-from accordant.model.system import (
-    Action,
-    Forged,
-    Model,
-    Quantity,
-    Received,
-    Requested,
-    Ticked,
-    TimedOut,
-    Update,
-    quantities,
-)
+from accordant.model.system import Action, Model, Quantity, Ticked, Update, quantities
 from accordant.model.term import Apply, Sort, Symbol, Term, Var, exists
 from accordant.modelcheck.bmc.sat import TRUE_LITERAL, Literal
 from accordant.modelcheck.bmc.smt import Node
 from accordant.modelcheck.bmc.symbolic import Cell, SymbolicGrounder, plain
 from accordant.modelcheck.bmc.symbolic_domains import has_spans
+from accordant.modelcheck.bmc.transition import absent_fields
 from accordant.modelcheck.scope import Scope
 from accordant.verdict import Step
 
@@ -82,7 +72,10 @@ class Layer:
                 shared[key] = ground.new_cell(parameter.sort)
             arguments[parameter] = shared[key]
             name(parameter, shared[key])
-        required = list(self._absent(action, arguments))
+        required = [  # the columns of a field that is none have their first values
+            [plain(arguments[present]), ground.same(v.sort, arguments[v], ground.blank(v.sort))]
+            for present, v in absent_fields(action)
+        ]
         for content in action.contents:
             if content.value is not None:
                 name(content.variables[0], ground.value(substitute(content.value, names)))
@@ -94,17 +87,6 @@ class Layer:
         for assertion in action.assertions:
             self._assertions[action.name, assertion.name] = substitute(assertion.formula, names)
         return [structs.replace(u, value=substitute(u.value, names)) for u in action.updates]
-
-    def _absent(self, action: Action, arguments: Mapping[Var, Cell]) -> Iterator[list[Literal]]:
-        """Yield that the columns of a field that is none have their first values."""
-        ground, trigger = self._ground, action.trigger
-        if not isinstance(trigger, Received | Requested | TimedOut | Forged):
-            return
-        for field in trigger.fields:
-            if field.present is not None and field.present in arguments:
-                for v in filter(arguments.__contains__, field.variables):
-                    blank = ground.same(v.sort, arguments[v], ground.blank(v.sort))
-                    yield [plain(arguments[field.present]), blank]
 
     def fails(self, name: str | None) -> Literal:
         """Return the literal that the step breaks an assertion of that name (None: any)."""

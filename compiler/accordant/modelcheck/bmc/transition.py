@@ -8,16 +8,15 @@ quorums, counters may have gaps too: a proof does not know that successors reach
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import combinations
-from typing import TypeVar
+from typing import Final, TypeAlias, TypeVar
 
 from accordant.deadline import Deadline, OutOfTime, spend
-from accordant.finite.structure import Structure
-from accordant.inference.search.cti import Core
+from accordant.finite.structure import Row, Structure, Value
 from accordant.model.forms import numbered, rename
-from accordant.model.system import Action, Model
+from accordant.model.system import Action, Forged, Model, Received, Requested, TimedOut
 from accordant.model.tags import padding_invariants
 from accordant.model.term import (
     BOOL,
@@ -28,15 +27,22 @@ from accordant.model.term import (
     Term,
     Var,
     conjunction,
+    equal,
     exists,
+    forall,
     implication,
     symbols_of,
 )
-from accordant.modelcheck.bmc.expansion import MOST_VARIABLES
 from accordant.modelcheck.bmc.ground import Choice, Formula, Grounder, Place, PlaceRow
-from accordant.modelcheck.bmc.sat import Clause, Literal
+from accordant.modelcheck.bmc.sat import Clause, Literal, SolvedCircuit
 from accordant.modelcheck.scope import Scope
 from accordant.verdict import Step
+
+Core: TypeAlias = dict[tuple[Symbol, Row], Sequence[Value]]
+"""Cells of a state, each with the values that it may have."""
+
+MOST_VARIABLES: Final = 500_000
+"""State variables of an instance. A message of 16 fields alone has 65,536 with two values each."""
 
 _Value = TypeVar("_Value")
 
@@ -60,18 +66,16 @@ class _Later(dict[PlaceRow, _Value]):
         return found
 
 
-class Transition:
-    """The states `before` and `after` a step, and `clauses` that are true of every step.
+class State:
+    """Any state of an instance: its tables in `before`, and `clauses` that are true of every one.
 
-    `state` are the variables of the state before it.
-    `taken` and `guards` have a literal for each action, by its name.
+    `state` are its variables.
     """
 
-    def __init__(self, model: Model, scope: Scope, deadline: Deadline) -> None:
-        """Raises `OutOfTime`, also if the instance is too large."""
-        self.model, self.scope, self.actions = model, scope, model.actions
-        before = self.before = _Remembering(model, scope)
-        self.circuit = before.circuit
+    def __init__(self, model: Model, scope: Scope) -> None:
+        """Raises `OutOfTime` if the instance is too large."""
+        self.model, self.scope, self.circuit = model, scope, SolvedCircuit()
+        before = self.before = _Remembering(model, scope, self.circuit)
         for successor in model.counters.values() if scope.free_quorums else ():
             table = before.relations[successor]
             table.update((row, self.circuit.variable()) for row in table if table[row] > 0)
@@ -86,6 +90,29 @@ class Transition:
         for padding in padding_invariants(model):  # the grounder itself pads relations
             if any(s.mutable and s.result != BOOL for s in symbols_of(padding.formula)):
                 self.clauses.append([before.closed(padding.formula)])
+
+    def is_initial(self) -> Literal:
+        """Return the literal that this is the initial state."""
+        return self.circuit.conjunction(
+            self.before.closed(forall(u.formals, equal(Apply(u.symbol, u.formals), u.value)))
+            for u in self.model.initial
+        )
+
+    def structure(self, true: Collection[Literal]) -> Structure:
+        """Return the state where some literals are true."""
+        return self.before.structure(true)
+
+
+class Transition(State):
+    """The states `before` and `after` a step, and `clauses` that are true of every step.
+
+    `taken` and `guards` have a literal for each action, by its name.
+    """
+
+    def __init__(self, model: Model, scope: Scope, deadline: Deadline) -> None:
+        """Raises `OutOfTime`, also if the instance is too large."""
+        super().__init__(model, scope)
+        self.actions, before = model.actions, self.before
         self.inputs: dict[Symbol, Apply] = {}
         self._parameters = {action.name: self._inputs_of(action) for action in model.actions}
         self.taken = {action.name: before.closed(self._is(action)) for action in model.actions}
@@ -100,8 +127,21 @@ class Transition:
         self.clauses += [[-one, -other] for one, other in combinations(self.taken.values(), 2)]
         self.clauses.append([*self.taken.values()])
         self.after = before.alike()
-        for symbol in mutable:
+        for symbol in (symbol for symbol in model.symbols if symbol.mutable):
             self._update(symbol)
+
+    def takes(self, action: Action) -> Literal:
+        """Return that the action is taken, with first values in the columns of absent fields."""
+        inputs, parts = self._parameters[action.name], [self.taken[action.name]]
+        for present, column in absent_fields(action):
+            (_, first), *_ = self.choice(inputs[column])
+            parts.append(self.circuit.disjunction((self.before.closed(inputs[present]), first)))
+        return self.circuit.conjunction(parts)
+
+    def fails(self, action: Action, names: Collection[str] | None) -> Literal:
+        """Return that one of the action's assertions with these names (None: any) is false."""
+        asserted = (a.formula for a in action.assertions if names is None or a.name in names)
+        return -self.holds(action, conjunction(asserted))
 
     def holds(self, action: Action, formula: Term) -> Literal:
         """Return the literal of a formula over the parameters of an action."""
@@ -111,10 +151,6 @@ class Transition:
     def formula(self, term: Term, ground: Grounder) -> Formula:
         """Compile a formula for the state `before` or `after` the step."""
         return ground.formula(term)
-
-    def structure(self, true: Collection[Literal]) -> Structure:
-        """Return the state before the step where some literals are true."""
-        return self.before.structure(true)
 
     def step(self, true: Collection[Literal]) -> Step:
         """Return the step that is taken where some literals are true."""
@@ -192,6 +228,15 @@ class Transition:
             self.after.relations[symbol] = _Later(before, formals, before.formula(value))
         else:
             self.after.functions[symbol] = _Later(before, formals, before.expression(value))
+
+
+def absent_fields(action: Action) -> Iterator[tuple[Var, Var]]:
+    """Yield the parameters in optional fields, each after the one that says if it is present."""
+    if isinstance(action.trigger, Received | Requested | TimedOut | Forged):
+        free = {*action.parameters} - action.definitions.keys()
+        for field in action.trigger.fields:
+            if field.present is not None and field.present in free:
+                yield from ((field.present, v) for v in field.variables if v in free)
 
 
 def counted(sorts: Iterable[Sort]) -> Iterator[int]:
