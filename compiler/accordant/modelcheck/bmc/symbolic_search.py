@@ -214,7 +214,7 @@ class SymbolicSearch:
         name: str | None,
         within: str | None,
     ) -> Reachable:
-        """Keep the actions of the last solution, make its integers small, and replay it.
+        """Keep the actions of the last solution, make its values small, and replay it.
 
         `within` says what is known of its length, if anything.
         """
@@ -229,6 +229,10 @@ class SymbolicSearch:
             round_clocks(unrolling, layers, kept, allowance(_SIMPLER_WORK))
         with suppress(OutOfTime):
             circuit.shrink(kept, unknowns, allowance(_SIMPLER_WORK))
+        if self._in_rounds:
+            wishes = [wish for layer in layers for wish in layer.first_elements()]
+            with suppress(OutOfTime):
+                circuit.prefer(kept, wishes, allowance(_SIMPLER_WORK))
         start = unrolling.first.solution()
         trace = replay(model, start, [step for layer in layers if (step := layer.step())])
         names = [] if trace is None else [n for n in violations(model, trace) if name in (None, n)]

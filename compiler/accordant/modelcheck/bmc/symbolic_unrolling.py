@@ -113,6 +113,12 @@ class Layer:
             return None
         return plain(self._arguments[step.action.name][step.action.trigger.amount])
 
+    def first_elements(self) -> list[Literal]:
+        """Return the values of the finite parameters of the last solution's step, least first."""
+        step = self.step()
+        cells = {} if step is None else self._arguments[step.action.name]
+        return [x for cell in cells.values() if not isinstance(cell, int) for _, x in cell]
+
     def unknowns(self) -> list[Node]:
         """Return the integers in the parameters of the step of the last solution."""
         step = self.step()
