@@ -250,7 +250,7 @@ class CounterexampleFinder:
 
             scope = with_free_parameters(model, scope)
         if (scope, start) not in self._instances:
-            kind = _Symbolic if self._integers else _Grounded
+            kind: type[_Grounded] | type[_Symbolic] = _Symbolic if self._integers else _Grounded
             self._instances[scope, start] = kind(model, scope, start, facts, deadline)
         instance = self._instances[scope, start]
         if isinstance(instance, _Symbolic):

@@ -7,7 +7,7 @@ A variable over the integers is guarded (see `finite.integers`), so it need only
 and the terms that it is equated with. Sums are therefore exact here, unlike in a proof.
 
 Lists and maps are treated alike: see `symbolic_collections`, and `symbolic_domains` for the values
-of variables.
+of variables. A model with none of these needs no Z3, and gets a `BooleanCircuit`.
 """
 
 from __future__ import annotations

@@ -128,7 +128,7 @@ class SymbolicSearch:
             if unrolling.circuit.solve(kept, limit):
                 ticks = [isinstance(step.action.trigger, Ticked) for step in trace.steps]
                 order = sorted(range(len(layers)), key=lambda number: not ticks[number])
-                within = None
+                within: str | None = None
                 with suppress(OutOfTime):
                     unrolling.circuit.prefer(kept, [-layers[i].active for i in order], limit)
                     within = "no single step can be removed"
@@ -188,7 +188,8 @@ class SymbolicSearch:
         It gets the fewest steps for its rounds first, which is much easier than the fewest of all.
         """
         unrolling, clear = self._unrollings[scope], self._clear[name].get(scope, -1)
-        circuit, within, in_rounds = unrolling.circuit, None, self._in_rounds
+        circuit, in_rounds = unrolling.circuit, self._in_rounds
+        within: str | None = None
         layers = self._steps(unrolling, depth)
         limit = unrolling.deadline = allowance(_SIMPLER_WORK * (1 + in_rounds))
         with suppress(OutOfTime):
