@@ -134,8 +134,6 @@ def test_console_blocks(
     shutil.copytree(ROOT / "generated", tmp_path / "generated")
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("ACCORDANT_CACHE", str(tmp_path / "proofs"))
-    # However busy the machine is, it comes to the shortest execution, as it does for a reader.
-    monkeypatch.setattr("accordant.modelcheck.search._SHORTER_SECONDS", 60.0)
 
     def follow(item: re.Match[str]) -> str:
         """Do what the document says here, and return it as it should be."""

@@ -10,7 +10,7 @@ solver should pass it `time_left()`; if a call does not return, `last_resort` is
 
 A limit that steers a search counts work instead, so that the search takes the same path on any
 machine. Solvers and samplers `spend` their own counts of steps, scaled so that one unit of work
-takes about a second.
+takes about a second. `allowance` makes such a limit, and `turns` shares work among searches.
 """
 
 from __future__ import annotations
@@ -37,6 +37,7 @@ STUCK: Final = 10.0
 """Seconds after that until the last resort."""
 
 _RETRY: Final = 0.01
+_ROUNDING: Final = 2.0**22
 _OWN: Final = frozenset((*PACKAGES, ""))  # compiled formulas have no name
 _WAITS: Final = frozenset(("select", "wait", "_try_wait", "join", "_wait_for_tstate_lock"))
 _UNSAFE: Final = frozenset(("<module>", "__del__", "__exit__"))
@@ -65,10 +66,15 @@ def meter() -> Meter:
     return own
 
 
+def _exact(work: float) -> float:
+    """Round work so that sums are exact, and no limit depends on what was spent before it."""
+    return work + _ROUNDING - _ROUNDING
+
+
 def spend(work: float) -> None:
     """Count some work. Other searches may take a turn before this returns."""
     own = meter()
-    own.done += work
+    own.done += _exact(work)
     if own.done >= own.due:
         own.pause()
 
@@ -95,6 +101,11 @@ class Deadline:
         """The seconds left; infinite where there is no end, and none once the work is used up."""
         if self._work and any(own.done >= most for own, most in self._work):
             return 0.0
+        return self.seconds_left
+
+    @property
+    def seconds_left(self) -> float:
+        """The seconds left, whatever work was done. Only the end of a search may depend on them."""
         return float("inf") if self._end is None else self._end - time.monotonic()
 
     @property
@@ -111,11 +122,13 @@ class Deadline:
     def after_work(self, work: float) -> Deadline:
         """Return the earlier of this deadline and the end of so much more work."""
         earlier, own = copy(self), meter()
-        earlier._work = (*self._work, (own, own.done + work))
+        earlier._work = (*self._work, (own, own.done + _exact(work)))
         return earlier
 
-    def check(self) -> None:
-        """Raise `OutOfTime` if it has passed."""
+    def check(self, work: float = 0.0) -> None:
+        """Spend some work, and raise `OutOfTime` if the deadline has passed."""
+        if work:
+            spend(work)
         if self.remaining <= 0:
             raise OutOfTime
 
@@ -130,6 +143,7 @@ class _Cancelled(BaseException):
 
 _cancel: ContextVar[threading.Event | None] = ContextVar("cancel", default=None)
 _limit: ContextVar[Deadline | None] = ContextVar("limit", default=None)
+_watchdog: ContextVar[_Watchdog | None] = ContextVar("watchdog", default=None)
 _last_resort: ContextVar[Callable[[], None] | None] = ContextVar("last resort", default=None)
 
 
@@ -179,7 +193,7 @@ def limited(seconds: float | None, work: Callable[[], _Result]) -> _Result:
         ):
             return work()
         watchdog = _Watchdog(Deadline(deadline.remaining + GRACE))
-        outer = signal.signal(signal.SIGVTALRM, watchdog)
+        outer, token = signal.signal(signal.SIGVTALRM, watchdog), _watchdog.set(watchdog)
         watchdog.start()
         try:
             return work()
@@ -189,6 +203,7 @@ def limited(seconds: float | None, work: Callable[[], _Result]) -> _Result:
             raise OutOfTime from None
         finally:
             watchdog.stop()
+            _watchdog.reset(token)
             signal.signal(signal.SIGVTALRM, outer or signal.SIG_DFL)
 
 
@@ -269,7 +284,7 @@ class _Watchdog(threading.Thread):
 
     def __init__(self, due: Deadline) -> None:
         super().__init__(name="time limit", daemon=True)
-        self._due = due
+        self._due, self._paused = due, False
         self._finished = threading.Event()
         self._last_resort = _last_resort.get()
 
@@ -277,7 +292,7 @@ class _Watchdog(threading.Thread):
         waited = 0.0  # not by the clock: a process that was suspended is not stuck
         while not self._finished.wait(max(_RETRY, self._due.remaining)):
             signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGVTALRM)
-            waited += _RETRY
+            waited += 0.0 if self._paused else _RETRY
             if waited > STUCK and self._last_resort is not None:
                 self._last_resort()
 
@@ -295,7 +310,9 @@ class _Watchdog(threading.Thread):
         if event is not None and event.is_set() and frame is not None and _may_interrupt(frame):
             _cancel.set(None)
             raise _Cancelled
-        if self._due.remaining <= 0 and frame is not None and _may_interrupt(frame):
+        own = _watchdog.get() or self  # this one may belong to a coroutine that has paused
+        self._paused = own is not self
+        if own._due.remaining <= 0 and frame is not None and _may_interrupt(frame):
             raise _Expired
 
 

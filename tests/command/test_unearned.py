@@ -184,8 +184,7 @@ UNKNOWN = {
 
 @pytest.mark.default_cases("a*", "*two count*")
 @pytest.mark.parametrize("name", UNKNOWN)
-def test_what_could_not_fail_is_unknown_with_a_next_command(name, monkeypatch):
-    monkeypatch.setattr("accordant.pipeline.claims._TRIAL_SECONDS", 600.0)
+def test_what_could_not_fail_is_unknown_with_a_next_command(name):
     text, reason = UNKNOWN[name]
     for _ in range(2):
         code, claim = claim_of(text, "--cache=cache")

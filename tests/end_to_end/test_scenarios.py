@@ -42,7 +42,7 @@ def test_every_protocol_has_one() -> None:
 def test_it_happens_on_the_generated_code(path: Path, name: str) -> None:
     code, model = module(path), compiled(path).model
     (scenario,) = (scenario for scenario in model.scenarios if scenario.name == name)
-    found = decide(model, scenario, seconds=60).verdict
+    found = decide(model, scenario, 60).verdict
     assert isinstance(found, Reachable)
 
     schedule = schedule_of(model, found.trace, code)

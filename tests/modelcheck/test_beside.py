@@ -1,17 +1,16 @@
-"""The search for executions in a process of its own."""
+"""The search for executions beside inference: in turns with it, or in a process of its own."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from threading import Event
 from types import SimpleNamespace
 from typing import Any
 
 import accordant
 import pytest
-from accordant.deadline import limited
+from accordant.deadline import limited, spend
 from accordant.inference.find import Found
 from accordant.modelcheck.background import Beside, Question, answers
 from accordant.modelcheck.enumeration import search_scopes
@@ -30,8 +29,8 @@ SPEC = "specs/flawed/one_phase_paxos.accord"
 @pytest.mark.ci
 def test_its_executions_are_those_of_the_model() -> None:
     model = compile_spec(SPEC).model.without_scenarios
-    with Beside(model, ["agreement", "validity"], 3.0) as search:
-        search.wait(60.0)
+    with Beside(Question(model, ("agreement", "validity"), 30.0, jobs=2)) as search:
+        search.wait(600.0)
         assert search.has_found
         answers = search.answers
     broken = answers["agreement"]
@@ -42,9 +41,10 @@ def test_its_executions_are_those_of_the_model() -> None:
 
 
 def test_it_ends_when_nobody_needs_it_any_more() -> None:
-    with Beside(compile_spec("specs/paxos.accord").model, ["agreement"], 600.0) as search:
+    model = compile_spec("specs/paxos.accord").model
+    with Beside(Question(model, ("agreement",), 600.0, jobs=2)) as search:
         assert not search.has_found
-    assert search._process.returncode is not None
+    assert search._process._process.returncode is not None
     assert search.answers == {}
 
 
@@ -80,8 +80,8 @@ def test_the_search_for_invariants_is_in_the_time_that_is_told(
 class Scripted:
     """Stands in for the search process."""
 
-    def __init__(self, *question: Any) -> None:
-        self.question, self.found, self.answers = question, Event(), {}
+    def __init__(self, question: Question | None = None) -> None:
+        self.question, self.answers = question, {}
         self.has_found = self.has_ended = False
 
     def __enter__(self) -> Scripted:
@@ -90,13 +90,16 @@ class Scripted:
     def __exit__(self, *error: object) -> None:
         pass
 
+    def unless_found(self, run: Any) -> Any:
+        return run()
+
     def wait(self, seconds: float) -> None:
         pass
 
 
-@pytest.mark.parametrize(("given", "least", "most"), [({}, 800, 900), ({"search": 70}, 69, 70)])
+@pytest.mark.parametrize(("given", "work"), [({}, float("inf")), ({"search": 70}, 70)])
 def test_both_searches_get_the_time_limit_unless_an_option_says_less(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, given: Any, least: float, most: float
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, given: Any, work: float
 ) -> None:
     searches, attempts, find = [], [], found._find
 
@@ -111,24 +114,37 @@ def test_both_searches_get_the_time_limit_unless_an_option_says_less(
     path = written(tmp_path, ALARM)
     assert accordant.verify(path, timeout=1000, cache=False, **given).status == "proved"
     assert len({seed for seed, _ in attempts}) == 3
-    assert least < searches[0].question[2] <= most
-    assert attempts[0][1] == (240 if given else searches[0].question[2])
+    assert searches[0].question.work == work
+    assert attempts[0][1] == 240 if given else 240 < attempts[0][1] <= 900
 
 
 def test_an_execution_interrupts_inference_that_reports_no_progress(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    search = Scripted()
-
     def silent() -> None:
-        search.found.set()
+        search._found.set()
         while True:
             next(search_scopes(model))
 
     model = compile_text(ALARM).model
     monkeypatch.setattr(found, "_find", lambda *told: limited(60.0, silent))
-    beside = partial(found.find_beside, None, VerifyOptions(), search, lambda *told: None, 60.0)
-    assert limited(120.0, beside) is None
+    with Beside(Question(model, (), 0.0, jobs=2)) as search:
+        beside = partial(found.find_beside, None, VerifyOptions(), search, lambda *told: None, 60.0)
+        assert limited(120.0, beside) is None
+
+
+def test_with_one_job_it_takes_turns_in_this_process(monkeypatch: pytest.MonkeyPatch) -> None:
+    def endless() -> None:
+        while True:
+            spend(1.0)
+
+    monkeypatch.setattr("accordant.modelcheck.background.Aside", None)
+    model = compile_text(f"{ALARM}safety never: false\n").model
+    with Beside(Question(model, ("never",), 1.0)) as search:
+        assert search.unless_found(lambda: "a quick proof") == "a quick proof"
+        assert search.answers == {}
+        assert limited(600.0, lambda: search.unless_found(partial(limited, 60.0, endless))) is None
+        assert isinstance(search.answers["never"], Reachable)
 
 
 def test_the_search_goes_on_to_larger_instances_when_the_usual_ones_are_finished() -> None:

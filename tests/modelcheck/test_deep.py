@@ -75,18 +75,17 @@ def test_the_flawed_specs_of_the_benchmark_have_lost_their_scenarios_only() -> N
 def test_deep_bugs_need_no_scenario(name: str, claim: str, seed: int) -> None:
     model = model_of(flawed_specs()[name])
     search = Search(model, SearchOptions(seed=seed))
-    assert search.look_deep([claim], LONG) == claim
-    found = confirmed(model, search.find_violation(claim, 0.0))
+    found = confirmed(model, search._deep_violation([claim], LONG))
     assert isinstance(found, Reachable)
     assert claim in violations(model, found.trace)
     assert found.bound.endswith("no single step can be removed")
 
 
 @pytest.mark.ci
-def test_both_schedules_reach_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Walks, "violation", lambda *given: None)
+def test_it_gets_a_turn_with_and_without_inference(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Walks, "violations", lambda *given: iter(()))
     monkeypatch.setattr(Sweep, "first_violation", lambda *given: None)
-    monkeypatch.setattr(Search, "_unroll", lambda self, name, _: (self.not_reached(name), False))
+    monkeypatch.setattr(Search, "_unroll", lambda *given: None)
     model, _ = lock()
     assert isinstance(Search(model).find_violation("closed", LONG), Reachable)
     assert any(isinstance(one, Reachable) for _, one in answers(Question(model, ("closed",), LONG)))

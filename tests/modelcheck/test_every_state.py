@@ -68,7 +68,7 @@ def start_of(model: Model, sizes: dict[str, int]) -> Structure:
 def test_a_visit_goes_on_where_it_was_saved(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("accordant.modelcheck.explicit.breadth_first._QUICK_SECONDS", 0.0)
+    monkeypatch.setattr("accordant.modelcheck.explicit.breadth_first._EARLY", 0.0)
     model = compile_file(HERE.parent / "native" / "two_phase_tla.accord").model
     start = start_of(model, {"RM": 7})
     visit = NativeVisit(model, start, limits=Limits(threads=2), symmetric=False)

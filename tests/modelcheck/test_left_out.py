@@ -49,11 +49,6 @@ def explored(tmp_path: Path, text: str, **options: object) -> accordant.ExploreR
     return accordant.explore(path, **options)
 
 
-@pytest.fixture(autouse=True)
-def patient(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(exhaustive, "_UNREDUCED_SECONDS", 600.0)
-
-
 @pytest.mark.default_cases("outputs")
 @pytest.mark.parametrize("claim", EQUAL.values(), ids=EQUAL.keys())
 def test_equal_readings_are_named_and_searched(tmp_path: Path, claim: str) -> None:

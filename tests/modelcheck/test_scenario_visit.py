@@ -91,11 +91,8 @@ role Lamp:
 
 @pytest.fixture(autouse=True)
 def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Ask the engine at once, and let it take its time: a test may run on a busy machine."""
+    """Ask the engine at once."""
     monkeypatch.setattr(scenarios, "_ALONE", 0.0)
-    monkeypatch.setattr(scenario_visit, "_TURN", 60.0)
-    monkeypatch.setattr(scenario_visit, "_SHORTER", 60.0)
-    monkeypatch.setattr(scenarios, "_FURTHER_SECONDS", 60.0)
 
 
 def result_of(spec: str, given: str, seconds: float = 60.0) -> ScenarioResult:
@@ -206,7 +203,7 @@ def test_what_may_be_due_to_the_end_of_an_instance_is_left_to_the_evaluator() ->
 
 
 def test_narrow_visits_take_turns_with_the_whole_one(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(scenario_visit, "_TURN", 0.0)
+    monkeypatch.setattr(scenario_visit, "_ALONE", -1.0)
     monkeypatch.setattr(scenario_visit, "_WIDTHS", (64, 128))
     spec, given = CASES[3]
     assert told(result_of(spec, given))[0] == 4

@@ -219,7 +219,7 @@ def test_ordered_values_do_not_run_out(steps: str, end: str) -> None:
 def test_what_more_values_might_help_is_not_said_to_be_impossible(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(scenarios, "_FURTHER_SECONDS", 0.1)
+    monkeypatch.setattr(scenarios, "_FURTHER_WORK", 0.1)
     assert climbs("a: timeout climb", "a.height = zero").status == "does not happen"
     verdict = climbs("...", "a.height < zero").verdict
     assert isinstance(verdict, Unknown)

@@ -64,7 +64,7 @@ def test_unfinished_lean_instances_do_not_keep_the_search_from_being_done() -> N
     for turn in schedule.turns():
         lean += turn.scope not in planned
         done = turn.probe is None or turn.number == 0
-        schedule.record(turn, replace(result(turn, "done" if done else "time"), seconds=1.0))
+        schedule.record(turn, replace(result(turn, "done" if done else "time"), work=1.0))
     found = schedule.summary()
     assert lean
     assert (found.ending, [v.scope for v in found.visited]) == ("done", planned)

@@ -84,7 +84,7 @@ def test_wherever_time_runs_out_the_verdict_is_unknown(checker, monkeypatch, tmp
     (claim,) = model.eventualities if checker is eventual else model.possibilities
     whole = checker.decide(model, claim, 600.0)
 
-    def check(_):
+    def check(*_):
         nonlocal left
         left -= 1
         if left < 0:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import accordant
 import pytest
+from accordant.deadline import Deadline
 from accordant.describe.executions import trace_text
 from accordant.frontend import compile_file
 from accordant.model.system import Model
@@ -13,7 +14,7 @@ from accordant.modelcheck.scenarios.search import decide
 from accordant.modelcheck.search import Search, SearchOptions
 from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.prove.facts import prove_facts
-from accordant.verdict import FactProved, FactRefuted, Impossible, NotReached, Reachable
+from accordant.verdict import FactProved, FactRefuted, Impossible, Reachable
 
 RUMOURS = """\
 protocol Rumours
@@ -85,8 +86,8 @@ def test_a_liar_is_found_without_a_scenario(tmp_path: Path) -> None:
 def test_a_search_has_no_more_liars_than_there_may_be(tmp_path: Path) -> None:
     right = model(tmp_path, "size > f").without_scenarios
     search = Search(right, SearchOptions(seconds=600, layers=6))
-    assert isinstance(search.find_violation("somebody_saw_it", explicit=0, deep=0), NotReached)
-    assert "somebody_saw_it" in search.exhausted
+    assert search._unroll("somebody_saw_it", Deadline(None)) is None
+    assert search._solved["somebody_saw_it"]
 
 
 @pytest.mark.parametrize(

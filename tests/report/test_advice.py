@@ -9,7 +9,7 @@ import pytest
 from accordant.frontend import compile_file
 from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
-from accordant.pipeline import claims, infer, lemmas
+from accordant.pipeline import infer, lemmas
 
 from tests.command.test_next_step import RELAY, SECOND
 
@@ -143,10 +143,7 @@ def test_the_delays_of_a_watchdog_are_not_blamed(tmp_path: Path, beat: str) -> N
     assert "delays" not in result.data["eventualities"][0]["lasso"]["text"]
 
 
-def test_a_larger_size_is_advised_only_if_it_may_help(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(claims, "_TRIAL_SECONDS", 600.0)
+def test_a_larger_size_is_advised_only_if_it_may_help(tmp_path: Path) -> None:
     result = accordant.verify(written(tmp_path, ONE_CALL), jobs=1)
     assert result.data["eventualities"][0]["next"] is None
 

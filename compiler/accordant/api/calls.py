@@ -16,6 +16,7 @@ from accordant.api.results import Progress, Result, result_of
 from accordant.cache.store import size_limit
 from accordant.document.status import UNFINISHED
 from accordant.errors import InternalError, UsageError
+from accordant.native.build import using_cores
 from accordant.pipeline.calls import Call, Extras
 
 if TYPE_CHECKING:
@@ -70,13 +71,17 @@ def run(
     progress: Callback | None,
 ) -> Any:
     """Run a pipeline, and return its last result."""
-    with calling(progress, getattr(settings, "cache", True)) as call:
+    with calling(
+        progress, getattr(settings, "cache", True), getattr(settings, "jobs", None)
+    ) as call:
         pipeline(given, settings, call)
         return call.results[-1]
 
 
 @contextmanager
-def calling(callback: Callback | None, cache: bool | Path = True) -> Iterator[Observed]:
+def calling(
+    callback: Callback | None, cache: bool | Path = True, jobs: int | None = None
+) -> Iterator[Observed]:
     """Run the body as a call of the API, which raises only `AccordantError`.
 
     The callback's own exceptions pass unchanged. Calls run one at a time: the engines keep state in
@@ -85,7 +90,7 @@ def calling(callback: Callback | None, cache: bool | Path = True) -> Iterator[Ob
     if callback is not None and not callable(callback):
         raise UsageError(f"progress: {callback!r} is not a function")
     call = Observed(callback)
-    with _LOCK, rare_collections():
+    with _LOCK, rare_collections(), using_cores(jobs):
         before = os.environ.get("ACCORDANT_CACHE")
         try:
             check_cache_limit()

@@ -87,7 +87,7 @@ def verify_all(
     paths: Sequence[Path], settings: VerifySettings, progress: Callback | None = None
 ) -> list[VerifyResult]:
     """Verify several specs. If the cache has all results, the pipeline is not even imported."""
-    with calling(progress, settings.cache) as call:
+    with calling(progress, settings.cache, settings.jobs) as call:
         cache = ResultCache(settings, paths)
         stored = [result for path in paths if (result := cache.find(path)) is not None]
         if len(stored) < len(paths):
@@ -154,6 +154,7 @@ def explore(
     resume: bool = False,
     save_executions: PathLike | None = None,
     itf: PathLike | None = None,
+    jobs: int | None = None,
     workers: str | None = None,
     progress: Callback | None = None,
 ) -> ExploreResult:

@@ -26,8 +26,8 @@ from accordant.inference.simplify import Simplified, simplifications
 from accordant.inference.source import LAST_SECONDS, Problem, Source
 from accordant.inference.source import Found as Found
 from accordant.inference.source import Options as Options
-from accordant.inference.turns import in_turns
 from accordant.model.system import Assertion, Model, Property
+from accordant.turns import in_turns
 
 _UNLIKELY = 10.0
 """The unlikely sources together get as much work as the likely ones, and at least this."""

@@ -4,9 +4,9 @@ A search has *planned* instances, in which the sorts of one kind grow together. 
 turn in order, and then the unfinished ones take further turns. That is enough while they finish.
 But a bug mostly needs many values of only one or two sorts, and the others multiply the states.
 
-So while a planned instance is unfinished, half of the time goes to *lean* ones. These start at
+So while a planned instance is unfinished, half of the work goes to *lean* ones. These start at
 the sizes that the claims need, and grow in one sort at a time whenever they are finished. A
-lean instance waits while a smaller one is unfinished, so the time goes to the smallest instances
+lean instance waits while a smaller one is unfinished, so the work goes to the smallest instances
 that may still hold a bug. All of this is only an order: no report relies on it.
 """
 
@@ -23,11 +23,11 @@ from accordant.modelcheck.scope import Scope, voters_of, with_parameters, with_r
 _LEAN_SHARE = 0.5
 
 _FIRST_COST = 0.5
-"""The seconds that a first turn is expected to take, mostly for compiling."""
+"""The work that a first turn is expected to take, mostly for compiling."""
 
 _MORE = ((1, 2.0),)
 _LONGER = ((1, 1.5), (2, 1.4))
-"""How a lean instance grows in a sort: by so many elements, for so many times less of the time.
+"""How a lean instance grows in a sort: by so many elements, for so many times less of the work.
 
 Ordered values are used up as an execution goes on, so they are what is lacking most often. If two
 more of them can be finished, the instance between is passed over.
@@ -43,7 +43,7 @@ _Point = tuple[int, ...]
 class _Entry:
     """An instance. `open`: it may hold a bug that was not found. `possible`: it can have turns.
 
-    `cost`: of a lean one, how many times less time it gets than a root.
+    `cost`: of a lean one, how many times less work it gets than a root.
     """
 
     point: _Point
@@ -57,7 +57,7 @@ class _Entry:
 
 
 class Agenda:
-    """The instances of one search, and the time that each has had.
+    """The instances of one search, and the work that each has had.
 
     `roots`: the sizes from which lean instances grow; there are none without. `given`: sizes and
     parameters that must not change. Set `endless` to go on with lean instances when the planned
@@ -118,23 +118,23 @@ class Agenda:
         return scope
 
     def record(
-        self, scope: Scope, seconds: float, finished: bool = False, possible: bool = True
+        self, scope: Scope, work: float, finished: bool = False, possible: bool = True
     ) -> None:
         """End a turn. `finished`: no bug is left there. `possible`: another turn could find one."""
         entry = self._entries[scope]
         entry.running, entry.open, entry.possible = False, not finished, possible
         entry.turns += 1
-        entry.spent += seconds
-        self._spent[entry.lean] += seconds
+        entry.spent += work
+        self._spent[entry.lean] += work
         if finished and entry.point in self._reached:
             self._waiting += self._larger(entry.point)
 
-    def postpone(self, scope: Scope, seconds: float) -> None:
+    def postpone(self, scope: Scope, work: float) -> None:
         """Interrupt a turn; the instance is taken again when it is due."""
         entry = self._entries[scope]
         entry.running = False
-        entry.spent += seconds
-        self._spent[entry.lean] += seconds
+        entry.spent += work
+        self._spent[entry.lean] += work
 
     def turns(self, scope: Scope) -> int:
         """Return how many turns an instance has had."""

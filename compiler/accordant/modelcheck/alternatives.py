@@ -14,17 +14,17 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from accordant.deadline import Deadline
+from accordant.deadline import allowance
 from accordant.model.system import Action, Crashed, Model, Recovered
 from accordant.model.term import FALSE, Apply, Symbol, conjuncts, symbols_of
 from accordant.modelcheck.search import Search
 from accordant.verdict import Reachable
 
 _SHARE = 0.125
-"""Of the time that is left, so much goes into one search."""
+"""Of the work that is left, so much goes into one search."""
 
 _LEAST = 2.0
-"""Seconds that a search has at least."""
+"""The least work of a search."""
 
 
 def kind(execution: Reachable) -> frozenset[str]:
@@ -32,16 +32,16 @@ def kind(execution: Reachable) -> frozenset[str]:
     return frozenset(step.action.name for step in execution.trace.steps)
 
 
-def other_kinds(model: Model, first: Reachable, seconds: float) -> Iterator[Reachable]:
+def other_kinds(model: Model, first: Reachable, work: float) -> Iterator[Reachable]:
     """Yield executions that break what `first` breaks, each of another kind than all before.
 
     If a scenario has led to the first, the next is what is found without it.
     """
-    deadline = Deadline(seconds)
+    deadline = allowance(work)
     plain = model.without_instances
     known = [kind(first)]
     if first.trace.named:
-        execution = Search(plain).find_violation(first.name, max(_LEAST, _SHARE * seconds))
+        execution = Search(plain).find_violation(first.name, max(_LEAST, _SHARE * work))
         if isinstance(execution, Reachable) and kind(execution) not in known:
             known.append(kind(execution))
             yield execution
@@ -56,7 +56,7 @@ def other_kinds(model: Model, first: Reachable, seconds: float) -> Iterator[Reac
             rest = _live(model, [a for a in model.actions if a.name not in without])
             if not _can_violate(model, first.name, rest):
                 continue
-            share = min(deadline.remaining, max(_LEAST, _SHARE * deadline.remaining))
+            share = min(deadline.work_left, max(_LEAST, _SHARE * deadline.work_left))
             execution = Search(replace(plain, actions=rest)).find_violation(first.name, share)
             if not isinstance(execution, Reachable):
                 continue

@@ -1,27 +1,27 @@
-"""Bounded search for real executions that break a property.
+"""The portfolio of searches for executions that violate a claim.
 
-Random executions come first (`random_walks`), since they cost little. Then the native engine
-explores small instances (`explicit/reachability.py`), and searches larger ones for deep violations
-(`explicit/deep.py`). What is left, and everything where there is no C compiler, goes to bounded
-model checking (`bmc/`). A model with integers also goes there briefly before the
-exploration, which knows only small integers.
+Four engines take turns by their work (see `turns`): random walks (`random_walks`), beam search of
+small instances (`explicit/reachability.py`), novelty search of larger ones (`explicit/deep.py`),
+and bounded model checking (`bmc/`). They start in that order, except that a model with integers
+goes to the solver second, since the others know only small ones.
 
-The first execution that a complete exploration finds is a shortest one of its instance. No single
-step can be removed from a random execution, which is shown only if the solver does not soon find
-one as short. `Reachable.bound` says what is known of an execution's length. Every execution is
-replayed in the evaluator, which must agree on each step and on the violation.
+The first execution that an exhaustive search finds is a shortest one of its instance. A random one
+is shown only if the beam search and the solver do not soon find one as short. `Reachable.bound`
+says what is known of an execution's length. Every execution is replayed in the evaluator, which
+must agree on each step and on the violation.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import closing
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
-from accordant.deadline import Deadline, time_left
+from accordant.deadline import Deadline, allowance, spend
 from accordant.finite.integers import has_computed_values
 from accordant.finite.timed import has_ticks
 from accordant.model.system import Assertion, Model
@@ -37,31 +37,43 @@ from accordant.modelcheck.scope import (
     Scope,
 )
 from accordant.modelcheck.untimed import claims, retimed, simplified
+from accordant.turns import Share, Turns, interleave
 from accordant.verdict import NotReached, Reachable
 
 if TYPE_CHECKING:
     from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 
-_FIRST_SECONDS = 1.0
-"""How long random executions are tried first. Most that can be found by them is found by then."""
+_FIRST = 1.0
+"""The work of the first random walks. Most of what walks can find is found by then."""
 
-_SHORTER_SECONDS = 4.0
-"""How long there may be a search for a shorter execution than the first one."""
+_TURN, _LONGEST_TURN = 2.0, 8.0
+"""The work of the other engines' first turns, and of the compiled ones' later turns at most."""
 
-_EARLY_SECONDS = 2.0
-"""How long Z3 looks for an execution with integers before the sweep."""
+_LEAST = 0.01
+"""The work that a turn counts at least."""
 
-_DEEP_SECONDS = 1.5
-"""With less time than this, the deep search would only compile."""
+_WALKS, _BEAM, _NOVELTY, _SOLVER = 0.08, 0.33, 0.45, 0.14
+"""The engines' shares of the work."""
+
+_SOLVER_START, _NOVELTY_START = 5.0, 6.0
+"""When these begin; see `Share`. With less work than that, novelty search would only compile."""
+
+_INVARIANT = 0.05
+"""The share of an invariant, relative to that of another claim, for whose sake it is there."""
+
+_SHORTER = 4.0
+"""The work of each search for a shorter execution than the first one."""
 
 _ENDS = "the only one found violates it only because a finite instance lacks further values or sets"
+
+_Name = TypeVar("_Name", bound=str | None)
 
 
 @dataclass(frozen=True, slots=True)
 class SearchOptions:
-    """How far a search goes: `seconds` for a question, `layers` at most.
+    """How far a search goes: the work of so many `seconds` for a question, `layers` at most.
 
-    `shorter`: seconds for each search for a shorter execution, if not the usual ones. `seed`: of
+    `shorter`: the work of each search for a shorter execution, if not the usual ones. `seed`: of
     the random walks and the deep search.
     """
 
@@ -80,7 +92,7 @@ class Search:
         """`hints`: the sizes of counterexamples to induction."""
         self.model = model
         self.options = options or SearchOptions()
-        self._shorter = self.options.shorter or _SHORTER_SECONDS
+        self._shorter = self.options.shorter or _SHORTER
         ranks: dict[Scope, int] = {}
         needs = [*claim_needs(model).values(), *hints]
         for rank, scope in search_scopes(model, needs):
@@ -93,8 +105,10 @@ class Search:
         )
         self._deep = DeepSearch(self.sweep.model, needs, self.options.seed)
         self._met: dict[str, Reachable | None] = {}
-        self.exhausted: set[str | None] = set()
-        """The claims for which only the sweep may have something left to search."""
+        self.on_violation: Callable[[], object] = lambda: None
+        """Called when there is a random execution, before the search for a shorter one."""
+        self._solved: dict[str | None, bool] = {}
+        """The claims that the solver has finished, and whether it found no execution at all."""
 
     @cached_property
     def _bounded(self) -> SymbolicSearch:
@@ -108,96 +122,125 @@ class Search:
 
     # --- violations -----------------------------------------------------------------------
 
-    def look(self, names: Collection[str], seconds: float) -> None:
-        """Have random executions break what they can of claims that will all be asked about."""
+    def look(self, names: Collection[str], work: float) -> None:
+        """Take the first random walks for several claims that will all be asked about."""
         self._met = dict.fromkeys(names)
-        for found in self.walks.violations(names, min(_FIRST_SECONDS, seconds)):
+        for found in self.walks.violations(names, min(_FIRST, work - _LEAST)):
             self._met[found.name] = found
 
-    def look_deep(self, names: Collection[str], seconds: float) -> str | None:
-        """Search for a deep violation of some claims; return the one for which there is one.
-
-        `find_violation` then returns it or a shorter one. Nothing is searched if the sweep has
-        finished its instances. Invariants count only if no other claim is among the `names`.
-        """
-        if seconds < _DEEP_SECONDS or self.sweep.idle:
-            return None
-        invariants = {p.name for p in self.model.properties if p.kind == "invariant"}
-        found = self._deep.violation([n for n in names if n not in invariants] or names, seconds)
-        if found is None:
-            return None
-        scope, execution = found
-        name, trace = execution.name, retimed(self.model, execution).trace
-        self._met[name] = self.walks.shortened(scope, trace.states[0], trace.steps, name)
-        return name
-
     def find_violation(
-        self,
-        name: str | None = None,
-        seconds: float | None = None,
-        explicit: float = 0.5,
-        deep: float = 0.4,
+        self, name: str | None = None, work: float | None = None
     ) -> Reachable | NotReached:
-        """Look for an execution that breaks the property or assertion `name`, or any if None.
+        """Look for an execution that violates the property or assertion `name`, or any if None.
 
-        Random executions come first, and again where the solver has not come to its end in time, or
-        where the protocol uses up the ordered values of the instances that it has looked at.
-        `seconds` is the time for this question, if not what the options say, and `explicit` the
-        sweep's share of it; the deep search has the share `deep` of the rest. Raises `ReplayError`
-        if the evaluator does not agree with the solver.
+        `work` is for this question, if not what the options say. Raises `ReplayError` if the
+        evaluator does not agree with an engine.
         """
-        seconds = self.options.seconds if seconds is None else seconds
-        found = self._violation(name, Deadline(seconds), explicit, deep)
-        if isinstance(found, NotReached):
-            return found
-        more = min(self._shorter, max(seconds, _FIRST_SECONDS), time_left() / 2)
+        work = self.options.seconds if work is None else work
+        with closing(self.turns(None if name is None else (name,), work)) as turns:
+            return next(filter(None, turns), None) or self.not_reached(name)
+
+    def turns(self, names: Sequence[str] | None, work: float) -> Turns[Reachable]:
+        """Search until one of some claims is violated, the work is done, or no engine has any left.
+
+        No turn has more than a quarter of the work. Apart from that, more work only extends it.
+        """
+        deadline, scale = allowance(work), min(1.0, work / (4 * _FIRST))
+        looked = names is not None and len(names) == 1 and names[0] in self._met
+        met = self._met.pop(names[0]) if names and looked else None
+
+        def turns(first: float, longest: float) -> Iterator[float]:
+            while True:
+                spend(_LEAST)
+                yield min(first, work / 4, deadline.work_left)
+                first = min(1.5 * first, longest)
+
+        def shortened(found: Reachable | None) -> Reachable | None:
+            left = max(deadline.work_left, min(work, self._shorter))
+            return found and self._shortened(found, found.name if names else None, allowance(left))
+
+        def nearest(found: Reachable | None) -> Reachable | None:
+            return found and self._nearer(found, min(self._shorter, work / 4))
+
+        def walks() -> Turns[Reachable]:
+            for turn in turns(_FIRST, _FIRST):
+                if not (met or self.walks.grown) and all(map(self._solved.get, names or [None])):
+                    return
+                yield shortened(met or next(self.walks.violations(names, turn), None))
+
+        def beam() -> Turns[Reachable]:
+            for turn in turns(_TURN, _LONGEST_TURN):
+                yield nearest(self.sweep.first_violation(names, turn))
+                if self.sweep.idle:
+                    return
+
+        def novelty() -> Turns[Reachable]:
+            for turn in turns(_TURN, _LONGEST_TURN) if work >= _NOVELTY_START else ():
+                if self.sweep.idle or self._deep.idle:
+                    return
+                yield shortened(self._deep_violation(names or [*claim_needs(self.model)], turn))
+
+        def solver() -> Turns[Reachable]:
+            for turn in turns(_TURN, float("inf")):
+                if not (open_ := [name for name in names or [None] if name not in self._solved]):
+                    return
+                for name, share in self.shares(open_):
+                    yield self._unroll(name, deadline.after_work(turn * share))
+
+        early = has_computed_values(self.model)
+        shares = (
+            Share(walks(), _WALKS, scale * _FIRST / _WALKS if looked and not met else 0.0),
+            Share(solver(), _SOLVER, 0.0 if early else scale * _SOLVER_START),
+            Share(beam(), _BEAM),
+            Share(novelty(), _NOVELTY, 0.0 if self.model.tasks else _NOVELTY_START),
+        )
+        with closing(interleave(shares)) as results:
+            for result in results:
+                found, late = result, deadline.remaining <= 0
+                if late and found is None:  # an earlier question may have met a violation
+                    found = nearest(self.sweep.first_violation(names, 0.0))
+                yield found and self._with_armed_timers(found, max(work, _FIRST))
+                if late or found:
+                    return
+
+    def shares(self, names: Sequence[_Name]) -> Iterator[tuple[_Name, float]]:
+        """Yield claims, each with its share of the work."""
+        invariants = {p.name for p in self.model.properties if p.kind == "invariant"}
+        weights = {name: _INVARIANT if name in invariants else 1.0 for name in names}
+        return ((name, weight / sum(weights.values())) for name, weight in weights.items())
+
+    def _with_armed_timers(self, found: Reachable, work: float) -> Reachable:
+        more = min(self._shorter, work)
         return preferring_armed(
             self.model, found, lambda: self._armed.find_violation(found.name, more)
         )
 
-    def _violation(
-        self, name: str | None, deadline: Deadline, explicit: float, deep: float
-    ) -> Reachable | NotReached:
-        if name in self._met:
-            met = self._met.pop(name)
-        else:
-            met = self.walks.violation(name, min(_FIRST_SECONDS, deadline.remaining / 4))
-        met = self._rounded(met)
-        if met is not None:
-            self.sweep.begin_with(with_fewer_voters(self.model, self.walks.instances[met.name]))
-        if has_computed_values(self.model):
-            early, _ = self._unroll(
-                name, deadline.within(min(_EARLY_SECONDS, deadline.remaining / 4))
-            )
-            if isinstance(early, Reachable):
-                return early if met is None else min(early, met, key=lambda r: len(r.trace.steps))
-        share = self._shorter if met is not None else deadline.remaining * explicit
-        nearest = self.sweep.violation(name, min(share, deadline.remaining))
-        if nearest is not None:
-            nearest = self._nearer(nearest, min(self._shorter, deadline.remaining / 4))
-            if met is not None and len(met.trace.steps) < len(nearest.trace.steps):
-                return met
-            return nearest
-        if met is None:
-            names = tuple(claim_needs(self.model)) if name is None else (name,)
-            if (broken := self.look_deep(names, deadline.remaining * deep)) is not None:
-                met = self._rounded(self._met.pop(broken))
-        if met is None and self.walks.grown:  # what the solver looks at may lack values
-            met = self._rounded(self.walks.violation(name, deadline.remaining / 8))
-        if met is None:
-            found, complete = self._unroll(name, deadline.within(deadline.remaining * 3 / 4))
-            if isinstance(found, Reachable) or (complete and not self.walks.grown):
-                self.exhausted.add(name)
-                return found
-            return self._rounded(self.walks.violation(name, deadline.remaining)) or found
-        shorter, _ = self._unroll(name, deadline.within(self._shorter))
-        if isinstance(shorter, Reachable) and len(shorter.trace.steps) <= len(met.trace.steps):
-            return shorter
-        return met
+    def _deep_violation(self, names: Collection[str], work: float) -> Reachable | None:
+        """Give novelty search a turn. Invariants count only if there is no other claim."""
+        invariants = {p.name for p in self.model.properties if p.kind == "invariant"}
+        found = self._deep.violation([n for n in names if n not in invariants] or names, work)
+        if found is None:
+            return None
+        scope, execution = found
+        trace = retimed(self.model, execution).trace
+        return self.walks.shortened(scope, trace.states[0], trace.steps, execution.name)
 
-    def _rounded(self, met: Reachable | None) -> Reachable | None:
+    def _shortened(self, met: Reachable, name: str | None, deadline: Deadline) -> Reachable:
+        """Return a random execution, unless the solver or the beam search finds one as short."""
+        self.on_violation()
+        met, found = self._rounded(met), None
+        self.sweep.begin_with(with_fewer_voters(self.model, self.walks.instances[met.name]))
+        if has_computed_values(self.model):
+            found = self._unroll(name, deadline.after_work(min(_TURN, deadline.work_left / 4)))
+        if found is None:
+            found = self.sweep.violation(name, min(self._shorter, deadline.work_left))
+            found = found and self._nearer(found, min(self._shorter, deadline.work_left / 4))
+        found = found or self._unroll(name, deadline.after_work(self._shorter))
+        return found if found and len(found.trace.steps) <= len(met.trace.steps) else met
+
+    def _rounded(self, met: Reachable) -> Reachable:
         """Return a random execution with fewer ticks and round clock values, if it has clocks."""
-        if met is None or self.model.clocks is None or not has_computed_values(self.model):
+        if self.model.clocks is None or not has_computed_values(self.model):
             return met
         found = self._bounded.simplified(met.name, self.walks.instances[met.name], met.trace)
         better = found.trace.steps != met.trace.steps and is_broken(
@@ -205,26 +248,28 @@ class Search:
         )
         return found if better else met
 
-    def _nearer(self, found: Reachable, seconds: float) -> Reachable:
+    def _nearer(self, found: Reachable, work: float) -> Reachable:
         """Return a shorter execution than one from a sweep that may have passed by some."""
-        scope, shortest = self.sweep.shortest(found, seconds)
+        scope, shortest = self.sweep.shortest(found, work)
         shortest = retimed(self.model, shortest)
         if shortest.bound:
             return shortest
         trace = shortest.trace
         return self.walks.shortened(scope, trace.states[0], trace.steps, found.name)
 
-    def _unroll(self, name: str | None, deadline: Deadline) -> tuple[Reachable | NotReached, bool]:
-        """Return what the solver finds, and whether it looked at all that it was to look at."""
-        execution = self._bounded.violation(name, deadline.after_work(deadline.remaining))
-        if execution is None:
-            return self.not_reached(name), self._bounded.is_complete(name)
-        if is_broken(self.model, execution.name, execution.trace):
-            return execution, True
-        return NotReached(_ENDS), False
+    def _unroll(self, name: str | None, deadline: Deadline) -> Reachable | None:
+        """Give the solver a turn."""
+        execution = self._bounded.violation(name, deadline)
+        if execution is not None and is_broken(self.model, execution.name, execution.trace):
+            return execution
+        if execution is not None or self._bounded.is_complete(name):
+            self._solved[name] = execution is None
+        return None
 
     def not_reached(self, name: str | None) -> NotReached:
         """Return how far the search for a violation has come."""
+        if self._solved.get(name) is False:
+            return NotReached(_ENDS)
         complete, partial = self.sweep.coverage(name)
         whole = [f"all {i.states:,} states with {i.sizes}" for i in complete[-3:]]
         return NotReached("; ".join((*whole, self._layers_seen(name))), complete, partial)
@@ -243,21 +288,22 @@ class Search:
         return self._bounded.has_initial_state(scope, deadline)
 
     def find_enabled(
-        self, seconds: float | None = None, known: frozenset[str] = frozenset()
+        self, work: float | None = None, known: frozenset[str] = frozenset()
     ) -> tuple[frozenset[str], str]:
         """Return the names of the actions seen enabled, and in words how far it looked.
 
         Those that are `known` to be are among them without a search.
         """
-        deadline = Deadline(self.options.seconds if seconds is None else seconds)
+        deadline = allowance(self.options.seconds if work is None else work)
         missing = {action.name for action in self.model.actions if not action.skips} - known
         seen = set(known)
-        walking = _FIRST_SECONDS if has_computed_values(self.model) else deadline.remaining
-        seen |= self.walks.actions(frozenset(missing), min(deadline.remaining / 4, walking))
+        walking = _FIRST if has_computed_values(self.model) else deadline.work_left
+        seen |= self.walks.actions(frozenset(missing), min(deadline.work_left / 4, walking))
         if missing - seen and has_ticks(self.sweep.model):
-            seen |= self._taken_in_time(missing - seen, deadline.within(deadline.remaining * 3 / 4))
+            seen |= self._taken_in_time(
+                missing - seen, deadline.after_work(deadline.work_left * 3 / 4)
+            )
         missing -= seen
-        deadline = deadline.after_work(deadline.remaining)
         taken, words = self._bounded.enabled(missing, deadline) if missing else (set[str](), "")
         return frozenset(seen | taken), "; ".join(filter(None, (self.walks.bound, words)))
 
@@ -271,6 +317,6 @@ class Search:
         marked = replace(model, actions=tuple(actions), properties=())
         sweep = Sweep(marked, tuple(sweep_scopes(self.model, self.scopes)))
         try:
-            return {name for name in sorted(names) if sweep.violation(name, deadline.remaining)}
+            return {name for name in sorted(names) if sweep.violation(name, deadline.work_left)}
         finally:
             sweep.close()

@@ -12,19 +12,38 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from functools import lru_cache
 from importlib.resources import files
 from importlib.util import find_spec
 from pathlib import Path
 from subprocess import PIPE
 
+from accordant_common.cpus import usable_cpus
+
 from accordant.cache.keys import platform_name
 from accordant.cache.store import Store
 
 _FLAGS = ("-w", "-fPIC", "-pthread")
 _PROBE = "#include <pthread.h>\nint probe(void) { return pthread_self() != 0; }\n"
+_cores: ContextVar[int | None] = ContextVar("cores", default=None)
+
+
+def cores() -> int:
+    """Return how many cores a compilation or a search may use."""
+    return min(_cores.get() or 64, usable_cpus(), 64)
+
+
+@contextmanager
+def using_cores(count: int | None) -> Iterator[None]:
+    """Let the body use so many cores at most; all if None."""
+    token = _cores.set(count)
+    try:
+        yield
+    finally:
+        _cores.reset(token)
 
 
 class NoCompiler(Exception):
@@ -96,22 +115,24 @@ def load_beside(package: str, *names: str) -> ctypes.CDLL | None:
 
 
 def _compile(command: Sequence[str], texts: Sequence[str], library: Path) -> None:
-    """Compile texts to a library, all at the same time."""
-    begun = []
-    for number, text in enumerate(texts):
-        source = library.with_name(f"part{number}.c")
-        source.write_text(text, encoding="utf-8")
-        made = source.with_suffix(".o")
-        line = [*command, "-c", "-o", str(made), str(source)]
-        try:
-            process = subprocess.Popen(line, stdout=PIPE, stderr=PIPE, errors="replace")
-        except OSError as error:
-            raise NoCompiler(f"{command[0]} does not start: {error.strerror}") from None
-        begun.append((made, process))
+    """Compile texts to a library, at the same time if there are several cores."""
+    begun: list[tuple[Path, subprocess.Popen[str]]] = []
+    waiting: list[subprocess.Popen[str]] = []
     try:
-        for _, process in begun:
-            _, complaint = process.communicate()
-            _check(command, process.returncode, complaint)
+        for number, text in enumerate(texts, 1):
+            source = library.with_name(f"part{number}.c")
+            source.write_text(text, encoding="utf-8")
+            made = source.with_suffix(".o")
+            line = [*command, "-c", "-o", str(made), str(source)]
+            try:
+                process = subprocess.Popen(line, stdout=PIPE, stderr=PIPE, errors="replace")
+            except OSError as error:
+                raise NoCompiler(f"{command[0]} does not start: {error.strerror}") from None
+            begun.append((made, process))
+            waiting.append(process)
+            while len(waiting) >= (1 if number == len(texts) else cores()):
+                _, complaint = waiting[0].communicate()
+                _check(command, waiting.pop(0).returncode, complaint)
     finally:  # after an error or at the time limit, some are still running
         for _, process in begun:
             with process:

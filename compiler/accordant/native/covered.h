@@ -28,7 +28,7 @@ static void more_lists(void) {
 }
 
 /* Whether a successor is covered. If not, it covers later ones from now on, while there is memory. */
-static int is_covered(const Worker *w, const u64 *t) {
+static int is_covered(Worker *w, const u64 *t) {
     const u64 *zone = t + ZONE + 1;
     u64 key = of_word(t[ZONE], ZONE);
     u32 count = 0;
@@ -40,6 +40,7 @@ static int is_covered(const Worker *w, const u64 *t) {
     for (Cover **link = C.lists + (key & C.mask), *old; (old = *link);) {
         int inside = old->key == key, around = inside;
         u32 both = 0;
+        w->effort += 8;
         for (u32 k = 0; k < old->count && (inside || around); k++) {
             Int bound = zone[old->of[k].at] ^ NO_BOUND;
             inside &= bound <= old->of[k].bound, around &= bound >= old->of[k].bound, both += bound != NO_BOUND;

@@ -1,8 +1,7 @@
-"""An instance, compiled, and the visit of its states.
+"""The interface to the breadth-first search of a compiled instance (search.h).
 
-A visit goes on for as long as it is asked to, then says how far it is: so whoever runs it can show
-that, stop it, and go on. It works in memory of its own, with as many threads as there are
-processors.
+A search runs for a given amount of work and can then be continued. It has memory of its own, and a
+thread for each core that it may use. With one thread it always stops at the same state.
 """
 
 from __future__ import annotations
@@ -16,9 +15,8 @@ from types import TracebackType
 from typing import IO, Self
 from weakref import finalize
 
-from accordant_common.cpus import usable_cpus
-
-from accordant.native.build import load
+from accordant.deadline import spend
+from accordant.native.build import cores, load
 from accordant.native.layout import WORD
 from accordant.native.source import Program
 
@@ -28,12 +26,18 @@ _HITS = 32
 
 _GIGABYTE = 1 << 30
 
+_STATE_TICKS = 3
+"""The ticks that expanding a state counts, besides those of its steps."""
+
+_UNOPTIMIZED = 3.5
+"""A `quick` program is so many times slower, and compiles in half the time."""
+
 BY_RANGE, BY_OFFSETS, BY_INSTANTS = 1, 2, 4
 """As in steps.h."""
 
 
 class Stop(Enum):
-    """Why a visit stopped, in the order of states.h."""
+    """Why a search stopped, in the order of states.h."""
 
     TIME = 0
     DONE = 1
@@ -45,14 +49,14 @@ class Stop(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """What a visit may use: bytes of `memory`, number of `states`, `threads`.
+    """What a search may use: bytes of `memory`, number of `states`, `threads`.
 
     `kept`: whether the states are still there afterwards. `quick`: see `build.load`.
     """
 
     memory: int = 4 * _GIGABYTE
     states: int = 1 << 62
-    threads: int = field(default_factory=lambda: min(64, usable_cpus()))
+    threads: int = field(default_factory=cores)
     kept: bool = False
     quick: bool = False
     width: int = 0
@@ -60,11 +64,11 @@ class Limits:
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """How far a visit is.
+    """How far a search is.
 
     `states`: found so far, each counted once. `steps`: taken. `depth`: of the present level, which
     has `level` states. `waiting`: states found on the next one. `memory` and `disk` in bytes.
-    `all_states`: with those of a symmetric instance that differ from these in names alone.
+    `all_states`: with those of a symmetric instance that are permutations of these.
     `dropped`: whether states were left behind, on levels that were too wide or past broken claims.
     `narrowed`: whether there were such levels, so that later ones may have states reached earlier.
     `limited`: `BY_RANGE` if a step was not taken because it would store a value outside its range,
@@ -102,9 +106,11 @@ class Engine:
     """One compiled instance. Use it in a `with` statement, which gives back its memory."""
 
     def __init__(self, program: Program, limits: Limits | None = None) -> None:
-        """Compile the instance and begin a visit. Raises `NoCompiler`."""
+        """Compile the instance and begin a search. Raises `NoCompiler`."""
         self.program = program
         self.limits = limits or Limits()
+        self.work = 0.0
+        """The work of all runs so far."""
         self._words = program.layout.words
         self._library = _typed(load(program.files, self.limits.quick))
         # Open as long as the engine is: `_finish` closes it.
@@ -124,6 +130,7 @@ class Engine:
         if not begun:
             self._finish()
             raise MemoryError
+        spend(program.compilation / (1 + self.limits.quick))
 
     def __enter__(self) -> Self:
         return self
@@ -137,12 +144,21 @@ class Engine:
         self.close()
 
     def close(self) -> None:
-        """Give back memory and disk."""
+        """Free memory and disk."""
         self._finish()
 
-    def run(self, seconds: float, hurry: bool = False) -> Stop:
-        """Go on for about so long. Where a claim is broken the level is finished, if no `hurry`."""
-        return Stop(self._library.run(seconds, int(hurry)))
+    def run(self, work: float, hurry: bool = False) -> Stop:
+        """Spend about so much work in each thread; that of the busiest one counts.
+
+        Where a claim is broken the level is finished, unless in a `hurry`.
+        """
+        tick = self.program.tick * (_UNOPTIMIZED if self.limits.quick else 1.0)
+        ticks = 1 + int(min(work / tick, 2.0**60))
+        stop = Stop(self._library.run(ticks, _STATE_TICKS, int(hurry)))
+        done = tick * (ticks + self._library.overrun())
+        self.work += done
+        spend(done)
+        return stop
 
     def set_deadline(self, seconds: float) -> None:
         """Let every later `run` end after so long, even among the steps of one state."""
@@ -150,7 +166,7 @@ class Engine:
 
     @property
     def progress(self) -> Progress:
-        """How far the visit is."""
+        """How far the search is."""
         numbers = (_U64 * 11)()
         self._library.numbers(numbers)
         return Progress(*numbers)
@@ -220,11 +236,11 @@ class Engine:
             yield by[i], int.from_bytes(raw[i * size : (i + 1) * size], "little")
 
     def save(self, file: IO[bytes]) -> bool:
-        """Write how far the visit is; False if there is no room for it."""
+        """Write a checkpoint; False if there is no room for it."""
         return bool(self._library.save(file.fileno()))
 
     def restore(self, file: IO[bytes]) -> None:
-        """Go on with a visit of the same program that was saved. Raises `ValueError`."""
+        """Resume from a checkpoint of the same program. Raises `ValueError`."""
         if not self._library.restore(file.fileno()):
             raise ValueError("the saved states are not whole")
 
@@ -262,7 +278,8 @@ def _typed(library: ctypes.CDLL) -> ctypes.CDLL:
     few = ctypes.POINTER(ctypes.c_uint32)
     types: dict[str, tuple[object, ...]] = {
         "begin": (whole, _U64, _U64, whole, whole, whole, _U64, _U64),
-        "run": (whole, ctypes.c_double, whole),
+        "run": (whole, _U64, _U64, whole),
+        "overrun": (ctypes.c_int64,),
         "set_deadline": (None, ctypes.c_double),
         "end": (None,),
         "numbers": (None, words),

@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from typing import Literal, TypeAlias, get_args
 from weakref import finalize
 
+from accordant.deadline import spend
 from accordant.native.build import load
 from accordant.native.layout import WORD, Layout
 from accordant.native.source import Labels, write_graph
@@ -20,13 +21,18 @@ Column: TypeAlias = Literal[
 
 _COLUMNS = {name: number for number, name in enumerate(get_args(Column))}
 
+_EDGE, _WORD = 1e-7, 5e-9
+"""The work of an edge, and what each word of a state adds to it."""
+
 
 class NativeGraph:
     """One compiled instance. All results are copies; no pointer to C's memory leaves this class."""
 
     def __init__(self, layout: Layout, labels: Labels) -> None:
         """Compile the instance. Raises `NoCompiler`."""
-        library = self._library = load(write_graph(layout, labels).files)
+        program = write_graph(layout, labels)
+        library = self._library = load(program.files)
+        self._edge = _EDGE + _WORD * layout.words
         number, pointer = ctypes.c_uint64, ctypes.c_void_p
         library.expand.argtypes = (number, number, ctypes.c_double)
         library.search.argtypes = (number, pointer)
@@ -43,10 +49,13 @@ class NativeGraph:
             "marks": (events, events, rows, rows),
         }
         finalize(self, library.end)
+        spend(program.compilation)
 
     def expand(self, states: int, edges: int, seconds: float = math.inf) -> None:
         """Continue until so many states are expanded, there are so many edges, or time is up."""
+        before = self.count("by")
         _checked(self._library.expand(states, edges, seconds))
+        spend(self._edge * (self.count("by") - before))
 
     def count(self, column: Column) -> int:
         """Return the length of a list."""

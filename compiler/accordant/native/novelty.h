@@ -132,7 +132,7 @@ static void go_to(Worker *w, u32 at) {
 
 /* --- steps ----------------------------------------------------------------------------------- */
 
-void look_at_clock(Worker *w) { if (seconds() > N.until) longjmp(w->late, 1); }
+void look_at_clock(Worker *w) { if (w->ticks > w->quota || seconds() > N.until) longjmp(w->late, 1); }
 
 void note_limit(u64 why) {}
 
@@ -298,15 +298,16 @@ void end(void) {
     memset(&N, 0, sizeof N);
 }
 
-/* Search with a new archive, for so many steps or seconds, among executions of up to `longest` steps.
-   Return the number of a violated one of the `claims` (a bit for each), or -1. Call `end` afterwards. */
+/* Search with a new archive, for so many steps, ticks or seconds, among executions of up to `longest`
+   steps. Return the number of a violated one of the `claims` (a bit for each), or -1. Call `end`
+   afterwards. */
 int search(u64 seed, const u32 (*views)[FINE], u64 visible, const u64 *claims, u32 longest,
-           u64 steps, double time) {
+           u64 steps, u64 ticks, double time) {
     Worker *w = N.worker = calloc(1, sizeof(Worker));
     N.facts = calloc(W, sizeof(Fact *)), N.tree = malloc((ROOM + 4ull * W + 16) * 8);
     N.archive = calloc(2 * ENTRIES, sizeof(Entry)), N.partitions = calloc(PARTITIONS, sizeof(Partition));
     if (!w || !N.facts || !N.tree || !N.archive || !N.partitions) return -1;
-    w->random = scrambled(seed);
+    w->random = scrambled(seed), w->quota = ticks;
     N.longest = longest, N.views = views, N.visible = visible, N.until = seconds() + time, N.claim = -1;
     for (u32 view = 0; view < VIEWS; view++)
         for (u32 k = 0; k < FINE; k++) N.shown[view] |= BIT_OF(views[view][k]);
@@ -322,6 +323,10 @@ int search(u64 seed, const u32 (*views)[FINE], u64 visible, const u64 *claims, u
     while (N.steps < steps && has_room()) execute(w);
     return -1;
 }
+
+/* What the last search has done. */
+u64 steps_taken(void) { return N.steps; }
+u64 ticks_taken(void) { return N.worker ? N.worker->ticks : 0; }
 
 /* After a violation: the number of steps to it, and the action of an assertion that fails there. */
 u32 depth(void) { return STEP(N.at)->depth; }

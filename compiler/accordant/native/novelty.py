@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import ctypes
-import time
 from collections.abc import Collection
 from dataclasses import dataclass
 from random import Random
 
+from accordant.deadline import allowance, spend, time_left
 from accordant.finite.structure import Structure
 from accordant.model.system import Model
 from accordant.model.term import symbols_of
@@ -20,16 +20,19 @@ _PARTITIONS, _VIEWS, _FINE = 4, 16, 5
 """As in novelty.h."""
 
 _OF_A_CLAIM = 0.7
-"""The chance that a partition has a variable that one of the claims mentions."""
+"""The probability that a partition has a variable that one of the claims mentions."""
 
 _SECOND = 0.2
-"""The chance that it has two arbitrary variables and not one."""
+"""The probability that it has two arbitrary variables and not one."""
 
 _LONGEST = 250
 """Steps from the initial state at most."""
 
-_FAILURES, _SHORTENING_SECONDS = 3, 2.0
-"""The search for shorter executions ends after so many failed attempts, or seconds."""
+_FAILURES, _SHORTENING = 3, 2.0
+"""The search for shorter executions ends after so many failed attempts, or so much work."""
+
+_ARCHIVE, _STEP = 0.005, 1.1e-6
+"""The work of allocating an archive, and of offering a state to it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +60,9 @@ class Novelty:
         """Compile the instance with some claims, or all. Raises `NoCompiler`."""
         program = write_novelty(model, start, claims, zones)
         self.layout, self._claims = program.layout, program.claims
-        self._library = load(program.files)
+        self._library, self._tick = load(program.files), program.tick
+        self._library.steps_taken.restype = self._library.ticks_taken.restype = ctypes.c_uint64
+        spend(program.compilation)
         numbers = {symbol: number for number, symbol in enumerate(self.layout.cells)}
         formulas = [(p.name, p.formula) for p in model.properties]
         formulas += [(a.name, a.formula) for action in model.actions for a in action.assertions]
@@ -69,24 +74,24 @@ class Novelty:
         self._variables = [n for s, n in numbers.items() if s.kind not in ("sent", "pending")]
 
     def search(
-        self, claims: Collection[str], chance: Random, steps: int, seconds: float
+        self, claims: Collection[str], rng: Random, steps: int, work: float
     ) -> Violation | None:
-        """Search with random views, for so many steps or seconds at most.
+        """Search with random views, for so many steps or so much work at most.
 
         Views that have led to a violation suit it, so they are used again to find shorter ones.
         """
-        views = self._views(claims, chance)
+        views = self._views(claims, rng)
         # Of a variable with ordered keys they show all rows, or only two, such as a log's start.
-        visible = int.from_bytes(bytes(chance.choice((0x01, 0xFF)) for _ in range(8)), "little")
-        until = time.monotonic() + seconds
+        visible = int.from_bytes(bytes(rng.choice((0x01, 0xFF)) for _ in range(8)), "little")
+        until = allowance(work)
 
         def attempt(names: Collection[str], longest: int) -> Violation | None:
-            seed, left = chance.getrandbits(64), until - time.monotonic()
+            seed, left = rng.getrandbits(64), until.work_left
             return self._run(seed, views, visible, names, longest, steps, left)
 
         best, failures = attempt(claims, _LONGEST), 0
-        until = time.monotonic() + _SHORTENING_SECONDS
-        while best is not None and best.steps and failures < _FAILURES and time.monotonic() < until:
+        until = allowance(_SHORTENING)
+        while best is not None and best.steps and failures < _FAILURES and until.remaining > 0:
             shorter = attempt((best.claim,), len(best.steps) * 4 // 5)
             best, failures = shorter or best, failures + (shorter is None)
         return best
@@ -99,7 +104,7 @@ class Novelty:
         claims: Collection[str],
         longest: int,
         steps: int,
-        seconds: float,
+        work: float,
     ) -> Violation | None:
         asked = sum(1 << number for number, name in enumerate(self._claims) if name in claims)
         words = range(len(self._claims) // WORD + 2)
@@ -112,8 +117,10 @@ class Novelty:
                 (long * len(words))(*(asked >> WORD * word & (1 << WORD) - 1 for word in words)),
                 longest,
                 long(steps),
-                ctypes.c_double(seconds),
+                long(int(min(work / self._tick, 2.0**60))),
+                ctypes.c_double(time_left()),
             )
+            spend(_ARCHIVE + _STEP * library.steps_taken() + self._tick * library.ticks_taken())
             if number < 0:
                 return None
             path = tuple(map(self._step, range(1, library.depth() + 1)))
@@ -121,19 +128,19 @@ class Novelty:
         finally:
             library.end()
 
-    def _views(self, claims: Collection[str], chance: Random) -> list[int]:
+    def _views(self, claims: Collection[str], rng: Random) -> list[int]:
         """Return the numbers of the symbols of all views, one view after the other."""
         none = len(self.layout.cells)
         variables = self._variables or [none]
         mentioned = [own for name, own in self._mentioned if name in claims and own] or [[none]]
 
         def maybe(probability: float, among: list[int]) -> int:
-            return chance.choice(among) if chance.random() < probability else none
+            return rng.choice(among) if rng.random() < probability else none
 
         partitions = [
             (
-                maybe(_OF_A_CLAIM, chance.choice(mentioned)),
-                chance.choice(variables),
+                maybe(_OF_A_CLAIM, rng.choice(mentioned)),
+                rng.choice(variables),
                 maybe(_SECOND, variables),
             )
             for _ in range(_PARTITIONS)
@@ -143,7 +150,7 @@ class Novelty:
             for view in range(_VIEWS)
             for symbol in (
                 *partitions[view % _PARTITIONS],
-                chance.choice(variables),
+                rng.choice(variables),
                 maybe(0.5, variables),
             )
         ]

@@ -69,16 +69,17 @@ static u64 print_after(Worker *w, const u64 *t, u64 *names) {
 #endif
 }
 
-/* One state can have more steps than a time slice has room for. It is left among them, and taken again
-   from the first one later, with twice as many ticks before it may be left, so that it comes to its
-   end some time. At the deadline it is left in any case. */
+/* A run ends when a worker has used its `quota` of ticks, so with one worker always at the same state.
+   One state can have more steps than that. It is left among them, and taken again from the first one
+   later, with twice as many ticks before it may be left, so that it comes to its end some time. At the
+   deadline it is left in any case. */
 void look_at_clock(Worker *w) {
     if (w->mode == LIST) return;
-    double now = seconds();
-    if (now < E.until) return;
+    int late = seconds() > E.deadline;
+    if (w->ticks < w->quota && !late) return;
     E.stop = 1;
     u64 taken = w->ticks - w->begun;
-    if (w->mode == SEARCH && taken < w->least && now < E.deadline) return;
+    if (taken < w->least && !late) return;
     if (taken > w->least / 2) w->least = taken * 2;
     longjmp(w->late, 1);
 }
@@ -178,7 +179,8 @@ static void *work(void *argument) {
                 if (count > E.mask / 8 * 5) E.full = E.stop = 1;
                 if (count >= E.limit) E.problem = LIMIT, E.stop = 1;
             }
-            if (++round % 64 == 0 && seconds() > E.until) E.stop = 1;
+            w->ticks += E.per_state + w->effort / 16, w->effort %= 16;
+            if (w->ticks >= w->quota || (++round % 64 == 0 && seconds() > E.deadline)) E.stop = 1;
             if (E.hit && E.hurry) E.stop = 1;
         }
         if (block->at == block->used) {
@@ -228,12 +230,21 @@ static void next_level(void) {
 /* Let no later `run` go on for longer than until so many seconds from now. */
 void set_deadline(double time) { E.deadline = seconds() + time; }
 
-/* Go on for so many seconds; return why it stopped. After HIT the level is complete, unless it is
+/* The ticks of the last run: those of its busiest worker, less the quota. */
+Int overrun(void) {
+    Int most = INT64_MIN;
+    for (int i = 0; i < E.threads; i++) {
+        Int over = E.workers[i]->ticks - E.workers[i]->quota;
+        if (over > most) most = over;
+    }
+    return most;
+}
+
+/* Go on for so many ticks; return why it stopped. After HIT the level is complete, unless it is
    to `hurry`. */
-int run(double time, int hurry) {
-    E.until = seconds() + time;
-    if (E.until > E.deadline) E.until = E.deadline;
-    E.hurry = hurry;
+int run(u64 ticks, u64 per_state, int hurry) {
+    for (int i = 0; i < E.threads; i++) E.workers[i]->quota = E.workers[i]->ticks + ticks;
+    E.per_state = per_state, E.hurry = hurry;
     for (;;) {
         if (E.hit && (hurry || level_is_done())) return HIT;
         if (level_is_done()) {
@@ -244,7 +255,7 @@ int run(double time, int hurry) {
         in_parallel(work, E.level_states >= 512);
         if (E.problem) return E.problem;
         if (E.full && !grow()) return MEMORY;
-        if (seconds() > E.until && !(E.hit && level_is_done())) return RUNNING;
+        if ((overrun() >= 0 || seconds() > E.deadline) && !(E.hit && level_is_done())) return RUNNING;
     }
 }
 

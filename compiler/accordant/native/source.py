@@ -68,6 +68,12 @@ _RANGE = 1 << 30
 _OPAQUE = -1
 """The code for a column of opaque values in novelty.h."""
 
+_TICK, _SYMMETRIC_TICK, _LIST_TICK, _ZONE_WORD = 5e-8, 1.2e-7, 3e-7, 8e-9
+"""The work of a tick (see `Program`), and what each word of a zone adds."""
+
+_COMPILATION = 1e-5
+"""The work of compiling one character."""
+
 _SEARCH = 6_000
 """Characters of actions and claims that take as long to compile as the search. With more, there
 are two files."""
@@ -75,11 +81,20 @@ are two files."""
 
 @dataclass(frozen=True)
 class Program:
-    """An instance as C: where its states lie, the names of its claims by number, and the files."""
+    """An instance as C: where its states lie, the names of its claims by number, and the files.
+
+    `tick`: the work of one step of the optimized search, or of one round of a loop in a guard.
+    """
 
     layout: Layout
     claims: tuple[str, ...]
     files: tuple[str, ...]
+    tick: float = _TICK
+
+    @property
+    def compilation(self) -> float:
+        """The work of compiling it. It counts even if the result is cached."""
+        return _COMPILATION * sum(map(len, self.files))
 
 
 def write(
@@ -218,7 +233,10 @@ def _checking(
         )
     )
     common = _common(writer, actions.takers)
-    return Program(layout, names, _files(layout, sizes, common, functions, judge, main))
+    tick = _SYMMETRIC_TICK if sizes["SYMMETRIC"] else _TICK
+    tick = _LIST_TICK if layout.ranged else tick
+    tick += _ZONE_WORD * layout.zones.words if layout.zones else 0.0
+    return Program(layout, names, _files(layout, sizes, common, functions, judge, main), tick)
 
 
 @dataclass(frozen=True)

@@ -33,7 +33,8 @@ static struct {
     u64 depth, level_states, frontier_memory;
     int64_t file_end;
     int file, keep, threads, hurry;
-    double until, deadline;
+    double deadline;
+    u64 per_state;                              /* the ticks that a state counts, besides its steps */
     Worker *workers[64];
     APART volatile int stop; int full, problem, hit;
     APART u64 count;

@@ -89,7 +89,8 @@ typedef struct Worker {
     struct Case *cases;                         /* see zones.h */
     u32 action, head, tail;
     u64 generated, found, all;                  /* all: with those that differ in names alone */
-    u64 ticks, begun, least, again;             /* see `look_at_clock` */
+    u64 ticks, quota, begun, least, again;      /* see `look_at_clock` */
+    u64 effort;                                 /* in sixteenths of a tick; not yet in `ticks` */
     Pool pool;
     jmp_buf late;
     Waiting waiting[WAITING];

@@ -127,11 +127,11 @@ INLINE u64 coloured(const Fact *fact, const u64 *colours) {
     return scrambled(sum);
 }
 
-/* The words with facts about several elements. */
+/* The words with facts about several elements, and how many `passes` have read them. */
 #if SPARSE
-typedef struct { u32 count, *at; u64 *bits; } Shared;
+typedef struct { u32 count, passes, *at; u64 *bits; } Shared;
 #else
-typedef struct { u32 count, at[W]; u64 bits[W]; } Shared;
+typedef struct { u32 count, passes, at[W]; u64 bits[W]; } Shared;
 #endif
 
 INLINE void note_shared(Shared *found, const u64 *t, u32 i) {
@@ -150,12 +150,12 @@ static void find_shared(Shared *found, const u64 *t, const Worker *w) {
 }
 
 #define EACH_SHARED(found, fact)                                                                  \
-    for (u32 i_ = 0; i_ < (found)->count; i_++)                                                    \
+    for (u32 i_ = ((found)->passes++, 0); i_ < (found)->count; i_++)                               \
         for (u64 some_ = (found)->bits[i_]; some_; some_ &= some_ - 1)                             \
             for (const Fact *fact = facts[(found)->at[i_]] + FIRST(some_); fact; fact = 0)
 
 /* Whether swapping two elements that have the same unary facts is an automorphism of the state. */
-static int exchangeable(const Shared *found, u32 x, u32 y) {
+static int exchangeable(Shared *found, u32 x, u32 y) {
     u64 names[ELEMENTS + 1], sum = 0;
     for (u32 i = 0; i <= ELEMENTS; i++) names[i] = scrambled(i + 99);
     for (int round = 0; round < 2; round++) {
@@ -180,7 +180,7 @@ static u32 colours_used(const u64 *colours) {
 }
 
 /* Colour refinement: recolour elements by those they share facts with, until no class splits. */
-static void refine(const Shared *found, u64 *colours) {
+static void refine(Shared *found, u64 *colours) {
     for (u32 used = colours_used(colours), before = 0; used > before && used < ELEMENTS;) {
         u64 more[ELEMENTS + 1] = {0};
         EACH_SHARED(found, fact) {
@@ -195,7 +195,7 @@ static void refine(const Shared *found, u64 *colours) {
 
 /* The least fingerprint over all ways to individualize elements that have one colour and are not
    exchangeable. `same` gets the number of automorphisms of the state. */
-static u64 least_print(const Shared *found, u64 *colours, u64 *same) {
+static u64 least_print(Shared *found, u64 *colours, u64 *same) {
     refine(found, colours);
     u32 first = 0;                              /* of the class with the least colour */
     for (u32 x = 1; x <= ELEMENTS; x++)
@@ -235,10 +235,10 @@ static u64 least_print(const Shared *found, u64 *colours, u64 *same) {
 
 /* `sums`: of the facts about each element. `w`: the worker whose next state it is, if any. `names`
    gets the size of the state's orbit. */
-static u64 symmetric_print(const u64 *t, const u64 *sums, const Worker *w, u64 *names) {
+static u64 symmetric_print(const u64 *t, const u64 *sums, Worker *w, u64 *names) {
     u64 colours[ELEMENTS + 1], same;
     Shared found;
-    found.count = 0;
+    found.count = found.passes = 0;
 #if SPARSE
     u32 most = w ? w->held.count + w->dirty.count + 1 : 1;
     for (u32 i = 0; !w && i < W; i++) most += t[i] != 0;
@@ -249,6 +249,8 @@ static u64 symmetric_print(const u64 *t, const u64 *sums, const Worker *w, u64 *
     if (any_shared) find_shared(&found, t, w);
     for (u32 x = 0; x <= ELEMENTS; x++) colours[x] = scrambled(sums[x] + same_sort[x]);
     u64 print = least_print(&found, colours, &same);
+    for (u32 i = 0; w && found.passes > 2 && i < found.count; i++)
+        w->effort += found.passes * __builtin_popcountll(found.bits[i]);
     *names = 1;
     for (u32 x = 1; x <= ELEMENTS; x++) *names *= x - same_sort[x] + 1;
     *names /= same;

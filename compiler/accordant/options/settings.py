@@ -53,7 +53,7 @@ def _workers() -> Any:
 
 
 def _jobs() -> Any:
-    return option(COUNT, "number of processes (default: one per core)")
+    return option(COUNT, "number of cores to use (default: all)")
 
 
 def _cache() -> Any:
@@ -127,8 +127,8 @@ class VerifySettings(ProofSettings):
     )
     search: float | None = option(
         SECONDS,
-        "time limit of the counterexample search (default: as long as inference may take, and "
-        "without inference 60 per unproved property)",
+        "limit of the counterexample search, as the work of so many seconds (default: as long as "
+        "inference may take, and without inference 60 per unproved property)",
     )
     infer: bool = option(FLAG, "do not infer missing invariants", True)
     infer_time: float | None = option(
@@ -228,6 +228,7 @@ class ExploreSettings(Settings):
     )
     save_executions: Path | None = _save_executions()
     itf: Path | None = _itf()
+    jobs: int | None = _jobs()
     workers: str | None = _workers()
 
 

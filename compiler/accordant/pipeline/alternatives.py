@@ -12,12 +12,10 @@ from accordant.report.text.plurals import plural
 from accordant.verdict import Finding, PropertyResult, Reachable, Report
 
 
-def with_others(
-    report: Report, count: int, seconds: float, progress: Callable[[str], None]
-) -> Report:
+def with_others(report: Report, count: int, work: float, progress: Callable[[str], None]) -> Report:
     """Return the report with up to `count` executions for each property that is refuted.
 
-    There are so many `seconds` for each. Invariants are left out if a safety property or an
+    There is so much `work` for each. Invariants are left out if a safety property or an
     assertion is broken: who reads the report asks about that first.
     """
     broken = [r for r in report.properties if isinstance(r.execution, Reachable)]
@@ -32,7 +30,7 @@ def with_others(
             from accordant.modelcheck.alternatives import other_kinds
 
             progress(f"searching for further counterexamples to {name}")
-            found = tuple(islice(other_kinds(report.model, result.execution, seconds), count - 1))
+            found = tuple(islice(other_kinds(report.model, result.execution, work), count - 1))
             if len(found) < count - 1:
                 kinds = plural(len(found) + 1, "kind")
                 message = f"only {kinds} of counterexample to {name} found"

@@ -8,6 +8,9 @@ Facts that are not proved are not used. A property is proved if its obligations 
 every property that they depend on, as the unsat cores say. The properties that remain when all
 others and their dependents are removed are inductive by themselves. A core need not be minimal, so
 a proof that depends on an unproved claim is first tried again without it.
+
+The searches have limits on their work (see `deadline`), so their results do not depend on the
+machine's load. Shares of the time limit only end a stage that would leave none for the later ones.
 """
 
 from __future__ import annotations
@@ -21,7 +24,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from msgspec import structs
 
-from accordant.deadline import Deadline, time_left
+from accordant.deadline import Deadline, allowance, budget, meter, time_left
 from accordant.errors import UsageError
 from accordant.finite.integers import has_integers
 from accordant.model.claims import assertions_of, has_claims, selects_all
@@ -72,30 +75,30 @@ if TYPE_CHECKING:
 _Found = dict[int, Verdict]
 _Checked = TypeVar("_Checked", PossibilityResult, EventualityResult)
 
-_TRIAL_SECONDS = 10.0
-"""How long larger sizes are tried before they are advised."""
+_TRIAL = 10.0
+"""The work of trying larger sizes before they are advised."""
 
 _POSSIBLE_SHARE = 2.0
-"""Visiting all states takes longer than a search: so many times as long is allowed."""
+"""Visiting all states takes more work than a search: so many times as much is allowed."""
 
-_BESIDE_SECONDS = 1.5
-"""Once one claim is refuted the others that fail are looked at for so long in all: there is
-a bug to fix, after which they may be proved. Mere dependents of a failed claim get no time."""
+_AFTER_REFUTATION = 1.5
+"""Once one claim is refuted, the others that fail share so much work: there is
+a bug to fix, after which they may be proved. Mere dependents of a failed claim get none."""
 
 _SCENARIO_SHARE = 1 / 3
 """Of the time that is left, so much may go into one scenario while a claim is not proved, and
 into all liveness checks before inference."""
 
-FIRST_SCENARIO_SECONDS = 10.0
-"""And at most so long if this is only the quick search before inference."""
+FIRST_CHECK = 10.0
+"""The most work for a scenario or a liveness claim before inference."""
 
 _FIRST_LOOK = 2.0
-"""Seconds for a counterexample to what the first attempt leaves open, before the solver gets more.
+"""The work for a counterexample to what the first attempt leaves open, before the solver gets more.
 Where one is not found the others wait until after that, since there may be proofs."""
 
 _LONGER, _AFTER_FAILURE = 6, 30.0
-"""The smallest of many hard obligations gets so many times as long for a counterexample. Once one
-has any, the proof has failed, and the others share so many seconds."""
+"""The smallest of many hard obligations gets so many times the work for a counterexample. Once one
+has any, the proof has failed, and the others share so much work."""
 
 _REPROOF_SHARE = 0.2
 """Of the time that is left, so much may go into proofs that do without what is not proved: where
@@ -149,8 +152,9 @@ class _Verification:
         progress(0, 1, "generating proof obligations")
         self.work = work_of(model, self.axioms, counted=True)
         self.corollaries = Corollaries(self.work, self._solve)
-        self.beside = _BESIDE_SECONDS
-        self.failed_at = float("inf")
+        self.after_refutation = _AFTER_REFUTATION
+        self.patience = Deadline(options.timeout)
+        """The limit for obligations that the first attempt leaves open."""
 
     # A proof that comes from the cache needs neither of these, and is spared loading them.
 
@@ -180,14 +184,14 @@ class _Verification:
         for scenario in self.model.scenarios:
             if not only or scenario.name in only or scenario.expectation in only:
                 self.progress(0, 1, f"checking scenario {scenario.name}")
-                seconds = min(self.options.search_seconds, self.left)
+                work, share = self.options.search_seconds, 1.0
                 if unproved:  # searches and inference come later, and need time too
-                    seconds = min(seconds, self.left * _SCENARIO_SHARE)
-                    if self.options.before_inference:
-                        seconds = min(seconds, FIRST_SCENARIO_SECONDS)
+                    share = _SCENARIO_SHARE
+                    work = min(work, FIRST_CHECK) if self.options.before_inference else work
                 elif scenario is not self.model.scenarios[-1]:
-                    seconds = min(seconds, self.left / 2)
-                found.append(decide(self.model, scenario, seconds))
+                    share = 0.5
+                with budget(self.left * share):
+                    found.append(decide(self.model, scenario, work))
                 confirmed(self.model, found[-1].verdict)
         return tuple(found)
 
@@ -202,10 +206,10 @@ class _Verification:
         """The seconds that are left."""
         return max(0.0, self.options.timeout - (time.monotonic() - self.start))
 
-    @property
-    def patience(self) -> float:
-        """The seconds that are left for obligations that the first attempt leaves open."""
-        return min(self.left, self.failed_at + _AFTER_FAILURE - time.monotonic())
+    def _limit(self, outer: Deadline, work: float, share: float) -> Deadline:
+        """Return a limit for the prover. The work of other processes can only be timed."""
+        alone = self.options.jobs == 1 and self.options.pool is None
+        return outer.after_work(work).within(min(share * self.left, self.left if alone else work))
 
     def report(self) -> Report:
         """Decide everything."""
@@ -228,7 +232,7 @@ class _Verification:
         findings = self._findings(results, covered)
         proved = all(isinstance(result.verdict, Proved) for result in results)
         instances = self.options.instances and (self.options.search or proved)
-        most = self._liveness_seconds(properties)
+        most = self._liveness_limits(properties)
         refuted = [result.property.name for result in properties if result.status == "refuted"]
         safe, missing = proved and covered is None, refuted or sorted(_unproved(results))
         possibilities = tuple(self._possibilities(most)) if instances else ()
@@ -392,7 +396,7 @@ class _Verification:
     def _solve(
         self, work: Obligations, effort: Effort = "quick", *, noted: bool = False
     ) -> list[Answer]:
-        done = 0
+        done, limit = 0, Deadline(self.left) if effort == "quick" else self.patience
 
         def count(answer: Answer) -> None:
             nonlocal done
@@ -404,12 +408,13 @@ class _Verification:
         return solve(
             work,
             seed=self.options.seed,
-            timeout=max(0.1, self.left if effort == "quick" else self.patience),
+            timeout=max(0.1, limit.seconds_left),
             jobs=self.options.jobs,
             pool=self.options.pool,
             cache=self.options.cache,
             on_result=count,
             effort=effort,
+            most=max(0.1, limit.work_left),
         )
 
     def _results(self, answers: list[Answer]) -> list[ObligationResult]:
@@ -421,14 +426,14 @@ class _Verification:
         """
         found: dict[int, Verdict] = {}
         self._derive(answers, found, "quick")
-        seconds = self.options.counterexample_seconds
-        self._refute(answers, found, min(_FIRST_LOOK, seconds), None)
+        work = self.options.counterexample_seconds
+        self._refute(answers, found, min(_FIRST_LOOK, work), None)
         self._derive(answers, found, "short")
         hard = sorted({*range(len(answers))} - {*found}, key=lambda i: (_size(answers[i]), i))
         for group, longer in [(hard[:1], _LONGER), (hard[1:], 1)] if hard[3:] else [(hard, 1)]:
             self._try(answers, found, "short only", group)
             self._derive(answers, found, "short")
-            self._refute(answers, found, seconds * longer, group)
+            self._refute(answers, found, work * longer, group)
         self._try(answers, found, "long only", hard)
         for i, answer in enumerate(answers):
             if i not in found:
@@ -442,11 +447,11 @@ class _Verification:
             self.corollaries.derive(answers, refuted, effort)
 
     def _refute(
-        self, answers: list[Answer], found: _Found, seconds: float, among: list[int] | None
+        self, answers: list[Answer], found: _Found, work: float, among: list[int] | None
     ) -> None:
         """Settle what is proved, and what has a small counterexample.
 
-        `seconds`: for each `among` them; else for all, up to the first that has none by then.
+        `work`: for each `among` them; else for all, up to the first that has none by then.
         """
         for i, answer in enumerate(answers):
             if isinstance(answer.outcome, Proved):
@@ -457,9 +462,9 @@ class _Verification:
             if not self._of_the_spec(answer.obligation):
                 continue
             self.progress(i, len(answers), f"a counterexample to {answer.obligation.name}")
-            refuted = self._counterexample(answer, seconds)
+            refuted = self._counterexample(answer, work)
             if refuted is not None:
-                found[i], self.failed_at = refuted, min(self.failed_at, time.monotonic())
+                found[i], self.patience = refuted, self._limit(self.patience, _AFTER_FAILURE, 0.5)
                 self._note(answer.task, refuted, answer.seconds)
             elif among is None:
                 return
@@ -469,7 +474,7 @@ class _Verification:
         hard = sorted(
             i for i in among if not (i in found or isinstance(answers[i].outcome, Proved))
         )
-        if hard and self.patience > 0:
+        if hard and self.patience.remaining > 0:
             tasks = tuple(answers[i].task for i in hard)
             again = self._solve(replace(self.work, tasks=tasks), effort, noted=True)
             for i, answer in zip(hard, again, strict=True):
@@ -483,7 +488,7 @@ class _Verification:
             if result.obligation.kind == "assertion" and not isinstance(result.verdict, Proved)
         }
         again = [i for i, answer in enumerate(answers) if failed.intersection(answer.task.given)]
-        if not again or self.patience <= 0:  # they stay unproved
+        if not again or self.patience.remaining <= 0:  # they stay unproved
             return
         tasks = tuple(self.without_lemmas[_key(answers[i].task)] for i in again)
         found = self._solve(replace(self.work, tasks=tasks))
@@ -499,8 +504,8 @@ class _Verification:
         2001). An answer that is not replaced still says what it depends on.
         """
         out = _unproved(results)
-        until = self.left - min(_REPROOF_SHARE * self.left, 2 * _AFTER_FAILURE)
-        while self.left > until:
+        until = self._limit(Deadline(None), 2 * _AFTER_FAILURE, _REPROOF_SHARE)
+        while until.remaining > 0:
             again = [
                 i
                 for i, answer in enumerate(answers)
@@ -525,12 +530,13 @@ class _Verification:
             found = solve(
                 work,
                 seed=self.options.seed,
-                timeout=self.left - until,
+                timeout=until.seconds_left,
                 jobs=self.options.jobs,
                 pool=self.options.pool,
                 cache=self.options.cache,
                 effort="quick",
                 fails_once=True,
+                most=until.work_left,
             )
             for i, answer in zip(again, found, strict=True):
                 if isinstance(answer.outcome, Proved):
@@ -538,15 +544,15 @@ class _Verification:
                 elif answer.outcome is not NOT_ASKED:
                     out.add(answer.obligation.name)
 
-    def _counterexample(self, answer: Answer, seconds: float) -> Refuted | None:
-        if (seconds := min(seconds, self.patience)) <= 0:
+    def _counterexample(self, answer: Answer, work: float) -> Refuted | None:
+        if work <= 0 or self.patience.remaining <= 0:
             return None
-        found = self.finder.find(answer.obligation, seconds)
+        found = self.finder.find(answer.obligation, min(work, self.patience.work_left))
         return None if found is None else Refuted(found)
 
     def _larger_counterexample(self, answer: Answer) -> Refuted | None:
         """Try further sizes for an obligation that no small structure refutes."""
-        seconds = min(self.options.counterexample_seconds, self.patience)
+        seconds = min(self.options.counterexample_seconds, self.patience.work_left)
         obligation = answer.obligation
         if isinstance(answer.outcome, Proved) or seconds <= 0 or not self._of_the_spec(obligation):
             return None
@@ -611,16 +617,16 @@ class _Verification:
             self.on_verdict(result)
         return tuple(found)
 
-    def _liveness_seconds(self, properties: Sequence[PropertyResult]) -> float:
-        """Return the most time for one liveness check: only a first look if inference follows."""
+    def _liveness_limits(self, properties: Sequence[PropertyResult]) -> tuple[float, float]:
+        """Return the work and seconds for one liveness check: less if inference follows."""
         most = _POSSIBLE_SHARE * self.options.search_seconds
         statuses = {result.status for result in properties} - {"proved"}
         count = len(self.model.possibilities) + len(self.model.eventualities)
         if self.options.before_inference and statuses == {"unknown"} and count:
-            return min(most, FIRST_SCENARIO_SECONDS, self.left * _SCENARIO_SHARE / count)
-        return most
+            return min(most, FIRST_CHECK), self.left * _SCENARIO_SHARE / count
+        return most, self.left
 
-    def _possibilities(self, most: float) -> Iterator[PossibilityResult]:
+    def _possibilities(self, most: tuple[float, float]) -> Iterator[PossibilityResult]:
         """Yield the verdict on what is to stay possible."""
         from accordant.modelcheck.liveness.possible import decide
 
@@ -628,15 +634,14 @@ class _Verification:
             if self.options.only and possibility.name not in self.options.only:
                 continue
             self.progress(0, 1, f"checking that {possibility.name} stays reachable")
-            seconds = min(most, self.left)
-            result = self._checked(partial(decide, self.model, possibility), seconds)
+            result = self._checked(partial(decide, self.model, possibility), *most)
             confirmed(self.model, result.verdict)
             confirmed(self.model, result.with_loss)
             self.on_verdict(result)
             yield result
 
     def _eventualities(
-        self, most: float, safe: bool, missing: Sequence[str], postponed: bool
+        self, most: tuple[float, float], safe: bool, missing: Sequence[str], postponed: bool
     ) -> Iterator[EventualityResult]:
         """Yield the verdicts on liveness. Its proofs may use the other claims if these are `safe`.
 
@@ -662,8 +667,7 @@ class _Verification:
                 waiting = Unknown(reason, ("--only", eventuality.name))
                 result = structs.replace(result, verdict=waiting)
             elif result.status != "proved" or self.options.sizes:
-                seconds = min(most, self.left)
-                checked = self._checked(partial(decide, self.model, eventuality), seconds)
+                checked = self._checked(partial(decide, self.model, eventuality), *most)
                 result = structs.replace(checked, proof=proof)
                 confirmed(self.model, result.verdict)
             if result.status == "proved" and isinstance(result.verdict, Reachable):
@@ -672,17 +676,22 @@ class _Verification:
             self.on_verdict(result)
             yield result
 
-    def _checked(self, decide: Callable[..., _Checked], seconds: float) -> _Checked:
+    def _checked(self, decide: Callable[..., _Checked], work: float, seconds: float) -> _Checked:
         """Model check a claim. Larger sizes are not advised if a short trial leaves it open too."""
         from accordant.pipeline.sizes import instance_sizes
 
-        end, limits = Deadline(seconds), (self.options.cache, self.options.liveness_states)
-        result = decide(seconds, *limits, dict(self.options.sizes))
+        end = Deadline(seconds).after_work(work)
+
+        def check(most: float, sizes: Mapping[str, int]) -> _Checked:
+            with budget(end.seconds_left):
+                return decide(most, self.options.cache, self.options.liveness_states, sizes)
+
+        result = check(work, dict(self.options.sizes))
         match result.verdict:
             case Unknown(reason=reason, options=("--size", larger)):
                 with suppress(UsageError):  # they are beyond what the option allows
                     sizes = instance_sizes(larger, self.model, liveness=True)
-                    again = decide(min(_TRIAL_SECONDS, end.remaining), *limits, sizes).verdict
+                    again = check(min(_TRIAL, end.work_left), sizes).verdict
                     if not isinstance(again, Unknown) or MORE_TIME[0] in again.options:
                         return result
                 futile = Unknown(f"{reason}; `--size {larger}` does not decide it either")
@@ -702,9 +711,7 @@ class _Verification:
             more = f" and {len(others)} more are" if others else " is"
             return LivenessProof(reason=f"`{first}`{more} not proved", waits_for=names)
 
-        def limit() -> Deadline:
-            return Deadline(min(self.options.search_seconds, self.left))
-
+        limit = partial(allowance, self.options.search_seconds)
         return prove(self.model, claim, self.axioms, self._solve, limit)
 
     @cached_property
@@ -722,24 +729,22 @@ class _Verification:
         names = [name for name in names if name not in self._led_to] if len(names) > 1 else []
         if len(names) > 1:
             self.progress(0, 1, f"searching for counterexamples to {names[0]} and others")
-            seconds = min(self.options.search_seconds, self.options.claim_search_seconds, self.left)
-            self.search.look(names, seconds / 4 * len(names))
+            work = min(self.options.search_seconds, self.options.claim_search_seconds)
+            self.search.look(names, work / 4 * len(names))
 
     def _execution(self, property_: Property, fails: bool, refuted: bool) -> Reachable | NotReached:
         if property_.name in self._led_to:
             return self._led_to[property_.name]
         self.progress(0, 1, f"searching for a counterexample to {property_.name}")
-        # What the user wants and a step breaks is worth more time than what the induction
+        # What the user wants and a step breaks is worth more work than what the induction
         # needs, and than what is only left unproved since it depends on something else.
         share = 1.0 if fails and property_.kind != "invariant" else 0.25
-        seconds = min(
-            self.options.search_seconds * share, self.options.claim_search_seconds, self.left
-        )
+        work = min(self.options.search_seconds * share, self.options.claim_search_seconds)
         if not refuted:
-            return self.search.find_violation(property_.name, seconds)
-        begun, left = time.monotonic(), max(0.0, self.beside) if fails else 0.0
-        found = self.search.find_violation(property_.name, min(seconds, left))
-        self.beside -= time.monotonic() - begun
+            return self.search.find_violation(property_.name, work)
+        begun, left = meter().done, max(0.0, self.after_refutation) if fails else 0.0
+        found = self.search.find_violation(property_.name, min(work, left))
+        self.after_refutation -= meter().done - begun
         return found
 
 

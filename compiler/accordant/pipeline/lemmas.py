@@ -6,6 +6,7 @@ like any other, so inference is not trusted.
 
 from __future__ import annotations
 
+import math
 import os
 import re
 import time
@@ -19,7 +20,7 @@ from typing import TYPE_CHECKING
 from msgspec import structs
 
 from accordant.cache import Cache, key_of
-from accordant.deadline import Deadline, time_left, unless
+from accordant.deadline import Deadline, allowance, budget, time_left
 from accordant.describe.failure import lacks_fact
 from accordant.describe.infer import exhausted_note, postponed_notes, unfinished_notes
 from accordant.diagnostics import Source, SpecError
@@ -30,10 +31,10 @@ from accordant.inference.printing.spec_names import spec_words
 from accordant.model.claims import selects_all
 from accordant.model.history import invariant_name
 from accordant.model.system import Model
-from accordant.modelcheck.background import Beside
+from accordant.modelcheck.background import Beside, Question
 from accordant.modelcheck.confirm import confirm_step, confirmed
 from accordant.modelcheck.needs import counterexample_sizes
-from accordant.pipeline.claims import FIRST_SCENARIO_SECONDS, Progress, VerifyOptions, verify
+from accordant.pipeline.claims import FIRST_CHECK, Progress, VerifyOptions, verify
 from accordant.pipeline.linearizable import Tell, with_objects
 from accordant.pipeline.time_limit import report_in_time
 from accordant.verdict import (
@@ -72,7 +73,7 @@ _SEED_STEP = 100_000
 """The distance between the seeds of attempts; those of the portfolio's workers lie between."""
 
 _FIRST_SEARCH = 2.0
-"""Seconds for which executions are looked for before invariants are, for all properties."""
+"""The work of the search for executions before inference, for all properties together."""
 
 _SCENARIO_SHARE = 0.25
 """The share of inference's time for undecided scenarios that expect a violation."""
@@ -89,8 +90,8 @@ _NOTICEABLE = 20.0
 _FACT_SECONDS = 30.0
 """Seconds at most for finding out which quorum facts a proof lacks."""
 
-_LEMMA_SECONDS = 2.5
-"""Seconds for a counterexample to a lemma, before it is suggested."""
+_LEMMA_WORK = 2.5
+"""The work for a counterexample to a lemma, before it is suggested."""
 
 _ATTEMPT_SECONDS = 60.0
 """Seconds at most for verifying a spec with the lemmas of a search that failed."""
@@ -259,19 +260,24 @@ def _verify_with_found(
             return _report_rest(complete, on_verdict, waiting.reported)
     inferred = Inferred(facts=_named(facts))
     usable = time_left() - min(_RESERVE * options.timeout, time_left() / 2)
+    scenario_work = min(options.search_seconds, seconds * _SCENARIO_SHARE)
+    searching = max(options.search_seconds, seconds if options.endless else 0)
     seconds = min(seconds, usable)
     unproved = [result for result in report.properties if result.status == "unknown"]
     if unproved and report.status not in ("refuted", "vacuous") and seconds >= _LEAST:
         names = [result.property.name for result in unproved if result.execution is not None]
-        searching = min(usable, max(options.search_seconds, seconds if options.endless else 0))
-        until = Deadline(min(time_left(), searching + _LEAST))  # for the search's last answers
+        work = math.inf if searching >= options.timeout else searching
+        until = Deadline(min(time_left(), usable + _LEAST))  # for the search's last answers
         hints = counterexample_sizes(one.model, report.obligations)
-        with Beside(one.model, names, searching, hints, options.endless, options.seed) as search:
+        question = Question(
+            one.model, tuple(names), work, hints, options.endless, options.seed, options.jobs
+        )
+        with Beside(question) as search:
             open_ = {result.property.name for result in unproved}
             end = Deadline(seconds)
             if any(result.status == "unknown" for result in report.scenarios):
-                share = min(options.search_seconds, seconds * _SCENARIO_SHARE)
-                report = _with_scenarios_again(report, search, progress, share)
+                with budget(seconds / 2):
+                    report = _with_scenarios_again(report, search, progress, scenario_work)
                 seconds = end.remaining
             found = None
             # The lemmas of a simplified model may not carry over.
@@ -290,8 +296,9 @@ def _verify_with_found(
                 found = unrefuted(one, found, options.seed)
                 report = _with_some_proved(one, found, report, options, progress)
                 inferred = report.inferred
-                if found.exhausted and not search.has_ended and until.remaining > _NOTICEABLE:
-                    announce(exhausted_note(open_ - {*found.proved}, until.remaining))
+                left = min(work, until.remaining)
+                if found.exhausted and not search.has_ended and left > _NOTICEABLE:
+                    announce(exhausted_note(open_ - {*found.proved}, left))
                 progress(0, 1, "searching for a counterexample to the unproved properties")
                 search.wait(until.remaining)
             report = _with_answers(report, search.answers)
@@ -320,21 +327,21 @@ def _with_liveness_again(report: Report, options: VerifyOptions, progress: Progr
 
 
 def _with_scenarios_again(
-    report: Report, search: Beside, progress: Progress, seconds: float
+    report: Report, search: Beside, progress: Progress, work: float
 ) -> Report:
-    """Give more time to undecided scenarios that expect the violation of an open claim."""
+    """Give more work to undecided scenarios that expect the violation of an open claim."""
     from accordant.modelcheck.scenarios.search import decide, is_late
 
-    deadline, results = Deadline(seconds), list(report.scenarios)
+    deadline, results = allowance(work), list(report.scenarios)
     open_ = {result.property.name for result in report.properties if result.status == "unknown"}
     late = [i for i, r in enumerate(results) if r.scenario.expectation in open_ and is_late(r)]
     for done, i in enumerate(late):
-        scenario, share = results[i].scenario, deadline.remaining / (len(late) - done)
-        if share <= FIRST_SCENARIO_SECONDS:
+        scenario, share = results[i].scenario, deadline.work_left / (len(late) - done)
+        if share <= FIRST_CHECK:
             continue
         progress(0, 1, f"checking scenario {scenario.name}")
         results[i] = (
-            unless(search.found, partial(decide, report.model, scenario, share)) or results[i]
+            search.unless_found(partial(decide, report.model, scenario, share)) or results[i]
         )
         if isinstance(verdict := results[i].verdict, Reachable):
             report = _with_answers(report, {verdict.name: verdict})
@@ -425,8 +432,8 @@ def unrefuted(one: Compiled, found: Found, seed: int) -> Found:
     kept = tuple(
         lemma
         for lemma, name in zip(found.nearly, _claim_names(found.nearly), strict=True)
-        if end.remaining >= _LEMMA_SECONDS
-        and isinstance(search.find_violation(name, _LEMMA_SECONDS), NotReached)
+        if end.remaining >= _LEMMA_WORK
+        and isinstance(search.find_violation(name, _LEMMA_WORK), NotReached)
     )
     return replace(found, nearly=kept)
 
@@ -565,7 +572,7 @@ def find_beside(
     """Infer invariants; return None as soon as `search` has a counterexample."""
     checked = _until_found(search, progress)  # for where inference cannot be interrupted
     try:
-        return unless(search.found, lambda: _find(one, options, checked, seconds, simplify))
+        return search.unless_found(lambda: _find(one, options, checked, seconds, simplify))
     except _Refuted:
         return None
 

@@ -16,7 +16,7 @@ from typing import TypeAlias
 
 from msgspec.structs import replace
 
-from accordant.deadline import Deadline, OutOfTime, limited, time_left
+from accordant.deadline import Deadline, OutOfTime, budget, limited, time_left
 from accordant.model.system import Linearizability, Model
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
@@ -35,7 +35,7 @@ Tell: TypeAlias = Callable[[Result], None]
 Verifier: TypeAlias = Callable[[Model, VerifyOptions, Progress, Tell], Report]
 
 _SHARE = 2.0
-"""Model checking may take so many times the time of a search, as for liveness."""
+"""Model checking may take so many times the work of a search, as for liveness."""
 
 
 def with_objects(
@@ -50,9 +50,6 @@ def with_objects(
     scenarios = [s for s in own if not only or s.name in only or s.expectation in only]
     expected = {scenario.expectation for scenario in scenarios}
     claims = [c for c in by_name.values() if not only or c.name in only or c.name in expected]
-
-    def seconds(share: float = 1.0) -> float:
-        return min(share * options.search_seconds, deadline.remaining)
 
     def verified(of: Model) -> Report:
         kept = min(options.search_seconds, deadline.remaining / 4) if claims else 0.0
@@ -69,10 +66,11 @@ def with_objects(
         with suppress(OutOfTime):
             result = limited(
                 deadline.remaining,
-                partial(decide_scenario, model, claim, scenario, seconds()),
+                partial(decide_scenario, model, claim, scenario, options.search_seconds),
             )
         shown.append(result or ScenarioResult(scenario, Unknown("out of time")))
-    results = [_result(model, c, report, shown, options, progress, seconds) for c in claims]
+    with budget(deadline.remaining):
+        results = [_result(model, c, report, shown, options, progress) for c in claims]
     misplaced = {r.claim.name for r in results if r.misplaced is not None or _refutes([r])}
     report = _without(report, misplaced)
     open_ = any(result.status == "unknown" for result in report.properties)
@@ -112,7 +110,6 @@ def _result(
     scenarios: Sequence[ScenarioResult],
     options: VerifyOptions,
     progress: Progress,
-    seconds: Callable[[float], float],
 ) -> LinearizabilityResult:
     marks = next((r for r in report.properties if r.property.name == claim.name), None)
     led_to = (s.verdict for s in scenarios if s.scenario.expectation == claim.name)
@@ -127,12 +124,12 @@ def _result(
 
     progress(0, 1, f"checking linearizability of {claim.name}")
     if marks is not None and marks.execution is None:
-        marks = _searched(model, marks, seconds(0.25))
+        marks = _searched(model, marks, options.search_seconds / 4)
     suspect = None if marks is None else marks.execution
     verdict = decide(
         model,
         claim,
-        seconds(_SHARE),
+        options.search_seconds * _SHARE,
         options.liveness_states,
         options.cache,
         suspect if isinstance(suspect, Reachable) else None,
@@ -141,13 +138,13 @@ def _result(
     return LinearizabilityResult(claim, verdict, marks)
 
 
-def _searched(model: Model, marks: PropertyResult, seconds: float) -> PropertyResult:
+def _searched(model: Model, marks: PropertyResult, work: float) -> PropertyResult:
     """Return the result with an execution that violates the marks, if one is found."""
     from accordant.modelcheck.search import Search
 
     with suppress(OutOfTime):
         search = Search(model.with_marks)
-        found = limited(None, lambda: search.find_violation(marks.property.name, seconds))
+        found = limited(None, lambda: search.find_violation(marks.property.name, work))
         confirmed(search.model, found)
         status = "refuted" if isinstance(found, Reachable) else marks.status
         return replace(marks, status=status, execution=found)

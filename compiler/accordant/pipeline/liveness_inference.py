@@ -21,7 +21,7 @@ from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.pipeline.lemmas import extended
 from accordant.prove.facts import prove_facts, usable
 
-_CHECK_SECONDS = 5.0
+_CHECK_WORK = 5.0
 """Seconds of model checking before the search, since a false claim has no proof."""
 
 _WIDTH = 100
@@ -76,9 +76,9 @@ class _Attempt:
         from accordant.modelcheck.liveness.eventually import decide
 
         model, claim, options = self._model(self._one), self._claim, self._options
-        seconds = min(_CHECK_SECONDS, time_left() / 4)
-        if decide(model, claim, seconds, options.cache).status == "refuted":
-            return InferredProof(claim.name, "refuted", "", "a fair execution violates it")
+        with budget(time_left() / 4):
+            if decide(model, claim, _CHECK_WORK, options.cache).status == "refuted":
+                return InferredProof(claim.name, "refuted", "", "a fair execution violates it")
         if reason := _unsupported(model, claim):
             return InferredProof(claim.name, "unknown", "", reason)
         facts, reason = usable(model, prove_facts(model, options.cache)), "the search found none"

@@ -27,7 +27,7 @@ from accordant.verdict import (
     Unknown,
 )
 
-_COUNTEREXAMPLE_SECONDS = 10.0
+_COUNTEREXAMPLE_WORK = 10.0
 
 
 def prove(
@@ -75,7 +75,7 @@ def _counterexample(
         return None
     alone = replace(problem, actions=() if obligation.action is None else (obligation.action,))
     finder = CounterexampleFinder(Context(alone, alone.properties, tuple(facts)))
-    found = finder.find(obligation, min(_COUNTEREXAMPLE_SECONDS, deadline.remaining))
+    found = finder.find(obligation, min(_COUNTEREXAMPLE_WORK, deadline.work_left))
     return None if found is None else Refuted(found)
 
 
@@ -99,4 +99,4 @@ def _occurs(model: Model, claim: Eventuality, formula: Term, deadline: Deadline)
         properties=(Property("safety", claim.name, forall(claim.variables, negation(formula))),),
         linearizabilities=(),
     )
-    return isinstance(Search(timed).find_violation(claim.name, deadline.remaining), Reachable)
+    return isinstance(Search(timed).find_violation(claim.name, deadline.work_left), Reachable)

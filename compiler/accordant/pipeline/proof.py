@@ -121,9 +121,9 @@ def _with_more(report: Report, options: VerifySettings, progress: Callable[[str]
         from accordant.pipeline.alternatives import with_others
 
         left = max(0.0, options.timeout - report.seconds)
-        seconds = min(_search_seconds(options), left)
+        work = _search_seconds(options)
         try:
-            others = partial(with_others, report, options.counterexamples, seconds, progress)
+            others = partial(with_others, report, options.counterexamples, work, progress)
             report = limited(left, others)
         except OutOfTime:
             report = out_of_time(report, "looking for further counterexamples")

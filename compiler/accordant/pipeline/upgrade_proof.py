@@ -16,13 +16,13 @@ from typing import TypeAlias
 
 from msgspec import structs
 
-from accordant.deadline import Deadline, OutOfTime, limited, time_left
+from accordant.deadline import OutOfTime, limited, time_left
 from accordant.describe.infer import unfinished_notes
 from accordant.diagnostics import SpecError
 from accordant.inference.declaration import Declaration, text_of
 from accordant.model.system import Linearizability, Model, Requested
 from accordant.model.term import Symbol
-from accordant.modelcheck.background import Beside
+from accordant.modelcheck.background import Beside, Question
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.linearizability import check as linearizability
 from accordant.modelcheck.search import Search
@@ -42,10 +42,10 @@ _Lost: TypeAlias = frozenset[Symbol]
 """The histories of messages that a full stop empties."""
 
 _FIRST_SEARCH = 3.0
-"""Seconds of search for a violation before the slower ways of proving."""
+"""The work of the search for a violation before the slower ways of proving."""
 
 _OBJECT_SHARE = 4.0
-"""Model checking of linearizability may take so many times the time of a search."""
+"""Model checking of linearizability may take so many times the work of a search."""
 
 _BRIDGE = (
     "Keep the name and type, or convert the old value in `on upgrade:` with `old(…)`.",
@@ -142,9 +142,9 @@ class _Proof:
             exact(self._composed.model, self._stops, self._newly_reliable),
         )
         self._progress(0, 1, f"checking linearizability of {claim.name}")
-        seconds = min(_OBJECT_SHARE * options.search_seconds, time_left())
+        work = _OBJECT_SHARE * options.search_seconds
         found = linearizability.decide(
-            model, claim, seconds, options.liveness_states, options.cache, None, dict(options.sizes)
+            model, claim, work, options.liveness_states, options.cache, None, dict(options.sizes)
         )
         if isinstance(found, Reachable):
             return self._refuted(found)
@@ -196,8 +196,7 @@ class _Proof:
 
     def _short_search(self, model: Model) -> Reachable | None:
         self._progress(0, 1, "searching for a counterexample")
-        seconds = min(_FIRST_SEARCH, self._options.search_seconds, time_left())
-        found = Search(model).find_violation(None, seconds)
+        found = Search(model).find_violation(None, min(_FIRST_SEARCH, self._options.search_seconds))
         return found if isinstance(found, Reachable) else None
 
     def _find_facts(self) -> None:
@@ -273,16 +272,16 @@ class _Proof:
         suspects = [obligation.name for start in starts.values() for obligation in start.failed]
         claims = [*self._required, *(c.name for a in real.actions for c in a.assertions)]
         names = [name for name in dict.fromkeys((*suspects, *sorted(claims))) if name in claims]
-        until = Deadline(min(time_left(), self._options.search_seconds))
-        with Beside(real, names, until.remaining) as search:
+        work, jobs = self._options.search_seconds, self._options.jobs
+        with Beside(Question(real, tuple(names), work, jobs=jobs)) as search:
             for lost, start in starts.items():
                 if seconds >= 1 and not search.has_found:
                     found = self._completed(start, lost, search, seconds / len(starts))
                     if found is not None:
                         return self._proved(_with(found))
             self._progress(0, 1, "searching for a counterexample")
-            while not search.has_found and until.remaining > 0 and not search.has_ended:
-                search.wait(min(0.2, until.remaining))
+            while time_left() > 0 and not search.has_ended:
+                search.wait(0.2)
             for answer in search.answers.values():
                 if isinstance(answer, Reachable):
                     return self._refuted(confirmed(real, answer))
@@ -311,7 +310,7 @@ class _Proof:
         model = self._composed.model
         if not self._vacuous and any(a.origin == "assumption" for a in model.axioms):
             every = Evidence(looked="nothing")
-            for finding in findings(model, Search(model), every, min(20.0, time_left())):
+            for finding in findings(model, Search(model), every, 20.0):
                 if finding.severity == "error" or finding.undecided:
                     self._vacuous = f"the versions' assumptions do not fit: {finding.message}"
         if self._vacuous:

@@ -11,6 +11,7 @@ differ with what was translated before it. A proof may then depend on other hypo
 
 from __future__ import annotations
 
+import math
 import time
 from collections import deque
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence, Set
@@ -111,6 +112,7 @@ def solve(
     first_failure: bool = False,
     fails_once: bool = False,
     pool: WorkerPool | None = None,
+    most: float = math.inf,
 ) -> list[Answer]:
     """Prove the tasks of `work`; return an answer for each, in their order.
 
@@ -121,8 +123,8 @@ def solve(
     `dataclasses.replace(work, tasks=…)`. `quick` gives up sooner still, where nothing is lost by
     it. `first_failure`: once a task is not proved, the others are `Unknown`, since they are not
     asked. `fails_once`: the same, but only for the others of the same property. `pool`: who solves,
-    in place of `jobs` processes here. On an exception, `KeyboardInterrupt` among them, no process
-    is left behind.
+    in place of `jobs` processes here. `most`: the work after which this process begins no further
+    attempt. On an exception, `KeyboardInterrupt` among them, no process is left behind.
     """
     deadline = time.monotonic() + timeout
     answers: dict[int, Answer] = {}
@@ -155,7 +157,7 @@ def solve(
         return work.tasks[index].obligation.name not in failed
 
     with closing(
-        _findings(work, open_tasks, near, seed, deadline, jobs, effort, pool, wanted)
+        _findings(work, open_tasks, near, seed, deadline, jobs, effort, pool, wanted, most)
     ) as findings:
         for index, finding in findings:
             task = work.tasks[index]
@@ -203,6 +205,7 @@ def _findings(
     effort: Effort,
     pool: WorkerPool | None,
     wanted: Callable[[int], bool],
+    most: float,
 ) -> Generator[tuple[int, Finding], None, None]:
     """Yield the finding for each index that is still `wanted` when it is due, in any order."""
     if not indices:
@@ -215,7 +218,7 @@ def _findings(
     waiting = deque(indices)
     if alone or (pool is None and effort == "quick"):
         prover, until = Prover(theory, seed), time.process_time() + _ALONE
-        end = Deadline(deadline - time.monotonic())
+        end = Deadline(deadline - time.monotonic()).after_work(most)
         if not alone:
             waiting = deque(sorted(indices, key=lambda index: len(work.tasks[index].symbols)))
         while waiting and (alone or time.process_time() < until):

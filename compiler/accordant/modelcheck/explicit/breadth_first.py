@@ -1,13 +1,11 @@
-"""Visiting the states of one instance, level by level, until one breaks a claim.
+"""Breadth-first search of one instance, until a state violates a claim.
 
-The native engine does it, and where there is no C compiler the evaluator. Neither is believed: an
-execution that breaks something is taken again, step by step, by the evaluator, and what is broken
-only since an instance has a greatest value is not broken.
+The native engine searches, or without a C compiler the evaluator. Neither is trusted: a violating
+execution is replayed, and a violation does not count if it is due to an instance's greatest value.
 """
 
 from __future__ import annotations
 
-import time
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
@@ -16,7 +14,7 @@ from typing import IO, TypeAlias
 
 from accordant.cache.keys import platform_name
 from accordant.cache.store import Store
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, spend
 from accordant.finite.priority import HandlerPriority
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
@@ -36,11 +34,17 @@ from accordant.native.symmetry import symmetric_sorts
 from accordant.native.zones import Zones
 from accordant.verdict import Step, Trace
 
-_QUICK_SECONDS = 0.7
-"""After so long it is worth while to compile with care, which takes about as long."""
+_QUICK = 0.7
+"""After so much work it pays to compile with optimization, which costs about as much."""
 
-_GROWING_SECONDS, _GROWING = 0.15, 1 / 8
-"""Or after so long, if a level has this share of all states: then many more will follow."""
+_EARLY, _GROWING = 0.15, 1 / 8
+"""Or after so much, if a level has this share of all states: then many more will follow."""
+
+_LEAST = 0.01
+"""The least work of a run."""
+
+_STEP, _GUARD = 4e-5, 1e-5
+"""The evaluator's work for a step, and for the guard of an action in a state."""
 
 _EACH = 10
 """Steps from a state, on average, from which on there are too many for the evaluator."""
@@ -53,8 +57,8 @@ class Visit(ABC):
     """The states that can be reached from `start`, as far as they were visited.
 
     `doubts`: levels on which a claim is broken in its instance alone, after which it is looked at
-    no more. `deadline`: a `run` may take longer than it is asked to, in order to finish a state
-    with very many steps, but not past this.
+    no more. `deadline`: a `run` may do more than it is asked to, in order to finish a state with
+    very many steps, but not past this. `work`: that of all runs, without compilation.
     """
 
     doubts = 3
@@ -69,16 +73,16 @@ class Visit(ABC):
         self._told: Collection[str] = ()
         self._ends: frozenset[str] | set[str] = frozenset()
         self._rivals = HandlerPriority(model)
-        self.deadline = Deadline(None)
+        self.deadline, self.work = Deadline(None), 0.0
 
-    def run(self, seconds: float) -> tuple[Stop, tuple[Broken, ...]]:
-        """Go on for about so long; return why it stopped, and what is broken on a level.
+    def run(self, work: float) -> tuple[Stop, tuple[Broken, ...]]:
+        """Spend about so much work; return why it stopped, and what is broken on a level.
 
         Each claim comes with a shortest execution, in the order in which the spec has them.
         """
-        until = time.monotonic() + seconds
+        until = self.deadline.after_work(work)
         while True:
-            stop = self._go_on(max(0.01, until - time.monotonic()))
+            stop = self._go_on(max(_LEAST, until.work_left))
             found = self._found() if stop is Stop.BROKEN else ()
             if found or stop is not Stop.BROKEN:
                 return stop, found
@@ -123,11 +127,11 @@ class Visit(ABC):
                 yield claim, trace
 
     def save(self, folder: Path) -> bool:
-        """Write how far it is, so that a visit of the same instance can go on; whether it did."""
+        """Write a checkpoint; return whether it did."""
         return False
 
     def restore(self, folder: Path) -> bool:
-        """Go on where a visit of the same instance was saved; whether one was."""
+        """Resume from a checkpoint of the same instance; return whether there was one."""
         return False
 
     @property
@@ -137,10 +141,10 @@ class Visit(ABC):
 
     @abstractmethod
     def close(self) -> None:
-        """Give back what it uses."""
+        """Free its resources."""
 
     @abstractmethod
-    def _go_on(self, seconds: float) -> Stop: ...
+    def _go_on(self, work: float) -> Stop: ...
 
     @abstractmethod
     def _executions(self) -> Iterator[tuple[str, list[Step]]]:
@@ -152,7 +156,7 @@ class Visit(ABC):
 
 
 class NativeVisit(Visit):
-    """A visit by the native engine. Raises `NoCompiler` when it is made."""
+    """A search by the native engine. Raises `NoCompiler` when it is made."""
 
     def __init__(
         self,
@@ -168,7 +172,7 @@ class NativeVisit(Visit):
         quick: bool = True,
         zones: Zones | None = None,
     ) -> None:
-        """`symmetric`: whether states that differ in names alone are visited once.
+        """`symmetric`: whether to use symmetry reduction.
 
         `kept`, `rivals`: see `write`. `counted`: see `symmetric_sorts`. `quick`: whether to begin
         with a program that compiles sooner, in case there are few states. `zones`: what is
@@ -190,7 +194,6 @@ class NativeVisit(Visit):
             zones=zones,
         )
         self._limits = limits or Limits()
-        self._quick = _QUICK_SECONDS
         self.engine = Engine(self.program, replace(self._limits, quick=quick))
 
     @property
@@ -199,11 +202,11 @@ class NativeVisit(Visit):
         return self.engine.progress
 
     def close(self) -> None:
-        """Give back memory and disk."""
+        """Free memory and disk."""
         self.engine.close()
 
     def save(self, folder: Path) -> bool:
-        """Write how far it is, if there is room."""
+        """Write a checkpoint, if there is room."""
         if self.engine.limits.quick:
             return False  # it takes less time to begin again
         return Store(folder).save("states", self._key, self.engine.save)
@@ -225,26 +228,23 @@ class NativeVisit(Visit):
     def _key(self) -> str:
         return "\0".join((platform_name(), *self.program.files))
 
-    def _go_on(self, seconds: float) -> Stop:
-        self.engine.set_deadline(self.deadline.remaining)
-        if not self.engine.limits.quick:
-            return self.engine.run(seconds)
-        until = time.monotonic() + seconds
-        stop = self.engine.run(min(seconds, self._quick, _GROWING_SECONDS))
+    def _go_on(self, work: float) -> Stop:
+        until, stop = self.work + work, Stop.TIME
+        while stop is Stop.TIME and self.work < until and self.deadline.seconds_left > 0:
+            if self.engine.limits.quick and self._has_many_states():  # begin again, faster
+                self.engine.close()
+                self.engine = Engine(self.program, self._limits)
+                self._forget()
+            engine, before = self.engine, self.engine.work
+            engine.set_deadline(self.deadline.seconds_left)
+            stop = engine.run(min(until - self.work, _EARLY if engine.limits.quick else work))
+            self.work += engine.work - before
+        return stop
+
+    def _has_many_states(self) -> bool:
         seen = self.progress
-        if stop is Stop.TIME and seconds >= _GROWING_SECONDS and not self._limits.width:
-            self._quick *= seen.level < _GROWING * seen.states
-        if stop is Stop.TIME and (left := min(seconds, self._quick) - _GROWING_SECONDS) > 0:
-            stop = self.engine.run(left)
-        self._quick -= time.monotonic() - (until - seconds)
-        if stop is not Stop.TIME or self._quick > 0 or self.deadline.remaining <= 0:
-            return stop
-        # There are many states: begin again, faster.
-        self.engine.close()
-        self.engine = Engine(self.program, self._limits)
-        self.engine.go_on(self._ignored, self._told, self._ends)
-        self.engine.set_deadline(self.deadline.remaining)
-        return self.engine.run(max(0.01, until - time.monotonic()))
+        grows = not self._limits.width and seen.level >= _GROWING * seen.states
+        return self.work >= (_EARLY if grows else _QUICK)
 
     def _forget(self) -> None:
         self.engine.go_on(self._ignored, self._told, self._ends)
@@ -302,7 +302,7 @@ def failing_step(model: Model, action: Action, state: Structure, claim: str) -> 
 
 
 class EvaluatedVisit(Visit):
-    """A visit by the evaluator: some hundred states a second.
+    """A search by the evaluator: some thousand states a second.
 
     It ends for good where it finds more than `most` states. So few it has seen before a C compiler
     has begun. `ticks`: how often time passes in an execution at most, if that is limited.
@@ -361,19 +361,25 @@ class EvaluatedVisit(Visit):
             steps.append(step)
         return steps[::-1]
 
-    def _go_on(self, seconds: float) -> Stop:
-        until = time.monotonic() + seconds
+    def _spend(self, work: float) -> None:
+        self.work += work
+        spend(work)
+
+    def _go_on(self, work: float) -> Stop:
+        until = self.work + work
         while self._next < len(self._states):
             if self._broken:
                 return Stop.BROKEN
-            if time.monotonic() > until:
+            if self.work > until:
                 return Stop.TIME
             number, state = self._next, self._states[self._next]
             self._next += 1
+            self._spend(_GUARD * len(self.model.actions))
             if any(not machine(self.model).properties[name](state) for name in self._ends):
                 self._dropped = True
                 continue
             for action, arguments, after, ticks in self._successors(number):
+                self._spend(_STEP)
                 if self.deadline.remaining <= 0:
                     self._next = number
                     return Stop.TIME

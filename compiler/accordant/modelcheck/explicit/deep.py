@@ -1,4 +1,4 @@
-"""The search for violations that are too deep for breadth-first search, in instances with room.
+"""Novelty search for violations that are too deep for breadth-first search, in large instances.
 
 It is a heuristic (see `native/novelty.h`): it finds executions, which are replayed like any other,
 and no verdict or bound depends on what it does not find.
@@ -6,7 +6,6 @@ and no verdict or bound depends on what it does not find.
 
 from __future__ import annotations
 
-import time
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -14,7 +13,7 @@ from random import Random
 
 from msgspec import structs
 
-from accordant.deadline import Deadline, OutOfTime
+from accordant.deadline import Deadline, OutOfTime, allowance, meter
 from accordant.finite.priority import HandlerPriority
 from accordant.finite.structure import Structure
 from accordant.model.system import Model
@@ -34,11 +33,11 @@ _STEPS = 150_000
 _LONG, _LONGER = 8, 4
 """One of so many searches of an instance is so many times longer."""
 
-_SECONDS = 4.0
-"""Seconds of one search at most, during which it cannot be interrupted."""
+_MOST = 4.0
+"""The most work of one search, during which it cannot be interrupted."""
 
 _HEAD_START = 2.5
-"""Seconds of search in the first instance before a second is compiled; more if that takes long."""
+"""The work in the first instance before a second is compiled; more if compiling costs more."""
 
 _DOUBTS = 3
 """After so many violations that only the end of an instance causes, a claim is dropped there."""
@@ -46,23 +45,23 @@ _DOUBTS = 3
 
 @dataclass(slots=True)
 class _Instance:
-    """An initial state. `seconds`: the CPU time of its `searches`."""
+    """An initial state. `work`: that of its `searches`."""
 
     begun: Searched
     start: Structure
     engine: Novelty
     doubts: Counter[str]
     searches: int = 0
-    seconds: float = 0.0
+    work: float = 0.0
 
 
 class DeepSearch:
-    """The deep searches of one model. The n-th instance gets about 1/n of the first one's time."""
+    """The deep searches of one model. The n-th instance gets about 1/n of the first one's work."""
 
     def __init__(self, model: Model, needs: Iterable[Needs] = (), seed: int = 0) -> None:
         """`needs`: the sizes that the claims need."""
         self.model = model
-        self._chance = Random(seed)
+        self._rng = Random(seed)
         self._instances: list[_Instance] = []
         self._claims: frozenset[str] = frozenset()
         self._needs = tuple(needs)
@@ -70,21 +69,26 @@ class DeepSearch:
         self._plans: list[Sequence[Scope]] = []
         self._waiting: list[tuple[Searched, Iterator[Structure]]] = []
 
-    def violation(self, names: Collection[str], seconds: float) -> tuple[Scope, Reachable] | None:
+    @property
+    def idle(self) -> bool:
+        """Whether there is no instance that it can search."""
+        return bool(self._claims) and not (self._instances or self._plans or self._waiting)
+
+    def violation(self, names: Collection[str], work: float) -> tuple[Scope, Reachable] | None:
         """Return an execution that violates one of some claims, with its instance.
 
         Raises `ReplayError` if the evaluator disagrees with the compiled code.
         """
-        deadline = Deadline(seconds)
+        deadline = allowance(work)
         if not self._claims.issuperset(names):
             self._claims, self._instances, self._waiting = self._claims.union(names), [], []
             self._plans = [*deep_scopes(self.model, self._needs)]
         while deadline.remaining > 0 and (instance := self._next(names, deadline)):
             instance.searches += 1
             steps = _STEPS * (1 if instance.searches % _LONG else _LONGER)
-            begun, limit = time.thread_time(), min(_SECONDS, deadline.remaining)
-            found = instance.engine.search(_open(instance, names), self._chance, steps, limit)
-            instance.seconds += time.thread_time() - begun
+            begun = meter().done
+            found = instance.engine.search(_open(instance, names), self._rng, steps, _MOST)
+            instance.work += meter().done - begun
             if found is not None:
                 trace = self._trace(instance, found)
                 if trace is not None and is_broken(self.model, found.claim, trace):
@@ -97,12 +101,12 @@ class DeepSearch:
     def _next(self, names: Collection[str], deadline: Deadline) -> _Instance | None:
         """Return the instance whose turn it is, which may be a new one."""
         ready = [instance for instance in self._instances if _open(instance, names)]
-        due = [(one.seconds + self._head_start) * n for n, one in enumerate(ready, 1)]
+        due = [(one.work + self._head_start) * n for n, one in enumerate(ready, 1)]
         if not ready or min(due) > self._head_start * (len(ready) + 1):
-            begun = time.monotonic()
+            begun = meter().done
             try:
                 if (new := self._compile(deadline)) is not None:
-                    self._head_start = max(self._head_start, time.monotonic() - begun)
+                    self._head_start = max(self._head_start, meter().done - begun)
                     self._instances.append(new)
                     return new
             except OutOfTime:
@@ -136,7 +140,7 @@ class DeepSearch:
     def _shuffled(self, given: Iterable[Structure]) -> Iterator[Structure]:
         """Return the initial states in random order, but those with most Byzantine nodes first."""
         starts = list(given)
-        self._chance.shuffle(starts)
+        self._rng.shuffle(starts)
         faulty = [byzantine.faulty for byzantine in self.model.byzantine]
         return iter(sorted(starts, key=lambda s: -sum(len(s.relations[f]) for f in faulty)))
 

@@ -1,4 +1,4 @@
-"""Every state of small instances, the smallest first."""
+"""`explore`: exhaustive breadth-first search of growing instances, after short probes of them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from typing import Literal, TypeAlias, assert_never
 
 from msgspec.structs import replace
 
-from accordant.deadline import Deadline, OutOfTime, limited, time_left
+from accordant.deadline import Deadline, OutOfTime, limited, meter
 from accordant.finite.priority import HandlerPriority
 from accordant.finite.structure import Structure
 from accordant.finite.timed import has_ticks
@@ -41,23 +41,23 @@ _PROBING = 60.0
 """Without a time limit, instances are probed as if there were this one."""
 
 _LONGER, _PROBES = 3, 6
-"""Each further probe of an instance takes so many times as long, and there are so many at most."""
+"""Each further probe of an instance gets so many times the work, and there are so many at most."""
 
 _LEAN = 1 << 32
 """The number of the first lean instance, so that these are listed after the planned ones."""
 
-_UNREDUCED_SECONDS, _BEAM = 1.5, 1 << 11
-"""How long an instance is searched again without its reductions, and in how many states a level."""
+_UNREDUCED, _BEAM = 1.5, 1 << 11
+"""The work of searching an instance again without its reductions, and the width of that beam."""
 
 _SLICE = 0.25
-"""Seconds between two looks at how far a visit is."""
+"""The work between two reports of progress."""
 
 
 @dataclass(frozen=True, slots=True)
 class Visited:
     """An instance and how far its states were visited.
 
-    `states`: as they are counted by hand; `distinct`: those that differ in more than names.
+    `states`: without symmetry reduction; `distinct`: up to symmetry.
     `missing` says in words what the instance lacks of what the spec allows, if anything.
     `limited`: whether a step was left out because it would store a value outside its range.
     `description`: of the instance, if its scope does not say all. `stopped`: whether time stopped
@@ -137,7 +137,7 @@ Watch: TypeAlias = Callable[[Scope, Progress], None]
 class Seen:
     """What came of one instance; `without` and `saved` as in `Exploration`.
 
-    `seconds`: how long a probe took. `inductive`: see `is_inductive`.
+    `work`: that of a probe. `inductive`: see `is_inductive`.
     """
 
     visited: Visited
@@ -146,7 +146,7 @@ class Seen:
     unsure: frozenset[str] = frozenset()
     without: str | None = None
     saved: bool = False
-    seconds: float = 0.0
+    work: float = 0.0
     inductive: bool | None = None
 
 
@@ -165,7 +165,7 @@ def explore(
 
 @dataclass(frozen=True, slots=True)
 class Turn:
-    """Some `seconds` for the instance of a `number`. A probe searches for `probe` of them.
+    """At most `seconds` for the instance of a `number`. A probe does only the work `probe`.
 
     `induction`: whether an unfinished probe also looks for a counterexample to induction. A turn
     that is not `reduced` looks for a violation that few values and zones leave out.
@@ -185,52 +185,48 @@ class Turn:
         watch: Callable[[Progress], None] = lambda progress: None,
     ) -> Seen:
         """Search the instance. A probe writes no checkpoint, and ends with a search in depth."""
-        begun = time.monotonic()
-        until = None if self.seconds == math.inf else begun + self.seconds
+        begun = meter().done
+        until = None if self.seconds == math.inf else time.monotonic() + self.seconds
         if not self.reduced:
             whole = dataclasses.replace(options, saved=None, reduced=False)
-            return look(model, self.scope, whole, until, watch, _UNREDUCED_SECONDS)
+            return look(model, self.scope, whole, until, watch, _UNREDUCED)
         if self.probe is None:
             return look(model, self.scope, options, until, watch)
         deadline, unsaved = Deadline(self.seconds), dataclasses.replace(options, saved=None)
         seen = look(model, self.scope, unsaved, until, watch, self.probe)
         if seen.ending not in ("done", "broken", "interrupted"):
-            seconds = min(self.probe, deadline.remaining)
             try:
-                deeper = partial(self._deeper, model, options, seen, seconds)
-                seen = limited(deadline.remaining, deeper) if seconds > 0 else seen
+                deeper = partial(self._deeper, model, options, seen, self.probe)
+                seen = limited(deadline.remaining, deeper) if deadline.remaining > 0 else seen
             except OutOfTime:
                 pass
             except KeyboardInterrupt:
                 seen = dataclasses.replace(seen, ending="interrupted")
-        return dataclasses.replace(seen, seconds=time.monotonic() - begun)
+        return dataclasses.replace(seen, work=meter().done - begun)
 
-    def _deeper(self, model: Model, options: ExploreOptions, seen: Seen, seconds: float) -> Seen:
+    def _deeper(self, model: Model, options: ExploreOptions, seen: Seen, work: float) -> Seen:
         scope, names = self.scope, options.claims
         if self.induction:
-            seen = dataclasses.replace(seen, inductive=is_inductive(model, scope, names, seconds))
+            seen = dataclasses.replace(seen, inductive=is_inductive(model, scope, names, work))
         if seen.inductive:
             return seen
         if seen.without is not None or model.sorts_of(ListSort):
-            found = limited(seconds, partial(_walked, model, scope, names, seconds))
+            found = _walked(model, scope, names, work)
         else:
-            found = _beamed(model, scope, options, seconds)
+            found = _beamed(model, scope, options, work)
         return seen if found is None else dataclasses.replace(seen, ending="broken", found=found)
 
 
-def _beamed(
-    model: Model, scope: Scope, options: ExploreOptions, seconds: float
-) -> Reachable | None:
-    """Return an execution that a beam search finds, as short as it can be made in as long again."""
-    limits = Limits(memory=options.memory)
-    sweep = Sweep(simplified(model, claims(model)), [scope], claims=options.claims, limits=limits)
+def _beamed(model: Model, scope: Scope, options: ExploreOptions, work: float) -> Reachable | None:
+    """Return an execution that a beam search finds, as short as the same work again can make it."""
+    sweep = Sweep(simplified(model, claims(model)), [scope], (), options.claims, options.memory)
     try:
-        found = sweep.violation(None, seconds)
+        found = sweep.violation(None, work)
     finally:
         sweep.close()
     if found is None:
         return None
-    found = retimed(model, sweep.shortest(found, min(seconds, time_left()))[1])
+    found = retimed(model, sweep.shortest(found, work)[1])
     if found.bound:
         return found
     start, steps = found.trace.states[0], found.trace.steps
@@ -241,14 +237,14 @@ def _beamed(
 
 
 def _walked(
-    model: Model, scope: Scope, names: Collection[str] | None, seconds: float
+    model: Model, scope: Scope, names: Collection[str] | None, work: float
 ) -> Reachable | None:
     """Return a random execution that breaks a claim and respects the priority of handlers.
 
     A list as input has so many values that a breadth-first search gets only a few steps deep.
     """
     any_ticks = dataclasses.replace(scope, sizes=tuple(s for s in scope.sizes if s[0] != TICKS))
-    found = Walks(model, [any_ticks]).violations(names, seconds)
+    found = Walks(model, [any_ticks]).violations(names, work)
     return next(filter(partial(_respects_priority, model), found), None)
 
 
@@ -258,11 +254,11 @@ def _respects_priority(model: Model, found: Reachable) -> bool:
 
 
 class Schedule:
-    """Divides the time among instances, and collects their results.
+    """Divides the work among instances, and collects their results.
 
     Instances in which no claim can fail are left out, unless their sizes are given. Any one of the
-    others may be too large to finish, so the first half of the time goes to short probes, in the
-    order of an `Agenda`. Then the unfinished ones are searched to their end, the smallest first.
+    others may be too large to finish, so short probes come first, in the order of an `Agenda`, with
+    the work of half of the time limit. Then the unfinished ones are searched to their end in order.
     The first and the last instance also get a short turn without reductions, which can only refute.
     """
 
@@ -270,7 +266,7 @@ class Schedule:
         self.seen: dict[int, Seen] = {}
         self._model, self._options = model, options
         self._deadline = Deadline(options.seconds)
-        self._stopped = False
+        self._stopped, self._probed = False, 0.0
         self._planned = partial(
             growing_scopes, model, options.sizes, minimum_sizes(model, options.claims)
         )
@@ -322,16 +318,18 @@ class Schedule:
 
     def _probes(self) -> Iterator[Turn]:
         seconds = _PROBING if self._options.seconds is None else self._options.seconds
-        last_start, end = self._deadline.within(seconds / 2), self._deadline.within(seconds * 0.8)
         agenda = self._agenda
-        while not self._stopped and last_start.remaining > 0:
+        while not self._stopped and self._probed < seconds / 2 and self._deadline.remaining > 0:
             scope = agenda.take(lambda scope: any(meets(scope, needs) for needs in self._needs))
             if scope is None:
                 return
             number = self._numbers.setdefault(scope, _LEAN + len(self._numbers))
             # More time buys both longer probes and more of them.
             probe = math.sqrt(seconds) / 6 * _LONGER ** agenda.turns(scope)
-            yield Turn(number, scope, end.remaining, probe, agenda.may_be_inductive(scope))
+            probe = min(probe, 0.8 * seconds - self._probed)
+            yield Turn(
+                number, scope, self._deadline.remaining, probe, agenda.may_be_inductive(scope)
+            )
 
     def record(self, turn: Turn, seen: Seen) -> None:
         """Note a result. Of two unfinished searches of an instance, the larger counts."""
@@ -346,7 +344,8 @@ class Schedule:
             if turn.induction and seen.ending != "done":
                 self._agenda.record_induction(turn.scope, seen.inductive)
             again = seen.ending == "time" and self._agenda.turns(turn.scope) + 1 < _PROBES
-            self._agenda.record(turn.scope, seen.seconds, finished, again)
+            self._agenda.record(turn.scope, seen.work, finished, again)
+            self._probed += seen.work
         old = self.seen.get(turn.number)
         if old is not None and seen.ending not in ("done", "broken"):
             if old.ending in ("done", "broken"):
@@ -376,7 +375,7 @@ def summary(seen: Sequence[Seen], ending: Ending = "done") -> Exploration:
     last = told[-1] if told and told[-1].found else None
     last = last or next((one for one in told if one.ending == "interrupted"), None)
     unfinished = [one for one in told if not one.visited.complete]
-    last = last or min(unfinished, key=lambda one: one.seconds > 0, default=None)  # probes last
+    last = last or min(unfinished, key=lambda one: one.work > 0, default=None)  # probes last
     return Exploration(
         tuple(one.visited for one in told),
         ending if last is None or (ending == "interrupted" and not last.found) else last.ending,
@@ -397,7 +396,7 @@ def look(
 ) -> Seen:
     """Visit all states of one instance, until one breaks a claim. `until`: of `time.monotonic`.
 
-    `searching`: the most seconds from when the first program is compiled.
+    `searching`: the most work from when the first program is compiled.
     """
     seen = _look(simplified(model, claims(model)), scope, options, until, watch, searching)
     return dataclasses.replace(seen, found=seen.found and retimed(model, seen.found))
@@ -424,18 +423,20 @@ def _look(
     without, saved, limits, narrowed = None, False, 0, False
     for start in instance.starts:
         try:
-            visit, without = limited(deadline.remaining, partial(_visit, instance, start, options))
+            visit, without = limited(
+                deadline.seconds_left, partial(_visit, instance, start, options)
+            )
         except OutOfTime:
             ending = "time"
             break
         if options.saved is not None and options.resume:
             visit.restore(options.saved)
-        if searching < deadline.remaining:
-            deadline, until = Deadline(searching), time.monotonic() + searching
+        if searching < deadline.work_left:
+            deadline = deadline.after_work(searching)
         visit.deadline = deadline
-        run = partial(_run, visit, until, watch)
+        run = partial(_run, visit, watch)
         try:  # the engine keeps to its time slices, and what it has found is worth saving
-            ending, found = run() if without is None else limited(deadline.remaining, run)
+            ending, found = run() if without is None else limited(deadline.seconds_left, run)
         except OutOfTime:
             ending = "time"
         progress = visit.progress
@@ -478,9 +479,7 @@ def _visit(
         return EvaluatedVisit(instance.model, start, options.claims, ticks=ticks), str(error)
 
 
-def _run(
-    visit: Visit, until: float | None, watch: Callable[[Progress], None]
-) -> tuple[Ending, Broken | None]:
+def _run(visit: Visit, watch: Callable[[Progress], None]) -> tuple[Ending, Broken | None]:
     """Go on until there is an end."""
     while True:
         try:
@@ -498,7 +497,7 @@ def _run(
             case Stop.DISK:
                 return "disk", None
             case Stop.TIME:
-                if until is not None and time.monotonic() > until:
+                if visit.deadline.remaining <= 0:
                     return "time", None
             case _:
                 assert_never(stop)

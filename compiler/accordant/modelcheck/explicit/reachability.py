@@ -1,21 +1,20 @@
-"""Visiting the states of instances level by level, for the question whether something can happen.
+"""Beam search for violations, in one instance after another.
 
-All claims are looked at together, so the second question about a model costs little. An instance
-whose levels grow too wide is not seen whole: of a wide level only some states go on, those that
-differ most. Most of what goes wrong is found among them, deep down where a whole visit never comes.
-So an instance is searched narrowly first, then again with ever wider levels; one that was never too
-wide is done (Weixiong Zhang, Complete Anytime Beam Search, 1998). An `Agenda` gives the turns.
+All claims are checked together, so the second question about a model costs little. Of a level that
+is wider than the beam, only the states that differ most are expanded; that reaches depths which
+breadth-first search never does. Each further pass over an instance has a wider beam, and one that
+has dropped no state is exhaustive (Weixiong Zhang, Complete Anytime Beam Search, 1998). An `Agenda`
+chooses the instances.
 """
 
 from __future__ import annotations
 
-import time
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
 from msgspec import structs
 
-from accordant.deadline import Deadline, OutOfTime, working_on
+from accordant.deadline import Deadline, OutOfTime, allowance, meter, working_on
 from accordant.finite.structure import Structure
 from accordant.model.system import Model
 from accordant.modelcheck.agenda import Agenda
@@ -37,9 +36,9 @@ _TURNS = (
     (1 << 21, 128.0),
     (0, float("inf")),
 )
-"""How many states of a level go on in each pass, 0 for all, and for how many seconds."""
+"""How many states of a level go on in each pass, 0 for all, and the most work of the pass."""
 
-_LIMITS = Limits(memory=2 << 30)
+_MEMORY = 2 << 30
 
 _FEW = 30
 """States that are not worth compiling an instance for."""
@@ -47,8 +46,8 @@ _FEW = 30
 _MANY = 100_000
 """After a pass with so many states, others have their turn, and the next one is optimized."""
 
-_INDUCTION_SECONDS = 1.0
-"""How long to look for a counterexample to induction in an instance that is not finished."""
+_INDUCTION = 1.0
+"""The work of looking for a counterexample to induction in an instance that is not finished."""
 
 
 @dataclass(slots=True)
@@ -56,13 +55,13 @@ class _Instance:
     """An instance, and how far its search is.
 
     `visits`: of the first initial states of what has `begun`, one after the other, in the pass
-    `turn`, which has used `seconds`. `states`, `distinct`: the most that a pass has seen. `gap`:
+    `turn`, which has taken `work`. `states`, `distinct`: the most that a pass has seen. `gap`:
     why these are not all states, if they are not. `unsure`: claims that were not decided there.
     """
 
     scope: Scope
     turn: int = 0
-    seconds: float = 0.0
+    work: float = 0.0
     begun: Searched | None = None
     visits: list[Visit] = field(default_factory=list)
     states: int = 0
@@ -81,7 +80,7 @@ class _Instance:
         """Give back what the visits use."""
         for visit in self.visits:
             visit.close()
-        self.visits, self.seconds = [], 0.0
+        self.visits, self.work = [], 0.0
 
 
 class Sweep:
@@ -97,10 +96,10 @@ class Sweep:
         scopes: Sequence[Scope],
         roots: Iterable[Needs] = (),
         claims: Collection[str] | None = None,
-        limits: Limits = _LIMITS,
+        memory: int = _MEMORY,
     ) -> None:
         """`scopes`, `roots`: see `Agenda`. `claims`: see `Visit`."""
-        self.model, self.limits = model, limits
+        self.model, self.limits = model, Limits(memory=memory)
         self.whole: list[Explored] = []
         self.agenda = Agenda(model, scopes, roots)
         self.idle = False
@@ -122,17 +121,17 @@ class Sweep:
             self.agenda.postpone(self._current.scope, self._spent)
             self._current, self._spent = None, 0.0
 
-    def violation(self, name: str | None, seconds: float) -> Reachable | None:
+    def violation(self, name: str | None, work: float) -> Reachable | None:
         """Return an execution of an instance that breaks a claim, any if None.
 
         It has as few steps as any of the instance, but for one without a bound: levels before it
         were too wide to be seen whole.
         """
-        return self.first_violation(None if name is None else (name,), seconds)
+        return self.first_violation(None if name is None else (name,), work)
 
-    def first_violation(self, names: Collection[str] | None, seconds: float) -> Reachable | None:
+    def first_violation(self, names: Collection[str] | None, work: float) -> Reachable | None:
         """Return such an execution for whichever of some claims is violated first."""
-        deadline = Deadline(seconds)
+        deadline = allowance(work)
         while self._known(names) is None and deadline.remaining > 0:
             if self._current is None:
                 scope = self.agenda.take(lambda s: self._can_fail(s, names))
@@ -140,9 +139,9 @@ class Sweep:
                 if scope is None or self.idle:
                     break
                 self._current = self._instances.setdefault(scope, _Instance(scope))
-            instance, begun = self._current, time.monotonic()
+            instance, begun = self._current, meter().done
             ended = self._turn(instance, names, deadline)
-            self._spent += time.monotonic() - begun
+            self._spent += meter().done - begun
             if ended:  # else the next question goes on here
                 possible = instance.turn < len(_TURNS)
                 self.agenda.record(instance.scope, self._spent, instance.finished, possible)
@@ -168,18 +167,18 @@ class Sweep:
                     partial.append(Skipped(sizes, gap, instance.states))
         return tuple(complete), tuple(partial)
 
-    def shortest(self, found: Reachable, seconds: float) -> tuple[Scope, Reachable]:
+    def shortest(self, found: Reachable, work: float) -> tuple[Scope, Reachable]:
         """Return the instance of an execution found here, and a shortest one if possible."""
         begun, start = self._scopes[found.name]
         scope = begun.scope
-        if found.bound or seconds <= 0:
+        deadline = allowance(work)
+        if found.bound or deadline.remaining <= 0:
             return scope, found
-        deadline = Deadline(seconds)
         visit = begun.native(start, self.limits)
         visit.deadline = deadline
         visit.pass_by(())
         while deadline.remaining > 0:
-            stop, broken = visit.run(deadline.remaining)
+            stop, broken = visit.run(deadline.work_left)
             trace = dict(broken).get(found.name)
             if trace is not None:
                 bound = begun.bound(self.model)
@@ -224,9 +223,8 @@ class Sweep:
             return True
         if instance.distinct < _MANY and Stop.TIME not in stops:
             return False
-        seconds = min(_INDUCTION_SECONDS, deadline.remaining)
-        if seconds == _INDUCTION_SECONDS and self.agenda.may_be_inductive(instance.scope):
-            inductive = is_inductive(self.model, instance.scope, self._claims, seconds)
+        if self.agenda.may_be_inductive(instance.scope):
+            inductive = is_inductive(self.model, instance.scope, self._claims, _INDUCTION)
             self.agenda.record_induction(instance.scope, inductive)
             if inductive:
                 instance.finished, instance.gap = True, "no counterexample to induction"
@@ -243,28 +241,26 @@ class Sweep:
         if instance.begun is None:
             instance.begun = searched(self.model, instance.scope, self._claims, deadline)
         begun, starts = instance.begun, instance.begun.starts
-        share = min(most - instance.seconds, deadline.remaining)
-        seconds, before, ends = share / max(1, len(starts)), deadline.remaining, set[Stop]()
+        work, ends = (
+            min(most - instance.work, deadline.work_left) / max(1, len(starts)),
+            set[Stop](),
+        )
         limits, visits = replace(self.limits, width=width), instance.visits
-        used = time.process_time()
         for number, start in enumerate(starts):
             end = Stop.LIMIT
             if number == len(visits):
                 visits.append(self._ready(EvaluatedVisit(begun.model, start, self._claims, _FEW)))
             if not (instance.turn or begun.zoned) or isinstance(visits[number], NativeVisit):
-                end = self._go_on(instance, number, names, seconds, deadline)
+                end = self._go_on(instance, number, names, work, deadline)
             if end is Stop.LIMIT and isinstance(visits[number], EvaluatedVisit):
                 quick = instance.distinct < _MANY * len(starts)
                 visits[number] = self._ready(begun.native(start, limits, quick=quick))
-                end = self._go_on(instance, number, names, seconds, deadline)
+                end = self._go_on(instance, number, names, work, deadline)
             ends.add(end)
             instance.count()
             if self._known(names) is not None:
-                instance.seconds += before - deadline.remaining
                 return None
-        # On a busy machine a pass gets as much work as on an idle one.
-        instance.seconds += min(share, time.process_time() - used)
-        if Stop.TIME in ends and instance.seconds < 0.9 * most:
+        if Stop.TIME in ends and instance.work < 0.9 * most:
             return None
         wider = Stop.TIME in ends or any(visit.progress.narrowed for visit in visits)
         full = not {Stop.MEMORY, Stop.DISK, Stop.LIMIT}.isdisjoint(ends)
@@ -286,16 +282,18 @@ class Sweep:
         instance: _Instance,
         number: int,
         names: Collection[str] | None,
-        seconds: float,
+        work: float,
         latest: Deadline,
     ) -> Stop:
         """Go on with one visit, past what is broken but not asked for; return why it ended."""
-        deadline, visit, scope = Deadline(seconds), instance.visits[number], instance.scope
-        visit.deadline, begun = latest, instance.begun
+        visit, scope, begun = instance.visits[number], instance.scope, instance.begun
+        visit.deadline, until = Deadline(latest.seconds_left), visit.work + work
         assert begun is not None
         while True:
             working_on(f"{visit.progress.all_states:,} states with {scope.describe(self.model)}")
-            stop, broken = visit.run(deadline.remaining)
+            before = visit.work
+            stop, broken = visit.run(until - before)
+            instance.work += visit.work - before
             for claim, trace in broken:
                 narrowed = visit.progress.narrowed
                 bound = "" if narrowed else begun.bound(self.model)
@@ -305,7 +303,7 @@ class Sweep:
             if stop is not Stop.BROKEN:
                 return stop
             visit.pass_by([claim for claim, _ in broken])
-            if deadline.remaining <= 0 or self._known(names) is not None:
+            if visit.work >= until or self._known(names) is not None:
                 return Stop.TIME
 
 

@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
-from accordant.deadline import Deadline, OutOfTime, limited, working_on
+from accordant.deadline import Deadline, OutOfTime, allowance, limited, working_on
 from accordant.finite.histories import History
 from accordant.finite.structure import Structure
 from accordant.finite.successors import initial_structure, machine
@@ -75,7 +75,7 @@ _COMPILATION = 20_000
 def decide(
     model: Model,
     claim: Linearizability,
-    seconds: float,
+    work: float,
     states: int,
     cache: Cache | None = None,
     suspect: Reachable | None = None,
@@ -87,9 +87,9 @@ def decide(
     key = key_of(_alone(model), claim, states, dict(sizes), compiler())
     if cache is not None and (known := cache.get(key, Possible)) is not None:
         return known
-    survey = _Survey(_alone(model), claim, Deadline(seconds), states, sizes)
+    survey = _Survey(_alone(model), claim, allowance(work), states, sizes)
     try:
-        verdict = limited(seconds, survey.verdict)
+        verdict = limited(None, survey.verdict)
     except OutOfTime:
         return Unknown(f"out of time with {survey.stage}; raise --search and --timeout", MORE_TIME)
     except MemoryError:
@@ -100,7 +100,7 @@ def decide(
 
 
 def decide_scenario(
-    model: Model, claim: Linearizability, scenario: Scenario, seconds: float
+    model: Model, claim: Linearizability, scenario: Scenario, work: float
 ) -> ScenarioResult:
     """Return whether a scenario leads to a history that is not linearizable."""
     requests = {a.name for a in model.actions if begins_operation(claim, a)}
@@ -108,7 +108,7 @@ def decide_scenario(
     if given > MOST_OPERATIONS:
         return ScenarioResult(scenario, Unknown(f"it has more than {MOST_OPERATIONS} operations"))
     derived = with_slots(_alone(model), claim, max(given, OPERATIONS))
-    result = scenarios.decide(derived, scenario, seconds)
+    result = scenarios.decide(derived, scenario, work)
     if isinstance(result.verdict, Reachable):
         return replace(result, verdict=_of(model, confirmed(derived, result.verdict)))
     return result
@@ -238,7 +238,7 @@ class _Survey:
         if reason:  # solvers and random executions may still get further
             derived = with_slots(self._model, self._claim, OPERATIONS)
             with suppress(OutOfTime):
-                found = Search(derived).find_violation(None, self._deadline.remaining / 2)
+                found = Search(derived).find_violation(None, self._deadline.work_left / 2)
                 if isinstance(found, Reachable):
                     return confirmed(derived, found)
         return Unknown(reason or "no operation is answered in a completely checked instance", more)
@@ -312,7 +312,7 @@ class _Survey:
     ) -> tuple[Stop, Trace | None]:
         """Run a visit to its end. If it `counts`, note which requests are answered."""
         while True:
-            stop, broken = visit.run(self._deadline.remaining)
+            stop, broken = visit.run(self._deadline.work_left)
             if (found := dict(broken).get(self._claim.name)) is not None:
                 return stop, found
             if stop is Stop.BROKEN:

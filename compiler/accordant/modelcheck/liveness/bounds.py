@@ -24,6 +24,7 @@ from accordant.modelcheck.liveness.fairness import CHOICES, FULL
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.links import stalls
 from accordant.modelcheck.liveness.livelock import can_shift_all, raised_sorts
+from accordant.modelcheck.liveness.state_graph import NODE
 
 
 def is_cut_short(instance: Instance, deadline: Deadline) -> bool:
@@ -120,7 +121,7 @@ def _meets_bound(
     reached, blocked = list(early), set[int]()
     seen = set(reached)
     for state in reached:
-        deadline.check()
+        deadline.check(NODE)
         mark = space.marks[state]
         if mark.can & full:
             if not mark.can & stalled:  # a stalled link blocks the goal on purpose
@@ -135,7 +136,7 @@ def _meets_bound(
         return False
     sources: dict[int, list[int]] = {}  # -1 stands for the goal
     for state in pending:
-        deadline.check()
+        deadline.check(NODE)
         for target, kind in graph.steps(state):
             if graph.kinds[kind].lasts:
                 sources.setdefault(target if target in pending else -1, []).append(state)

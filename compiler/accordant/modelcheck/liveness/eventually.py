@@ -27,7 +27,7 @@ from itertools import islice
 from msgspec import structs
 
 from accordant.cache import Cache
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, allowance
 from accordant.finite.links import compacted
 from accordant.finite.structure import Row
 from accordant.model.system import Eventuality, Model
@@ -45,6 +45,7 @@ from accordant.modelcheck.liveness.lasso import refutation
 from accordant.modelcheck.liveness.links import collapsed
 from accordant.modelcheck.liveness.livelock import find_livelock, raised_sorts, shiftable
 from accordant.modelcheck.liveness.stable.check import StableNetwork
+from accordant.modelcheck.liveness.state_graph import VISIT
 from accordant.modelcheck.replay import ReplayError
 from accordant.modelcheck.scope import BUDGETS, Scope, size_option
 from accordant.modelcheck.untimed import retimed, untimed
@@ -81,16 +82,16 @@ _FURTHER = (4, 7)
 def decide(
     model: Model,
     eventuality: Eventuality,
-    seconds: float,
+    work: float,
     cache: Cache | None = None,
     states: int = LIVENESS_STATES,
     sizes: Mapping[str, int] = {},
 ) -> EventualityResult:
-    """Return the verdict on an `eventually`, within about `seconds` and `states` per instance.
+    """Return the verdict on an `eventually`, with limits on `work` and on `states` per instance.
 
     Raises `ReplayError` if the evaluator does not agree with what was found.
     """
-    deadline = Deadline(seconds)
+    deadline = allowance(work)
 
     def survey(own: Model, claim: Eventuality, exact: Model | None, most: int) -> Survey:
         kind = StableNetwork if claim.stable else _LeadsTo
@@ -182,7 +183,7 @@ class _LeadsTo(Survey):
     ) -> Reachable | Unknown | set[str]:
         space, missing = instance.space, 0
         for row in instance.rows():
-            self.deadline.check()
+            self.deadline.check(VISIT * len(space.states))
             found = space.search(instance.row_number(row))
             self._due |= {scope} if found.due else set()
             self._comes |= found.comes

@@ -22,7 +22,7 @@ from typing import Final, TypeAlias, cast
 
 from msgspec.structs import replace
 
-from accordant.deadline import Deadline, OutOfTime
+from accordant.deadline import Deadline, OutOfTime, allowance
 from accordant.finite.evaluate import carrier
 from accordant.finite.naming import element_names
 from accordant.finite.priority import HandlerPriority, refused
@@ -76,8 +76,8 @@ from accordant.verdict import Endless, Reachable, Step, Unknown
 _TURNS: Final = ((0, 1), (2, 2), (12, 1))
 """How often the cycle is taken before it has to repeat, and in one period, in each attempt."""
 
-_SECONDS, _SHORTENING_SECONDS = 30.0, 2.0
-"""The most time for one attempt, and for making its pauses few and short."""
+_WORK, _SHORTENING = 30.0, 2.0
+"""The most work for one attempt, and for making its pauses few and short."""
 
 _Solution: TypeAlias = tuple[Structure, list[list[Step]]]
 
@@ -116,7 +116,7 @@ def with_times(
     for before, period in _TURNS if has_deadlines else _TURNS[:-1]:
         found, last = None, again + before * len(cycle)
         with suppress(OutOfTime):
-            deadline = Deadline(min(_SECONDS, survey.deadline.remaining))
+            deadline = survey.deadline.after_work(_WORK)
             found = times.solve(scope, path(before + period), last, deadline)
         survey.deadline.check()
         if found:
@@ -275,7 +275,7 @@ class _Times:
         if not circuit.solve(kept, deadline):
             return None
         with suppress(OutOfTime):
-            deadline, pauses = Deadline(_SHORTENING_SECONDS), [own[0] for own in layers]
+            deadline, pauses = allowance(_SHORTENING), [own[0] for own in layers]
             circuit.prefer(kept, [-pause.active for pause in reversed(pauses)], deadline)
             amounts = (amount for pause in pauses if (amount := pause.tick()) is not None)
             circuit.shrink(kept, [*unrolling.first.unknowns, *amounts], deadline)

@@ -59,6 +59,7 @@ from accordant.model.term import (
 from accordant.modelcheck.liveness.fair_cycles import Kind, Step, fair_part, loop
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled
 from accordant.modelcheck.liveness.labelled import Instance
+from accordant.modelcheck.liveness.state_graph import NODE
 from accordant.modelcheck.replay import take
 from accordant.verdict import Step as Taken
 
@@ -113,7 +114,7 @@ def find_livelock(instance: Instance, row: Row, deadline: Deadline) -> Livelock 
     pending = space.pending(instance.row_number(row)) if shifts else {}
     numbers = {space.states[state]: state for state in pending}
     for shift in chain(shifts, (s for s in _observed(instance, row, pending) if s not in shifts)):
-        deadline.check()
+        deadline.check(NODE * len(numbers))
         rewinds = list(_rewinds(instance, shift, numbers))
         if not rewinds:
             continue

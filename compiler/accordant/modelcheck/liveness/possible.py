@@ -30,7 +30,7 @@ from functools import cached_property
 from msgspec.structs import replace
 
 from accordant.cache import Cache
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, allowance
 from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import inputs
 from accordant.finite.links import compacted, observed
@@ -66,6 +66,7 @@ from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.links import with_endless_copies
 from accordant.modelcheck.liveness.loss import LOSS, with_loss
 from accordant.modelcheck.liveness.picks import orders, other_pick, with_orders
+from accordant.modelcheck.liveness.state_graph import EXPANSION
 from accordant.modelcheck.scope import Scope
 from accordant.modelcheck.untimed import untimed
 from accordant.verdict import (
@@ -95,12 +96,12 @@ _WITH_LOSS = 20
 def decide(
     model: Model,
     possibility: Possibility,
-    seconds: float,
+    work: float,
     cache: Cache | None = None,
     states: int = LIVENESS_STATES,
     sizes: Mapping[str, int] = {},
 ) -> PossibilityResult:
-    """Return the verdict on a `possible`, within about `seconds` and `states` per instance.
+    """Return the verdict on a `possible`, with limits on `work` and on `states` per instance.
 
     Raises `ReplayError` if the evaluator can't take the steps of an execution again.
     """
@@ -111,7 +112,7 @@ def decide(
     plain = untimed(model, (possibility.formula,))
     if plain is None:
         return PossibilityResult(possibility, TIMED)
-    plain, deadline = with_draws(compacted(plain)), Deadline(seconds)
+    plain, deadline = with_draws(compacted(plain)), allowance(work)
     verdict = _Reachability(plain, possibility, deadline, states, sizes).cached(cache, possibility)
     if not isinstance(verdict, Possible) or not (lossy := with_loss(plain, possibility.formula)):
         return PossibilityResult(possibility, with_ticks(model, verdict))
@@ -215,7 +216,7 @@ class _Reachability(Survey):
             space.spread(good, holding)
         # The last states first: what helps them helps the many that lead to them.
         for state in (state for state in reversed(holding) if not good[state]):
-            self.deadline.check()
+            self.deadline.check(EXPANSION)
             self._effort -= 1
             self._undecided += self._effort < 0
             if self._effort < 0 or self.certainly(instance.state(self.model, state)):
@@ -282,7 +283,7 @@ class _Reachability(Survey):
         reached = [(start, NOTHING)]
         lacks_headroom = False
         for state, used in reached:
-            self.deadline.check()
+            self.deadline.check(EXPANSION)
             self._effort -= 1
             if self.certainly(state) is True:
                 return True

@@ -20,6 +20,9 @@ from accordant.native.graph import NativeGraph
 from accordant.native.layout import Layout
 from accordant.native.source import Labels
 
+EXPANSION, NODE, VISIT = 5e-4, 1e-5, 2e-7
+"""The work per state: of evaluating its steps in Python, and of reading its edges there or in C."""
+
 _WORK = 256
 """A limit of n states also ends the search after n times as many words of successors."""
 
@@ -102,7 +105,7 @@ class StateGraph:
     def expand(self, limit: int, deadline: Deadline) -> None:
         """Continue until `limit` states are expanded, or all. Raises `OutOfTime`."""
         while not self.complete and (source := len(self._marks)) < limit:
-            deadline.check()
+            deadline.check(EXPANSION)
             mark, steps = self.evaluate(self._states[source])
             targets, by = [], []
             for bits, kind in dict.fromkeys(steps):
@@ -206,7 +209,7 @@ class CompiledGraph(StateGraph):
             deadline.check()
             expanded = native.count("ends")
             edges = min(most, native.count("by") + (1 << 22) // words)
-            native.expand(min(limit, most), edges, deadline.remaining)
+            native.expand(min(limit, most), edges, deadline.seconds_left)
             deadline.check()
         ends, marked = native.numbers("ends"), native.numbers("marked")
         ends.insert(0, 0)

@@ -1,9 +1,7 @@
-"""The execution of a scenario, looked for by the native engine.
+"""The search for a scenario's execution in its derived model, by the native engine.
 
-All states are visited, level by level, so what is found is a shortest execution. Where these are
-too many, a second visit takes turns with the first. Its levels are kept narrow (see `Sweep`), so it
-comes to where the first never would; what it finds may be longer than it has to be. Nothing is
-believed before the evaluator has taken the same steps, line by line.
+Breadth-first search finds a shortest execution. If there are too many states, beam search takes
+turns with it, whose execution may be longer. The evaluator replays either, line by line.
 """
 
 from __future__ import annotations
@@ -26,26 +24,23 @@ from accordant.modelcheck.scenarios.model import END, scenario_model
 from accordant.modelcheck.scenarios.stages import Stage, Stages
 from accordant.modelcheck.scenarios.usage import used_sets
 from accordant.native.engine import Limits, Stop
+from accordant.turns import Share, Turns, interleave
 from accordant.verdict import Trace
 
 _WIDTHS = (1 << 15, 1 << 17, 1 << 19, 1 << 21)
 """How many states of a level go on in narrow visits, one after the other."""
 
-_TURN = 3.0
-"""Seconds for which all states are visited in turn; a narrow visit has three times as long."""
+_ALONE, _BEAM = 3.0, 3.0
+"""The work of breadth-first search before beam search begins, and the latter's relative share."""
 
-_SLICE = 0.25
-"""Seconds after which an interrupt is noticed."""
+_TURN = 0.25
+"""The work of a turn, after which an interrupt is noticed."""
 
 _SHORTER = 5.0
-"""Seconds for which a shorter execution is looked for after one was found."""
+"""The work of looking for a shorter execution than the beam search has found."""
 
-_LIMITS = Limits(memory=2 << 30)
-
-_KEPT = replace(_LIMITS, states=1 << 20, kept=True)
-"""The limits of a visit whose states are looked at again, see `used_sets`."""
-
-_OVER = (Stop.BROKEN, Stop.DONE)
+_MEMORY, _KEPT = 2 << 30, 1 << 20
+"""The limit on bytes, and on the states of a search that keeps them; see `used_sets`."""
 
 
 @dataclass(slots=True)
@@ -86,7 +81,7 @@ def seek(
     `room`: what is asked whether executions leave some, if anything. Raises `NoCompiler`.
     """
     first = replace(first, state=with_own_integers(first.state))
-    return _Search(stages, first, formula, is_expected, room).run(deadline)
+    return _Search(stages, first, formula, is_expected, room, deadline).run()
 
 
 class _Search:
@@ -97,44 +92,51 @@ class _Search:
         formula: Term,
         is_expected: Callable[[Stage], bool],
         room: Room | None,
+        deadline: Deadline,
     ) -> None:
         self._stages = stages
         self._first = first
         self._is_expected = is_expected
         self._room = room
-        self._deadline = Deadline(None)
+        self._deadline = deadline
         sorts = frozenset[Sort]() if room is None else room.sorts
         self._made = scenario_model(stages, first, formula, sorts)
         self._sought = Sought(self._past_open(first))
 
-    def run(self, deadline: Deadline) -> Sought:
-        """Visit all states, and after a turn also those of narrow levels."""
-        self._deadline = deadline
+    def run(self) -> Sought:
+        """Search until there is an execution, all states are seen, or the deadline has passed."""
+        sought, deadline = self._sought, self._deadline
         with closing(self._visit(0)) as whole:
-            stop = self._go_on(whole, deadline.within(_TURN))
-            for width in _WIDTHS:
-                if stop in _OVER or deadline.remaining <= 0:
-                    return self._sought
-                with closing(self._visit(width)) as narrow:
-                    other = Stop.TIME
-                    while other is Stop.TIME and stop not in _OVER and deadline.remaining > 0:
-                        other = self._go_on(narrow, deadline.within(3 * _TURN))
-                        if other is Stop.BROKEN:
-                            if stop is Stop.TIME and not self._sought.shortest:
-                                self._go_on(whole, deadline.within(_SHORTER))
-                            return self._sought
-                        if stop is Stop.TIME:
-                            stop = self._go_on(whole, deadline.within(_TURN))
-            if stop is Stop.TIME:
-                self._go_on(whole, deadline)
-        return self._sought
+            stop = Stop.TIME
+
+            def exhaustive() -> Turns[Stop]:
+                nonlocal stop
+                while stop is Stop.TIME:
+                    yield (stop := self._turn(whole))
+
+            shares = Share(exhaustive()), Share(self._beam(), _BEAM, _ALONE)
+            with closing(interleave(shares)) as turns:
+                for last in turns:
+                    if last is Stop.BROKEN or stop is Stop.DONE or deadline.remaining <= 0:
+                        break
+            until = deadline.after_work(_SHORTER)
+            while stop is Stop.TIME and until.remaining > 0 and not sought.shortest:
+                stop = self._turn(whole)
+        return sought
+
+    def _beam(self) -> Turns[Stop]:
+        for width in _WIDTHS:
+            with closing(self._visit(width)) as narrow:
+                stop = Stop.TIME
+                while stop is Stop.TIME:
+                    yield (stop := self._turn(narrow))
 
     def _visit(self, width: int) -> NativeVisit:
-        made = self._made
+        made, limits = self._made, Limits(memory=_MEMORY, width=width)
         visit = NativeVisit(
             made.model,
             made.start,
-            limits=_KEPT if made.used and not width else replace(_LIMITS, width=width),
+            limits=replace(limits, states=_KEPT, kept=True) if made.used and not width else limits,
             kept=made.kept,
             rivals=made.rivals,
             counted=False,
@@ -142,36 +144,32 @@ class _Search:
         visit.doubts, visit.deadline = sys.maxsize, self._deadline
         return visit
 
-    def _go_on(self, visit: NativeVisit, deadline: Deadline) -> Stop:
-        """Go on with a visit until it ends, or there is an execution (`BROKEN`)."""
+    def _turn(self, visit: NativeVisit) -> Stop:
+        """Continue a search. It is `BROKEN` only if it has an execution."""
         sought = self._sought
-        while True:
-            stop, broken = visit.run(max(0.0, min(_SLICE, deadline.remaining)))
-            progress, found = visit.progress, dict(broken)
-            if END not in visit.unsure and not (progress.narrowed or progress.limited):
-                sought.depth = max(sought.depth, progress.depth)
-            if stop is Stop.BROKEN:
-                self._reached(found)
-                if END in found:
-                    last = self._taken(found[END])
-                    if self._is_expected(last):
-                        sought.last, sought.steps = last, len(found[END].steps)
-                        return stop
-                if any(hit.claim == END for hit in visit.engine.hits):
-                    visit.unsure[END] = 1  # there may have been more of them than are told
-                visit.ignore(found.keys() - {END})
-            if stop is Stop.DONE and (END in visit.unsure or progress.limited):
-                sought.doubtful = True
-            elif stop is Stop.DONE and not progress.dropped:
-                sought.whole = True
-                if self._room is not None and visit.engine.limits.kept:
-                    sets = used_sets(visit.engine, self._made.used)
-                    state = self._first.state
-                    sought.roomy = all(
-                        deadline.remaining > 0 and self._room.left(used, state) for used in sets
-                    )
-            if stop not in (Stop.BROKEN, Stop.TIME) or deadline.remaining <= 0:
-                return Stop.TIME if stop is Stop.BROKEN else stop
+        stop, broken = visit.run(_TURN)
+        progress, found = visit.progress, dict(broken)
+        if END not in visit.unsure and not (progress.narrowed or progress.limited):
+            sought.depth = max(sought.depth, progress.depth)
+        if stop is Stop.BROKEN:
+            self._reached(found)
+            if END in found and self._is_expected(last := self._taken(found[END])):
+                sought.last, sought.steps = last, len(found[END].steps)
+                return stop
+            if any(hit.claim == END for hit in visit.engine.hits):
+                visit.unsure[END] = 1  # there may have been more of them than are told
+            visit.ignore(found.keys() - {END})
+            return Stop.TIME
+        if stop is Stop.DONE and (END in visit.unsure or progress.limited):
+            sought.doubtful = True
+        elif stop is Stop.DONE and not progress.dropped:
+            sought.whole = True
+            if self._room is not None and visit.engine.limits.kept:
+                sought.roomy = all(
+                    self._deadline.remaining > 0 and self._room.left(used, self._first.state)
+                    for used in used_sets(visit.engine, self._made.used)
+                )
+        return stop
 
     def _reached(self, found: dict[str, Trace]) -> None:
         """Note how far executions have come."""

@@ -1,14 +1,12 @@
 """Scenarios: whether an execution fits what a spec says can happen.
 
-The instance is small and known: the nodes that take part, and the values that are named. So the
-evaluator itself takes the steps (see `stages`). An open stretch is searched breadth first: all
-stages that `n` open steps lead to, and all that given steps lead to from there, come before any
-with `n + 1`. So the first execution found has the fewest steps. Most are found in milliseconds;
-what takes longer than a second is left to the native engine (see `native`).
+The instance is small and known: the nodes that take part, and the values that are named. The
+evaluator searches its `stages` breadth first, by the number of open steps, so the first execution
+found is a shortest one. That mostly takes milliseconds. After as much work as a compilation would
+cost, the native engine takes over (see `native`), unless the model has ticks.
 
-An execution that is said not to be there was looked for everywhere. If it may only lack ordered
-values (see `Room`), it is looked for again where there are more of them; what is open even then is
-not known.
+A scenario is impossible only after an exhaustive search. If an execution may only lack ordered
+values (see `Room`), the search is repeated with more of them; if that stays so, it is `unknown`.
 """
 
 from __future__ import annotations
@@ -21,7 +19,7 @@ from itertools import count
 
 from msgspec import structs
 
-from accordant.deadline import Deadline, OutOfTime
+from accordant.deadline import Deadline, OutOfTime, allowance
 from accordant.diagnostics import Span
 from accordant.finite.obstacles import false_conjuncts
 from accordant.finite.priority import with_earlier_answers
@@ -79,21 +77,24 @@ _WAITS = 2
 """Ticks at most in one execution before given steps that are enabled without them."""
 
 _ALONE = 1.0
-"""Seconds after which the engine is asked, which takes about as long to compile."""
+"""The work after which the native engine is asked, which takes about as much to compile."""
 
 _SHARE = 0.6
-"""How much of the time the engine has for an instance, if more values may help."""
+"""How much of the work the engine has for an instance, if more values may help."""
 
-_FURTHER_SECONDS = 10.0
-"""Seconds for the engine in an instance, once a smaller one was seen whole."""
+_FURTHER_WORK = 10.0
+"""The work of the engine in an instance, once a smaller one was seen whole."""
+
+_STAGE = 5e-5
+"""The work of looking up a stage."""
 
 
-def decide(model: Model, scenario: Scenario, seconds: float) -> ScenarioResult:
-    """Return whether there is an execution that fits the scenario, within about `seconds`."""
+def decide(model: Model, scenario: Scenario, work: float) -> ScenarioResult:
+    """Return whether there is an execution that fits the scenario, with about so much `work`."""
     plain = untimed(model, (_expected(model, scenario),))
     searched = plain or model
     actions = tuple(with_earlier_answers(searched.actions, action) for action in searched.actions)
-    verdict = _Search(structs.replace(searched, actions=actions), scenario, Deadline(seconds)).run()
+    verdict = _Search(structs.replace(searched, actions=actions), scenario, allowance(work)).run()
     if isinstance(verdict, Reachable):
         verdict = structs.replace(verdict, trace=_own_steps(searched, verdict.trace))
         verdict = verdict if plain is None else retimed(model, verdict)
@@ -306,7 +307,7 @@ class _Search:
         """
         first = self.stages.first(start)
         if compiler() is not None and not has_ticks(self.model):
-            self.stages.deadline = self.deadline.within(_ALONE)
+            self.stages.deadline = self.deadline.after_work(_ALONE)
             try:
                 return self._evaluated(first)
             except OutOfTime:
@@ -326,13 +327,13 @@ class _Search:
                 break
             first = after[0]
         self.stages.guessed |= self.stages.may_guess(first)
-        seconds = self.deadline.remaining * (_SHARE if self.ordered else 1.0)
+        work = self.deadline.work_left * (_SHARE if self.ordered else 1.0)
         if self.left is not None:
-            seconds = _FURTHER_SECONDS
+            work = _FURTHER_WORK
         room = None if self.cramped else self.stages.room
         self.stages.deadline = Deadline(None)  # what is found is taken again however late it is
         try:
-            limit = self.deadline.within(seconds)
+            limit = self.deadline.after_work(work)
             sought = seek(self.stages, first, self.formula, self._as_expected, limit, room)
         finally:
             self.stages.deadline = self.deadline
@@ -400,7 +401,7 @@ class _Search:
 
     def _count(self) -> None:
         """Count a stage. Raises `OutOfTime` if there were too many."""
-        self.stages.deadline.check()
+        self.stages.deadline.check(_STAGE)
         if self.left is not None:
             self.left -= 1
             if self.left < 0:

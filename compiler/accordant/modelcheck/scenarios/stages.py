@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain
 
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, spend
 from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import inputs
 from accordant.finite.priority import HandlerPriority, event_fields
@@ -32,6 +32,9 @@ from accordant.model.term import Term, Var
 from accordant.modelcheck.headroom import NOTHING, Room, Used
 from accordant.modelcheck.instance import known_from_the_start, starting
 from accordant.verdict import Step, Trace
+
+_GUARD, _STEP = 1.5e-5, 4e-5
+"""The work of evaluating the guard of an action, and of taking a step."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -190,8 +193,9 @@ class Stages:
     ) -> Iterator[Stage]:
         """Yield the stages after the action, in each way in which it is enabled."""
         self.guessed = self.guessed or any(v not in known for v in inputs(action, self._computed))
+        spend(_GUARD)
         for arguments in self._machine.enabled(action, stage.state, known):
-            self.deadline.check()
+            self.deadline.check(_STEP)
             if not self.rivals.take(stage.state, action, arguments):
                 parameters = tuple(arguments[parameter] for parameter in action.parameters)
                 after, changes = self._machine.updates(action).apply(stage.state, parameters)

@@ -30,6 +30,7 @@ from accordant.modelcheck.liveness.stable import zones
 from accordant.modelcheck.liveness.stable.gaps import Gaps, Narrowing
 from accordant.modelcheck.liveness.stable.phases import CROWDED, ENTRY, QUIET
 from accordant.modelcheck.liveness.stable.zones import Delay, Zone
+from accordant.modelcheck.liveness.state_graph import NODE
 from accordant.native.build import TooLarge
 from accordant.native.zones import TIME
 
@@ -142,7 +143,7 @@ class Search:
         self._parents: list[tuple[int, Move] | None] = [None] * self.roots
         numbers = {node: number for number, node in enumerate(self._nodes)}
         for number, (state, windows) in enumerate(self._nodes):
-            deadline.check()
+            deadline.check(NODE)
             mark, moves = marks[state], []
             can = mark.can if mark.can & self._is_quiet else mark.can & ~passing
             self._can.append(can | self._fails * (mark.after >> row & 1))
@@ -198,7 +199,7 @@ class Search:
         found = _Numbering(Graph(self._awaited | self._fails | moving, finite=finite))
         kinds = [Kind(kind.took | moving, kind.sent & finite) for kind in self._kinds]
         for can, moves in zip(self._can, self._moves, strict=True):
-            self._deadline.check()
+            self._deadline.check(NODE)
             found.add(can | moving, [(move.target, kinds[move.step[2]]) for move in moves])
         graph = found.finished()
         busy = [node for node, can in enumerate(self._can) if not can & self._is_quiet]
@@ -265,7 +266,7 @@ class Search:
     def _rounds(self) -> dict[int, list[Round]]:
         found = {}
         for node in self._quiet:
-            self._deadline.check()
+            self._deadline.check(NODE)
             armed = self._armed(node)
             rounds = (one for move in self._moves[node] for one in self._ends(move, armed))
             found[node] = list({one[:5]: one for one in reversed(list(rounds))}.values())
@@ -315,7 +316,7 @@ class Search:
         numbers = {pair: number for number, pair in enumerate(timed)}
         edges: list[list[tuple[int, Round]]] = []
         for node, zone in timed:
-            self._deadline.check()
+            self._deadline.check(NODE)
             if len(timed) > self._limit:
                 if not self._instance.space.complete:
                     return None
@@ -403,7 +404,7 @@ class Search:
             order += new
             busy |= new
         for node, zone in waiting:
-            self._deadline.check()
+            self._deadline.check(NODE)
             if any(zones.includes(other, zone) for other in known.setdefault(node, [])):
                 continue
             known[node].append(zone)

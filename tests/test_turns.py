@@ -8,7 +8,7 @@ from types import FunctionType
 import pytest
 from accordant.deadline import Deadline, OutOfTime, limited, meter, spend
 from accordant.inference.find import Options, find
-from accordant.inference.turns import in_turns
+from accordant.turns import in_turns
 
 from tests.inference.specimens import REGISTRATION, registration
 

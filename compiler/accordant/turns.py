@@ -1,0 +1,150 @@
+"""The scheduler that shares one core among searches, by their counts of work.
+
+It is stride scheduling (Carl Waldspurger and William Weihl, 1995): the next turn goes to the search
+that has done the least work for its weight. No turn depends on a clock, so the same search wins on
+every machine and under every time limit that it meets.
+
+A search is a generator that yields after each turn. `coroutine` makes one of a plain function.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Generator, Iterable, Sequence
+from contextlib import closing
+from contextvars import Context, copy_context
+from dataclasses import dataclass
+from functools import partial
+from typing import Generic, Protocol, TypeAlias, TypeVar
+
+from greenlet import getcurrent, greenlet
+
+from accordant.deadline import METER, Meter, detached, meter, spend
+
+_RATIO = 3
+"""In `in_turns`, the ratio between the work of a search and that of the next one."""
+
+_HEAD_START = 4.0
+"""So the second search begins after 8 units of the first one's work, and the third after 32."""
+
+_TURN = 1.0
+"""The work of one turn of a coroutine."""
+
+_Result = TypeVar("_Result")
+
+Turns: TypeAlias = Generator[_Result | None, None, None]
+"""A search, which yields after each turn what it has found, or None."""
+
+
+@dataclass(eq=False, slots=True)
+class Share(Generic[_Result]):
+    """A search, and the `work` that it has done. Its first turn is due at `start`."""
+
+    turns: Turns[_Result]
+    weight: float = 1.0
+    start: float = 0.0
+    work: float = 0.0
+
+    @property
+    def due(self) -> float:
+        """The virtual time of its next turn."""
+        return self.start + self.work / self.weight
+
+
+def _earliest(shares: Sequence[Share[_Result]]) -> Share[_Result] | None:
+    return min(shares, key=lambda share: share.due)
+
+
+def interleave(
+    shares: Iterable[Share[_Result]],
+    choose: Callable[[Sequence[Share[_Result]]], Share[_Result] | None] = _earliest,
+) -> Turns[_Result]:
+    """Give turns until all searches have ended, and yield their results. Close this when done."""
+    live = [*shares]
+    try:
+        while live and (share := choose(live)) is not None:
+            before, result = meter().done, None
+            try:
+                result = next(share.turns)
+            except StopIteration:
+                live.remove(share)
+            share.work += meter().done - before
+            yield result
+    finally:
+        for share in live:
+            share.turns.close()
+
+
+def coroutine(run: Callable[[], _Result]) -> Turns[_Result]:
+    """Run a function in a greenlet, which pauses where it spends work; yield its result last.
+
+    It has a meter of its own, and the time limit of this call. If it is closed early, the objects
+    that it was changing may be inconsistent. Only one of several may pause inside `limited`.
+    """
+    return _resumed(run, copy_context())
+
+
+def _resumed(run: Callable[[], _Result], context: Context) -> Turns[_Result]:
+    running, own = greenlet(partial(detached, run)), Meter(getcurrent().switch)
+    running.gr_context = context
+    context.run(METER.set, own)
+    try:
+        while not running.dead:
+            before, own.due = own.done, own.done + _TURN
+            result = running.switch()
+            spend(own.done - before)
+            yield result if running.dead else None
+    finally:
+        own.due = float("inf")
+        running.throw()  # a suspended greenlet is never collected
+
+
+class Search(Protocol):
+    """Something to `run` while it `is_wanted`. It learns how much `work` it has done.
+
+    The first search's `credit` is work that does not count against its share. Once its work exceeds
+    its `patience`, it changes places with the second.
+    """
+
+    work: float
+    credit: float
+    patience: float
+
+    @property
+    def is_wanted(self) -> bool:
+        """Whether it should begin, or continue."""
+
+    def run(self) -> None:
+        """Search to the end."""
+
+
+_Search = TypeVar("_Search", bound=Search)
+
+
+def in_turns(searches: Sequence[_Search]) -> Generator[_Search, None, None]:
+    """Run searches, the most promising one first; yield each as it ends. Close this when done."""
+
+    def run(search: _Search) -> _Search:
+        search.run()
+        return search
+
+    def by_rank(live: Sequence[Share[_Search]]) -> Share[_Search] | None:
+        wanted = [share for share in live if owners[share].is_wanted and share not in ended]
+        if wanted and wanted[0].work > owners[wanted[0]].patience:
+            wanted[:2] = reversed(wanted[:2])
+
+        def due(rank: int) -> float:
+            credit = 0.0 if rank else owners[wanted[0]].credit
+            return (max(0.0, wanted[rank].work - credit) + _HEAD_START) * float(_RATIO**rank)
+
+        return wanted[min(range(len(wanted)), key=due)] if wanted else None
+
+    owners = {Share(coroutine(partial(run, search))): search for search in searches}
+    ended = set[Share[_Search]]()
+    with closing(interleave(owners, by_rank)) as turns:
+        for result in turns:
+            for share, search in owners.items():
+                search.work = share.work
+                if search is result:
+                    ended.add(share)
+            if result is not None:
+                yield result
