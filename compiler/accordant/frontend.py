@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
 from accordant.deadline import OutOfTime, limited
-from accordant.diagnostics import Diagnostic, Diagnostics, Source
+from accordant.diagnostics import Diagnostic, Diagnostics, Source, SpecError
 from accordant.errors import InternalError, UsageError
+from accordant.lower.payloads import abstract
 from accordant.lower.protocol import lower
 from accordant.model.system import Model
 from accordant.model.validate import validate
@@ -64,6 +67,33 @@ def compile_source(source: Source, imports: Sequence[Source] = ()) -> Compiled:
     if flaws:
         raise InternalError("the model is not well formed: " + "; ".join(flaws))
     return Compiled(source, protocol, model, tuple(diagnostics.sorted()))
+
+
+def abstracted(
+    protocol: checked.Protocol, model: Model, lowering: Callable[[checked.Protocol], Model] = lower
+) -> Model | None:
+    """Return the protocol's `model` with opaque payloads, if it has any; see `lower.payloads`.
+
+    The result has the properties of `model`, and the same names for all else that a proof names.
+    """
+    opaque = abstract(protocol)
+    if opaque is None:
+        return None
+    try:
+        found = lowering(opaque).with_marks
+    except SpecError:  # such as a liveness proof that needs a payload to be finite
+        return None
+    names = {claim.name for claim in model.properties}
+    found = replace(found, properties=tuple(p for p in found.properties if p.name in names))
+    return found if _names(found) == _names(model) and not validate(found) else None
+
+
+def _names(model: Model) -> object:
+    actions = (action for action in model.actions if action.assertions or action.assumed)
+    return (
+        {claim.name for claim in (*model.facts, *model.properties)},
+        {a.name: ([one.name for one in a.assertions], a.assumed) for a in actions},
+    )
 
 
 def demanding(one: Compiled, names: Collection[str]) -> Compiled:

@@ -114,6 +114,7 @@ class Induction(Struct, frozen=True):
 
     They are about the composition with the versions' `lemmas` and further `declarations`, in which
     a full stop empties the `lost` histories. With `marks` it has the linearization points.
+    If it is `abstracted`, its payloads are opaque.
     """
 
     lemmas: tuple[str, ...]
@@ -122,6 +123,7 @@ class Induction(Struct, frozen=True):
     marks: bool
     kept: frozenset[str]
     proofs: tuple[ObligationResult, ...]
+    abstracted: bool = False
 
 
 class FactProved(Struct, frozen=True):
@@ -313,7 +315,7 @@ class LivenessProof(Struct, frozen=True):
     """A written proof: its `obligations`, all proved; or the first that `failed`; or a `reason`.
 
     `rests_on` are the assumptions that its own obligations use. It was not checked if it
-    `waits_for` other claims, which are not proved.
+    `waits_for` other claims, which are not proved. `abstracted` is as in `Report`.
     """
 
     obligations: tuple[ObligationResult, ...] = ()
@@ -321,6 +323,7 @@ class LivenessProof(Struct, frozen=True):
     failed: ObligationResult | None = None
     reason: str = ""
     waits_for: tuple[str, ...] = ()
+    abstracted: bool = False
 
 
 class EventualityResult(Struct, frozen=True):
@@ -490,7 +493,7 @@ class Report(Struct, frozen=True):
     """Everything `verify` found out about one spec. `seconds` is the whole time.
 
     `given`: the names of the properties that proofs depend on and that were not looked at, since
-    only actions were selected.
+    only actions were selected. `abstracted`: all `obligations` were proved with opaque payloads.
     """
 
     model: Model
@@ -508,6 +511,7 @@ class Report(Struct, frozen=True):
     profile: Profile | None = None  # if it was asked for
     eventualities: tuple[EventualityResult, ...] = ()
     linearizabilities: tuple[LinearizabilityResult, ...] = ()
+    abstracted: bool = False
 
     @property
     def in_instances(self) -> tuple[PossibilityResult | EventualityResult, ...]:

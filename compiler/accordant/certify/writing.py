@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from functools import partial
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from functools import lru_cache, partial
 from pathlib import Path
+from typing import TypeAlias
 
 from msgspec.structs import replace
 
@@ -20,6 +22,7 @@ from accordant.proofcheck.certificate import (
     Certificate,
     Evidence,
     Proof,
+    Refused,
     Upgrade,
     Version,
 )
@@ -27,7 +30,9 @@ from accordant.proofcheck.check import Options, Task, Verdict, check
 from accordant.proofcheck.obligations import Subject
 from accordant.proofcheck.whole import SPEC, Checked, Progress, label
 from accordant.upgrade import Composed
-from accordant.verdict import Induction, Report
+from accordant.verdict import Induction, LivenessProof, Report
+
+_Problem: TypeAlias = tuple[Subject, drafts.Draft]
 
 
 def certify(
@@ -45,36 +50,61 @@ def certify(
     keeps hints. Raises `Refused` if the checker does not accept what was inferred.
     """
     parts: dict[str, tuple[Verdict, ...]] = {}
+    abstracted: list[str] = []
 
-    def proof(name: str, subject: Subject, draft: drafts.Draft) -> Proof:
+    def checked(
+        name: str, subject: Subject, draft: drafts.Draft
+    ) -> tuple[tuple[Verdict, ...], Proof]:
         finder = Finder(subject.model, draft, cache, options.solver[0])
         task = Task(subject, draft.omitted, draft.corollaries, finder, options)
-        parts[name] = tuple(check(task, partial(progress, name)))
-        evidence = {one.name: one.evidence for one in parts[name] if one.evidence is not None}
-        return Proof(evidence, draft.omitted, draft.corollaries)
+        verdicts = tuple(check(task, partial(progress, name)))
+        evidence = {one.name: one.evidence for one in verdicts if one.evidence is not None}
+        return verdicts, Proof(evidence, draft.omitted, draft.corollaries)
+
+    def proof(name: str, problem: Callable[[bool], _Problem], opaque: bool) -> Proof:
+        """Check a part; with its own payloads if that is how it was proved, or as a last resort."""
+        parts[name], found = checked(name, *problem(opaque))
+        if opaque and {one.status for one in parts[name]} - {"confirmed"} == {"undecided"}:
+            with suppress(Refused):
+                verdicts, other = checked(name, *problem(False))
+                if all(one.status == "confirmed" for one in verdicts):
+                    parts[name], found, opaque = verdicts, other, False
+        abstracted.extend([name] * opaque)
+        return found
+
+    def of_spec(opaque: bool) -> _Problem:
+        return Subject(model(opaque)), drafts.of_report(report, model(opaque))
+
+    def of_upgrade(upgrade: Upgrade, found: Induction, opaque: bool) -> _Problem:
+        subject, _ = subjects.of_upgrade(old, new, upgrade, opaque)
+        return subject, drafts.of_induction(found, subject.model)
+
+    def of_liveness(name: str, found: LivenessProof, opaque: bool) -> _Problem:
+        subject, omitted = subjects.of_liveness(model(opaque), name, own.omitted, live)
+        return subject, drafts.Draft(drafts.cores_of(found.obligations), omitted)
 
     version, versions = _version(spec, report), tuple(_version(*pair) for pair in previous)
     new = subjects.extended(spec, version)
-    model = new.model.with_marks
-    own, proved = proof(SPEC, Subject(model), drafts.of_report(report, model)), []
+    model = lru_cache(partial(subjects.model_of, new))
+    own, proved = proof(SPEC, of_spec, report.abstracted), []
     old = [subjects.extended(pair[0], one) for pair, one in zip(previous, versions, strict=True)]
     for composed, found in upgrades:
         *earlier, mode = (step.mode for step in composed.steps)
         upgrade = Upgrade(
             mode, own, tuple(earlier), found.lemmas, found.declarations, found.lost, found.marks
         )
-        subject, _ = subjects.of_upgrade(old, new, upgrade)
-        draft = drafts.of_induction(found, subject.model)
-        proved.append(replace(upgrade, proof=proof(label(upgrade), subject, draft)))
+        its = proof(label(upgrade), partial(of_upgrade, upgrade, found), found.abstracted)
+        proved.append(replace(upgrade, proof=its))
     live: dict[str, dict[str, Evidence]] = {}
     for result in report.eventualities:
         if result.proof is not None and result.status == "proved":
             name = result.eventuality.name
-            subject, omitted = subjects.of_liveness(model, name, own.omitted, live)
-            draft = drafts.Draft(drafts.cores_of(result.proof.obligations), omitted)
-            live[name] = proof(f"eventually {name}", subject, draft).obligations
+            problem = partial(of_liveness, name, result.proof)
+            live[name] = proof(f"eventually {name}", problem, result.proof.abstracted).obligations
     number = LIVENESS_VERSION if live else VERSION
-    certificate = Certificate(FORMAT, number, version, own, versions, tuple(proved), live)
+    certificate = Certificate(
+        FORMAT, number, version, own, versions, tuple(proved), live, tuple(abstracted)
+    )
     return certificate, Checked(*options.solver, parts)
 
 

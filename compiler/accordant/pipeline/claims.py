@@ -8,6 +8,9 @@ Facts that are not proved are not used. A property is proved if its obligations 
 every property that they depend on, as the unsat cores say. The properties that remain when all
 others and their dependents are removed are inductive by themselves. A core need not be minimal, so
 a proof that depends on an unproved claim is first tried again without it.
+
+A spec with payloads is first proved with opaque ones; see `lower.payloads`. If that fails, the
+obligations that it leaves open are decided on the spec's own model.
 """
 
 from __future__ import annotations
@@ -97,6 +100,9 @@ _LONGER, _AFTER_FAILURE = 6, 30.0
 """The smallest of many hard obligations gets so many times as long for a counterexample. Once one
 has any, the proof has failed, and the others share so many seconds."""
 
+_ABSTRACT_SHARE = 0.5
+"""Of the time that is left, so much may go into the proof with opaque payloads."""
+
 _REPROOF_SHARE = 0.2
 """Of the time that is left, so much may go into proofs that do without what is not proved: where
 nearly all depends on it there is little to win, and the search for executions needs time."""
@@ -107,10 +113,12 @@ def verify(
     options: VerifyOptions | None = None,
     progress: Progress = lambda done, total, text: None,
     on_verdict: Callable[[Result], None] = lambda result: None,
+    abstract: Model | None = None,
 ) -> Report:
     """Return the verdict on everything that `model` claims.
 
     `on_verdict` is called with each verdict as soon as it is known, in the order of the report.
+    `abstract` is what `frontend.abstracted` makes of the model; it is not used for `objects`.
     Raises `ReplayError` if a solver's refutation does not hold in the evaluator, which is an
     error of this program.
     """
@@ -121,13 +129,15 @@ def verify(
     answered: dict[tuple[str, str, str | None], ObligationResult] = {}
 
     def work(progress: Progress, on_verdict: Callable[[Result], None]) -> Report:
-        return _Verification(model, chosen, progress, on_verdict, answered).report()
+        return _Verification(model, chosen, progress, on_verdict, answered).report(abstract)
 
     report = report_in_time(model, chosen.timeout, chosen.only, progress, on_verdict, work)
     return structs.replace(report, obligations=report.obligations or tuple(answered.values()))
 
 
 class _Verification:
+    after_failure = _AFTER_FAILURE
+
     def __init__(
         self,
         model: Model,
@@ -151,6 +161,8 @@ class _Verification:
         self.corollaries = Corollaries(self.work, self._solve)
         self.beside = _BESIDE_SECONDS
         self.failed_at = float("inf")
+        self.abstraction: _Abstraction | None = None  # if it proves everything
+        self.proofs: dict[tuple[str, str, str | None], Answer] = {}  # or else, what it does prove
 
     # A proof that comes from the cache needs neither of these, and is spared loading them.
 
@@ -205,14 +217,14 @@ class _Verification:
     @property
     def patience(self) -> float:
         """The seconds that are left for obligations that the first attempt leaves open."""
-        return min(self.left, self.failed_at + _AFTER_FAILURE - time.monotonic())
+        return min(self.left, self.failed_at + self.after_failure - time.monotonic())
 
-    def report(self) -> Report:
+    def report(self, abstract: Model | None = None) -> Report:
         """Decide everything."""
         facts = tuple(fact for fact in self.facts if self._is_reported(fact))
         for fact in facts:
             self.on_verdict(fact)
-        answers, results = self._answers()
+        answers, results = self._answers() if abstract is None else self._answers_with(abstract)
         results = [
             structs.replace(result, uses=answer.depends_on, corollary=answer.corollary)
             for answer, result in zip(answers, results, strict=True)
@@ -247,7 +259,7 @@ class _Verification:
                 raise ReplayError(f"{result.scenario.name} violates {expectation}, which is proved")
         untouched = (
             ObligationResult(obligation, Proved("untouched"), 0.0)
-            for obligation in self.work.untouched
+            for obligation in (self.abstraction or self).work.untouched
             if covered is None or obligation.name in covered
         )
         return Report(
@@ -263,6 +275,7 @@ class _Verification:
             eventualities=eventualities,
             scenarios=scenarios,
             given=() if covered is None else self._given(answers, covered),
+            abstracted=self.abstraction is not None,
         )
 
     def _findings(
@@ -308,6 +321,17 @@ class _Verification:
 
     # --- what is selected ---------------------------------------------------------------------
 
+    def _answers_with(self, abstract: Model) -> tuple[list[Answer], list[ObligationResult]]:
+        """Return the answers for the abstraction if they are all proofs, and else the model's."""
+        options = replace(self.options, timeout=_ABSTRACT_SHARE * self.left)
+        other = _Abstraction(abstract, options, self.progress, self.on_verdict, {})
+        answers, results = other._answers()
+        if _unproved(results):
+            self.proofs = other.reusable(answers)
+            return self._answers()
+        self.abstraction = other
+        return answers, results
+
     def _answers(self) -> tuple[list[Answer], list[ObligationResult]]:
         """Prove what is selected, and all that the proofs of selected properties depend on."""
         answers: list[Answer] = []
@@ -336,7 +360,8 @@ class _Verification:
         if (advisor := self.options.advisor) and lacks_hints(self.model):
             model = structs.replace(self.model, axioms=(*self.model.axioms, *self.axioms))
             advise = partial(advised, model=model, advisor=advisor, seconds=self.left / 2)
-        solved = self.corollaries.beforehand(tasks, advise)
+        solved = {t: replace(self.proofs[_key(t)], task=t) for t in tasks if _key(t) in self.proofs}
+        solved |= self.corollaries.beforehand([t for t in tasks if t not in solved], advise)
         work = replace(self.work, tasks=tuple(task for task in tasks if task not in solved))
         if advise is not None:
             solved |= {one.task: one for one in self._solve(work, "triage", noted=True)}
@@ -713,7 +738,17 @@ class _Verification:
         def limit() -> Deadline:
             return Deadline(min(self.options.search_seconds, self.left))
 
-        return prove(self.model, claim, self.axioms, self._solve, limit)
+        if (other := self.abstraction) is None:
+            return prove(self.model, claim, self.axioms, self._solve, limit)
+        found = prove(self.model, claim, other.axioms, self._solve, limit, other.model)
+        if found.obligations:
+            return found
+        return prove(self.model, claim, self.axioms, self._solve, limit, unproved=self._helpers)
+
+    @property
+    def _helpers(self) -> set[str]:
+        """The names of the invariants that the encoding adds."""
+        return {p.name for p in self.work.properties} - {p.name for p in self.model.properties}
 
     @cached_property
     def _led_to(self) -> dict[str, Reachable]:
@@ -749,6 +784,30 @@ class _Verification:
         found = self.search.find_violation(property_.name, min(seconds, left))
         self.beside -= time.monotonic() - begun
         return found
+
+
+class _Abstraction(_Verification):
+    """The obligations with opaque payloads. A counterexample to one only ends the attempt."""
+
+    after_failure = 0.0
+
+    def reusable(self, answers: Sequence[Answer]) -> dict[tuple[str, str, str | None], Answer]:
+        """Return the proofs that can stand beside those of the spec's own model.
+
+        Both models have the same reachable states, so one induction can take each step from either.
+        The encoding's invariants differ, so a proof also depends on what theirs depend on here. A
+        corollary could be circular together with one of the other model.
+        """
+        helpers = self._helpers
+        depends = dependencies([one for one in answers if one.obligation.name in helpers])
+        failed = helpers & {a.obligation.name for a in answers if not isinstance(a.outcome, Proved)}
+        return {
+            _key(one.task): replace(one, core=tuple(sorted(core)))
+            for one in answers
+            if isinstance(one.outcome, Proved) and not one.corollary
+            if one.obligation.name not in helpers
+            and failed.isdisjoint(core := closure(one.depends_on, depends))
+        }
 
 
 def _no_numbers(model: Model) -> Finding:

@@ -24,7 +24,7 @@ from accordant.describe.failure import lacks_fact
 from accordant.describe.infer import exhausted_note, postponed_notes, unfinished_notes
 from accordant.diagnostics import Source, SpecError
 from accordant.finite.successors import apply
-from accordant.frontend import Compiled, compile_source
+from accordant.frontend import Compiled, abstracted, compile_source
 from accordant.inference.declaration import Declaration, claims, text_of
 from accordant.inference.printing.spec_names import spec_words
 from accordant.model.claims import selects_all
@@ -238,7 +238,7 @@ def _verify_with_found(
     wanted = sum(p.kind == "safety" for p in one.model.properties)
     claimed = wanted or any(action.assertions for action in one.model.actions)
     if not (claimed and selects_all(one.model, options.only)):
-        return verify(one.model, options, progress, on_verdict)
+        return verify(one.model, options, progress, on_verdict, abstracted(one.protocol, one.model))
     quick = options  # these differ only for a spec that is not proved
     if seconds >= _LEAST:
         quick = replace(options, claim_search_seconds=max(_LEAST, _FIRST_SEARCH / max(1, wanted)))
@@ -247,7 +247,7 @@ def _verify_with_found(
             if _is_proved(report):
                 return _report_rest(report, on_verdict)
     waiting = _Waiting(on_verdict, reached)
-    report = verify(one.model, quick, progress, waiting)
+    report = verify(one.model, quick, progress, waiting, abstracted(one.protocol, one.model))
     is_hurried = quick.before_inference and all(r.status != "refuted" for r in report.properties)
     facts = missing_facts_of(one, (), report, options)
     if facts and seconds >= _LEAST:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 
 from msgspec.structs import replace
 
@@ -36,14 +36,19 @@ def prove(
     facts: Sequence[Axiom],
     solve: Callable[[Obligations, Effort], list[Answer]],
     limit: Callable[[], Deadline],
+    abstract: Model | None = None,
+    unproved: Collection[str] = (),
 ) -> LivenessProof:
     """Check the proof of a claim. All properties and assertions of the model must be proved.
 
     `limit` gives each search its own deadline, so that a slow proof does not use up their time.
+    The obligations are those of the `abstract` model if there is one, which `facts` are then about.
+    They include those of the encoding's own invariants that are still `unproved`.
     """
-    problem = reduced(model, claim)
-    own = {p.name for p in problem.properties[len(model.properties) :]}
-    work = work_of(problem, facts, only=own)
+    base = abstract or model
+    problem = reduced(base, next(one for one in base.eventualities if one.name == claim.name))
+    own = {p.name for p in problem.properties[len(base.properties) :]}
+    work = work_of(problem, facts, only={*own, *unproved})
     answers = solve(work, "quick")
     results = []
     for answer in answers:
@@ -63,7 +68,8 @@ def prove(
         late = " in time" * (deadline.remaining <= 0)
         return LivenessProof(reason=f"no execution was found{late} in which the goal is still due")
     used = frozenset[str]().union(*(result.uses for result in results))
-    return LivenessProof(tuple(results), tuple(dict.fromkeys(assumptions(problem, used))))
+    places = tuple(dict.fromkeys(assumptions(problem, used)))
+    return LivenessProof(tuple(results), places, abstracted=abstract is not None)
 
 
 def _counterexample(

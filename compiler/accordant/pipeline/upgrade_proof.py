@@ -4,6 +4,7 @@ The cheap ways come first: the new version's invariants, or for a full stop thos
 search for a violation; all candidate lemmas; and inference, beside a longer search. Every proof is
 Houdini on all actions of the composed model, so no lemma and no other proof is trusted.
 Linearizability is proved by its linearization points in the same way, or else model checked.
+If the composition has payloads, all but inference is first tried with opaque ones.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ from accordant.prove.vacuity import Evidence, findings
 from accordant.report.text.plurals import plural
 from accordant.upgrade import Composed, Lemma
 from accordant.upgrade.losses import exact, forgetting, lossy, needed, observed
-from accordant.upgrade.phases import phases
+from accordant.upgrade.phases import Part, phases
 from accordant.upgrade.quorums import inclusions, of_all_nodes
 from accordant.verdict import FactProved, Induction, Obligation, Reachable, Unknown
 
@@ -104,6 +105,7 @@ class _Proof:
         self._notes: list[str] = []
         self._vacuous = ""
         self._induction: Induction | None = None
+        self._opaque = False  # whether payloads are abstracted
 
     def unknown(self, reason: str) -> Attempt:
         """Return the verdict without a proof or a counterexample."""
@@ -116,11 +118,15 @@ class _Proof:
             return self.unknown(self._vacuous)
         composed = self._composed
         claims = composed.model.linearizabilities if self._options.objects else ()
-        if any(claim.marks for claim in claims) and self._marks_hold():
-            found = self._proved("by the invariants and the linearization points")
-            claims = tuple(claim for claim in claims if claim.marks is None)
-        else:
-            found = self._safety(seconds)
+        marked, found = any(claim.marks for claim in claims), None
+        self._opaque = composed.abstracted(composed.model) is not None
+        while found is None:
+            if marked and self._marks_hold():
+                found = self._proved("by the invariants and the linearization points")
+                claims = tuple(claim for claim in claims if claim.marks is None)
+            elif not (marked and self._opaque):
+                found = self._safety(seconds)
+            self._opaque = False
         for claim in claims:
             if found.execution is None:
                 found = self._model_checked(claim, found)
@@ -162,8 +168,8 @@ class _Proof:
         how = f"{rest.how}; {claim.name} is only model checked"
         return replace(rest, how=how, bounds=(*rest.bounds, bound))
 
-    def _safety(self, seconds: float) -> Attempt:
-        """Try everything in turn on the safety properties and assertions."""
+    def _safety(self, seconds: float) -> Attempt | None:
+        """Try everything in turn on the safety claims; None if opaque payloads do not do."""
         composed, options = self._composed, self._options
         plain = [lemma for lemma in composed.lemmas if not lemma.restricted]
         own = [lemma for lemma in plain if lemma.origin != "old"]
@@ -186,6 +192,8 @@ class _Proof:
             starts[lost] = self._filter(composed.lemmas, lost, finish=True)
             if not starts[lost].failed:
                 return self._proved("by the invariants of both versions")
+        if self._opaque:
+            return None
         self._notes += _failures("With the invariants of both versions", starts[losses[0]].failed)
         if dropped := sorted(self._written - starts[losses[0]].kept):
             self._notes.append(f"Not inductive, so not used: {', '.join(dropped)}.")
@@ -226,16 +234,18 @@ class _Proof:
         every = lossy(model) - observed(model)
         return list(dict.fromkeys((every - needed(p.formula for p in model.properties), every)))
 
-    def _extended(
-        self,
-        lemmas: Sequence[Lemma],
-        lost: _Lost,
-        more: Sequence[Declaration] = (),
-        marks: bool = False,
-    ) -> Composed:
-        one = self._composed.extended((*self._facts, *lemmas), self._added + text_of(more))
-        model = one.model.with_marks if marks else one.model
-        return replace(one, model=forgetting(model, self._stops, lost - observed(model)))
+    def _extended(self, lemmas: Sequence[Lemma], more: Sequence[Declaration] = ()) -> Composed:
+        return self._composed.extended((*self._facts, *lemmas), self._added + text_of(more))
+
+    def _forgetting(self, model: Model, lost: _Lost) -> Model:
+        names = {symbol.name for symbol in lost}
+        own = {symbol for symbol in lossy(model) - observed(model) if symbol.name in names}
+        return forgetting(model, self._stops, own)
+
+    def _phases(self, model: Model, claims: Set[str]) -> tuple[Model, list[Part]]:
+        model = _only(model, claims)
+        model = structs.replace(model, axioms=(*model.axioms, *of_all_nodes(self._composed, model)))
+        return phases(self._composed, model)
 
     def _filter(
         self,
@@ -246,13 +256,14 @@ class _Proof:
         finish: bool = False,
         marks: bool = False,
     ) -> Filtered:
-        model = self._extended(lemmas, lost, more, marks).model
+        one = self._extended(lemmas, more)
+        real = one.model.with_marks if marks else one.model
+        abstract = one.abstracted(real) if self._opaque else None
+        model = self._forgetting(abstract or real, lost)
         required = self._required | {c.name for c in model.linearizabilities if marks and c.marks}
         first = {p.formula: p.name for p in reversed(model.properties)}
         candidates = {*first.values(), *self._written} - required
-        model = _only(model, required | candidates)
-        model = structs.replace(model, axioms=(*model.axioms, *of_all_nodes(self._composed, model)))
-        first_phase, others = phases(self._composed, model)
+        first_phase, others = self._phases(model, required | candidates)
         houdini = Houdini(first_phase, candidates, self._options, self._progress)
         filtered = houdini.run(others, finish=finish)
         if not filtered.failed:
@@ -263,7 +274,11 @@ class _Proof:
                 marks,
                 frozenset((*required, *filtered.kept)),
                 filtered.proofs,
+                abstract is not None,
             )
+            if abstract is not None and self._stops:  # vacuity does not carry over
+                first_phase, _ = self._phases(self._forgetting(real, lost), self._induction.kept)
+                houdini = Houdini(first_phase, set(), self._options, self._progress)
         if not filtered.failed and houdini.excludes(self._stops):
             self._vacuous = "the assumptions of `on upgrade` never hold, so the proof is vacuous"
         return filtered
@@ -296,8 +311,9 @@ class _Proof:
     ) -> Sequence[Declaration] | None:
         """Return inferred invariants that complete the proof, if there are any."""
         lemmas = [one for one in self._composed.lemmas if one.property.name in start.kept]
-        one = self._extended(lemmas, lost)
-        one = replace(one, model=_only(one.model, self._required | start.kept))
+        one = self._extended(lemmas)
+        model = _only(self._forgetting(one.model, lost), self._required | start.kept)
+        one = replace(one, model=model)
         found = inferred.find_beside(one, self._options, search, self._progress, seconds)
         if found is None:
             return None

@@ -101,6 +101,7 @@ class Certificate(_Part, frozen=True):
     """The `proof` of a spec, and those of its `upgrades` from `previous` versions, oldest first.
 
     `eventualities` has the evidence for liveness proofs, by the names of their claims.
+    The evidence of the `abstracted` parts, by their labels, is for the model with opaque payloads.
     """
 
     format: str
@@ -110,6 +111,7 @@ class Certificate(_Part, frozen=True):
     previous: tuple[Version, ...] = ()
     upgrades: tuple[Upgrade, ...] = ()
     eventualities: dict[str, dict[str, Evidence]] = {}
+    abstracted: tuple[str, ...] = ()
 
     def text(self) -> str:
         """Return the content of its file."""

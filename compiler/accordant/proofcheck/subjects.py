@@ -10,7 +10,7 @@ from collections.abc import Collection, Sequence
 from msgspec.structs import replace
 
 from accordant.diagnostics import Diagnostics, Source, SpecError
-from accordant.frontend import Compiled, compile_source
+from accordant.frontend import Compiled, abstracted, compile_source
 from accordant.model.liveness_rule import reduced
 from accordant.model.system import Fact, Model, Requested
 from accordant.model.term import Join, Sum, subterms
@@ -74,6 +74,21 @@ def _wrong(error: SpecError) -> Refused:
     return Refused(f"it does not compile with the spec: {error.diagnostics[0].message}")
 
 
+def model_of(spec: Compiled, opaque: bool) -> Model:
+    """Return the model of a spec with its marks, and with `opaque` payloads. Raises `Refused`.
+
+    A certificate only asks for the abstraction, which is derived from the spec like the model.
+    """
+    model = spec.model.with_marks
+    return _with_payloads(abstracted(spec.protocol, model)) if opaque else model
+
+
+def _with_payloads(abstract: Model | None) -> Model:
+    if abstract is None:
+        raise Refused("it takes payloads to be opaque, but the spec has none")
+    return abstract
+
+
 def of_liveness(
     model: Model, name: str, omitted: Sequence[str], covered: Collection[str]
 ) -> tuple[Subject, tuple[str, ...]]:
@@ -94,7 +109,7 @@ def of_liveness(
 
 
 def of_upgrade(
-    old: Sequence[Compiled], new: Compiled, upgrade: Upgrade
+    old: Sequence[Compiled], new: Compiled, upgrade: Upgrade, opaque: bool = False
 ) -> tuple[Subject, set[str]]:
     """Return the composition of some versions, and the names of the properties that it claims."""
     if len(upgrade.earlier) != len(old) - 1:
@@ -105,7 +120,8 @@ def of_upgrade(
         lemmas = [
             x for x in (*composed.facts, *composed.lemmas) if x.property.name in upgrade.lemmas
         ]
-        model = composed.extended(lemmas, upgrade.declarations).model
+        whole = composed.extended(lemmas, upgrade.declarations)
+        model = whole.model
         parts = (part for claim in model.properties for part in subterms(claim.formula))
         if upgrade.declarations and any(isinstance(part, Sum | Join) for part in parts):
             composed.check_finite(upgrade.declarations)  # the laws hold of finite sums only
@@ -114,6 +130,7 @@ def of_upgrade(
     if composed.gaps:
         raise Refused(f"the upgrade cannot be proved: {composed.gaps[0]}")
     model = model.with_marks if upgrade.marks else model
+    model = _with_payloads(whole.abstracted(model)) if opaque else model
     claims = {p.name for p in composed.model.properties if p.kind == "safety"}
     claims |= {claim.name for claim in model.linearizabilities}
     requests = {step.stop for step in composed.steps}

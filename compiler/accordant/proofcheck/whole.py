@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from functools import partial
+from functools import cache, partial
 from itertools import zip_longest
 from typing import TypeAlias, get_args
 
@@ -82,17 +82,19 @@ def check_certificate(
         raise Refused("it is damaged: it has an upgrade, but no earlier version")
     own = spec.model.with_marks
     claims = {fact.name for fact in own.facts} | {claim.name for claim in own.properties}
-    work = {SPEC: (Subject(new.model.with_marks), certificate.proof, claims)}
+    model, opaque = cache(partial(subjects.model_of, new)), certificate.abstracted
+    work = {SPEC: (Subject(model(SPEC in opaque)), certificate.proof, claims)}
     for upgrade in certificate.upgrades:
-        subject, claims = subjects.of_upgrade(old, new, upgrade)
+        subject, claims = subjects.of_upgrade(old, new, upgrade, label(upgrade) in opaque)
         marked = (claim.name for claim in subject.model.linearizabilities if claim.marks)
         omitted = (*upgrade.proof.omitted, *(() if upgrade.marks else marked))
         work[label(upgrade)] = subject, replace(upgrade.proof, omitted=omitted), claims
     for name, evidence in certificate.eventualities.items():
+        part = f"eventually {name}"
         subject, omitted = subjects.of_liveness(
-            new.model.with_marks, name, certificate.proof.omitted, certificate.eventualities
+            model(part in opaque), name, certificate.proof.omitted, certificate.eventualities
         )
-        work[f"eventually {name}"] = subject, Proof(evidence, omitted), set()
+        work[part] = subject, Proof(evidence, omitted), set()
     parts = {}
     for name, (subject, proof, claims) in work.items():
         source: Source = Listed(proof)

@@ -34,7 +34,7 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Diagnostics, Source
 from accordant.errors import InternalError
-from accordant.frontend import Compiled
+from accordant.frontend import Compiled, abstracted
 from accordant.lower.protocol import lower
 from accordant.model.system import Model, Requested
 from accordant.model.validate import validate
@@ -88,6 +88,10 @@ class Composed(Compiled):
             for action in self.model.actions
             if isinstance(action.trigger, Requested) and action.trigger.request in requests
         )
+
+    def abstracted(self, model: Model) -> Model | None:
+        """Return its `model`, which may have the marks, with opaque payloads if it has any."""
+        return abstracted(self.whole, model, lambda one: _gated(one, self.steps, self.versions))
 
     def check_finite(self, text: str) -> None:
         """Raise `SpecError` if an invariant in `text` has a sum or a quantifier without bounds."""
@@ -238,10 +242,14 @@ def _as_code(whole: checked.Protocol) -> checked.Protocol:
     return replace(whole, roles=tuple(map(code, whole.roles)))
 
 
-def _lowered(whole: checked.Protocol, steps: Sequence[Step], versions: Sequence[Version]) -> Model:
+def _gated(whole: checked.Protocol, steps: Sequence[Step], versions: Sequence[Version]) -> Model:
     kinds = "message", "request"
     known = {name for v in versions[:-1] for key, name in v.names.items() if key[0] in kinds}
-    model = gated(lower(whole), steps, known)
+    return gated(lower(whole), steps, known)
+
+
+def _lowered(whole: checked.Protocol, steps: Sequence[Step], versions: Sequence[Version]) -> Model:
+    model = _gated(whole, steps, versions)
     if flaws := validate(model):
         raise InternalError("the composed model is not well formed: " + "; ".join(flaws))
     return model
