@@ -70,6 +70,37 @@ def test_a_history_guards_a_nested_set(formula: str, visit: type[EvaluatedVisit]
     assert visit(found, instance(found)).run(30)[0] == Stop.BROKEN
 
 
+@pytest.mark.parametrize(
+    ("formula", "truth"),
+    [
+        ("forall v: int: v in R.s or R.on", False),
+        ("forall v: int: v in R.s or not R.on", True),
+        ("forall v: int: v != 3 implies (v in R.s iff R.on)", False),
+        ("exists v: int: v not in R.s and v != 1 and not R.on", True),
+        ("exists v: list int: v != [] and v != R.xs and R.on", False),
+        ("exists v: list int: v != [] and v != R.xs and not R.on", True),
+        ("forall v: Box: v = R.box or R.on", False),
+        ("forall v: int: R.m[v] = B or R.on", True),
+        ("forall v: int: R.m[v] = A or R.on", False),
+        ("forall v: int: exists c: C: R.m[v] = c and (c = A or v not in R.s)", False),
+        ("forall v, w: int: (v in R.s and w in R.s implies v = w) and not R.on", False),
+    ],
+)
+def test_a_variable_that_is_only_compared_needs_no_guard(formula: str, truth: bool) -> None:
+    variables = f"{XS}; {BOX}; s: set int = {{0, 3, 4}}; on_: bool; m: map int to C = B"
+    found = model(variables, formula.replace("R.on", "R.on_"))
+    start = instance(found)
+    assert evaluate(found.properties[0].formula, start, {}) == truth
+    assert (EvaluatedVisit(found, start).run(30)[0] != Stop.BROKEN) == truth
+
+
+@pytest.mark.parametrize("visit", [EvaluatedVisit, NativeVisit])
+def test_an_entry_that_has_changed_guards_its_key(visit: type[EvaluatedVisit]) -> None:
+    code = "\n        m[2] := A\n        send M({A}) to self"
+    found = model("m: map int to C = B", "forall v: int: R.m[v] != A", code)
+    assert visit(found, instance(found)).run(30)[0] == Stop.BROKEN
+
+
 def test_such_a_guard_can_be_proved() -> None:
     found = model(SETS, "{A} in R.ss and (forall s: set C: sent M(s) implies s in R.ss)")
     assert all(isinstance(a.outcome, Proved) for a in solve(work_of(found, ())))

@@ -91,6 +91,7 @@ from accordant.model.term import (
     negation,
 )
 from accordant.typecheck import checked
+from accordant.typecheck.active_domain import with_guards
 from accordant.typecheck.questions import answer_keys
 
 
@@ -100,7 +101,7 @@ def lower(protocol: checked.Protocol) -> Model:
     Raises `SpecError` for what only lowering can see: a value that a loop assigns without
     determining it, a handler that is too large, and a step of a proof in a wrong form.
     """
-    protocol = with_marks(protocol)
+    protocol = with_marks(with_guards(protocol))
     storage = build_storage(protocol, _spoken_of(protocol))
     for definition in protocol.definitions:
         if definition.history:

@@ -49,6 +49,7 @@ _Literal: TypeAlias = tuple[checked.Expression, bool]
 """A condition, and the value that it has."""
 
 _NONE: _Names = frozenset()
+_UNUSED: Final = 2**62  # the number of no binding
 _FINITE: Final = (RoleType, EnumType, BoolType, RecordType, TupleType, OptionType, UnionType)
 _BUILDERS: Final = (
     checked.Sum,
@@ -76,13 +77,8 @@ def check_finiteness(protocol: checked.Protocol, diagnostics: Diagnostics) -> No
     statements = [s for handler in handlers for s in walk.all_statements(handler.body)]
     for variable in (*protocol.ghosts, *(v for role in roles for v in role.variables)):
         _check_initial(variable, diagnostics)
-    analysis = _Analysis(diagnostics)
-    ghosts = [s for s in statements if isinstance(s, checked.Assign) and s.ghost]
-    while infinite := {s.variable for s in ghosts if analysis.is_infinite(s.value)}.difference(
-        analysis.infinite
-    ):
-        analysis.infinite |= infinite
-    for statement in ghosts:
+    analysis = Analysis.of(protocol, diagnostics)
+    for statement in (s for s in statements if isinstance(s, checked.Assign) and s.ghost):
         if isinstance(statement.value.type, MapType) or statement.operator == "add":
             analysis.require_finite(statement.value)
     for expression in (
@@ -205,7 +201,7 @@ def _closure(free: _Names, step: Callable[[_Names], _Names]) -> _Names:
     return free
 
 
-class _Analysis:
+class Analysis:
     """Finds out which variables stay unrestricted when an expression has a given value.
 
     `free` is always the set of variables that are not known to have finitely many values; a method
@@ -215,6 +211,33 @@ class _Analysis:
     def __init__(self, diagnostics: Diagnostics) -> None:
         self.diagnostics = diagnostics
         self.infinite: set[checked.Variable] = set()
+
+    @staticmethod
+    def of(protocol: checked.Protocol, diagnostics: Diagnostics | None = None) -> Analysis:
+        """Return the analysis that knows which ghosts of a protocol may be infinite."""
+        analysis = Analysis(Diagnostics() if diagnostics is None else diagnostics)
+        handlers = (h for role in (*protocol.roles, *protocol.objects) for h in role.handlers)
+        statements = (s for handler in handlers for s in walk.all_statements(handler.body))
+        ghosts = [s for s in statements if isinstance(s, checked.Assign) and s.ghost]
+        while infinite := {s.variable for s in ghosts if analysis.is_infinite(s.value)}.difference(
+            analysis.infinite
+        ):
+            analysis.infinite |= infinite
+        return analysis
+
+    def unguarded(self, node: checked.Quantified | checked.Comprehension) -> list[checked.Binding]:
+        """Return the variables of a binder that need a guard and have none."""
+        own = [binding for binding in node.bindings if _needs_guard(binding.type)]
+        if isinstance(node, checked.Comprehension):
+            free = self._given(node.condition, True, _numbers(own))
+        else:
+            own = [b for b in own if not _is_flat_set(b.type) or is_nested_set(b, node.body)]
+            free = self._given(node.body, node.kind == "exists", _numbers(own))
+        return [binding for binding in own if binding.number in free]
+
+    def is_never(self, node: checked.Expression, truth: bool) -> bool:
+        """Whether a condition evidently lacks a value: it would restrict any variable."""
+        return not self._given(node, truth, frozenset((_UNUSED,)))
 
     # --- the rules ---
 
@@ -236,11 +259,10 @@ class _Analysis:
                     "restrict its elements to a stored set or a history, as in "
                     "`{x: T where sent M(x)}`",
                 )
-            case checked.Quantified(bindings=bindings, body=body):
-                own = (b for b in bindings if not _is_flat_set(b.type) or is_nested_set(b, body))
-                self._guarded(tuple(own), body, node.kind == "exists")
-            case checked.Comprehension(bindings=bindings, condition=condition):
-                self._guarded(bindings, condition, True)
+            case checked.Quantified() | checked.Comprehension():
+                is_all = isinstance(node, checked.Quantified) and node.kind == "forall"
+                for binding in self.unguarded(node):
+                    self._unguarded(binding, "implies" if is_all else "and")
             case checked.Compare(left=left, right=right) if (
                 _has_integer_keys(left.type) and variable_of(left) and variable_of(right)
             ):
@@ -296,15 +318,6 @@ class _Analysis:
                     f"`where sent M({binding.name})`",
                 )
                 return
-
-    def _guarded(
-        self, bindings: tuple[checked.Binding, ...], body: checked.Expression, deciding: bool
-    ) -> None:
-        integers = [binding for binding in bindings if _needs_guard(binding.type)]
-        free = self._given(body, deciding, _numbers(integers))
-        for binding in integers:
-            if binding.number in free:
-                self._unguarded(binding, "and" if deciding else "implies")
 
     def _unguarded(self, binding: checked.Binding, word: str) -> None:
         name = binding.name
@@ -412,6 +425,16 @@ class _Analysis:
             return False
         initial = node.variable.initial
         return initial is None or is_default(initial)
+
+    def _begins_as(self, entry: checked.Expression, value: checked.Expression) -> bool:
+        """Whether `value` is the literal with which all entries of a map variable begin."""
+        variable, parts = variable_of(entry), walk.everything(value)
+        return (
+            variable is not None
+            and variable.initial == value
+            and variable not in self.infinite
+            and not any(isinstance(part, checked.Read | checked.SelfNode) for part in parts)
+        )
 
     # --- conditions ---
 
@@ -557,6 +580,8 @@ class _Analysis:
                     free = self._nonzero(side, free)
                 if self._gives(other, side, free):
                     free -= self._named(side)
+        elif node.operator in ("=", "!=") and self._begins_as(left, right):
+            free = free.difference(*map(self._named, walk.lookups(left)[1]))
         a, b = constant(left) or 0, constant(right) or 0
         holds = {"=": a == b, "!=": a != b, "<": a < b, "<=": a <= b, ">": a > b, ">=": a >= b}
         if holds[node.operator] == truth:

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from accordant.diagnostics import Code, Diagnostics, Label, Source, Span
 from accordant.syntax import tree
 from accordant.typecheck import arithmetic, checked, clocks, links, objects, proofs
+from accordant.typecheck.active_domain import with_guards
 from accordant.typecheck.byzantine import check_speaks_of_correct_nodes, most_faulty, with_forgeries
 from accordant.typecheck.channels import Traffic, handling, senders, tellers
 from accordant.typecheck.constants import assumption
@@ -95,7 +96,7 @@ def survey(
     result = replace(result, imports=tuple(resolved.files))
     if not found.has_errors:
         result = replace(result, integers=uses_integers(result))
-        check_finiteness(result, found)
+        check_finiteness(with_guards(result), found)
         check_handlers(result, found)
         check_bounds(result, found)
         objects.check_marked(result, found)

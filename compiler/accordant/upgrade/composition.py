@@ -40,6 +40,7 @@ from accordant.model.system import Model, Requested
 from accordant.model.validate import validate
 from accordant.syntax import parse, tree
 from accordant.typecheck import checked, terms
+from accordant.typecheck.active_domain import with_guards
 from accordant.typecheck.finiteness import check_finiteness, uses_integers
 from accordant.upgrade import services, texts
 from accordant.upgrade.extension import top_level_names
@@ -217,9 +218,8 @@ def _check_written(whole: checked.Protocol, safety: int) -> None:
     """Check the quantifiers of the upgrade invariants, which follow the `safety` properties."""
     diagnostics = Diagnostics()
     if whole.properties[safety:]:
-        check_finiteness(
-            replace(_as_code(whole), properties=whole.properties[safety:]), diagnostics
-        )
+        written = replace(_as_code(whole), properties=whole.properties[safety:])
+        check_finiteness(with_guards(written), diagnostics)
     diagnostics.raise_errors()
 
 
