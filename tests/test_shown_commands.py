@@ -47,6 +47,7 @@ ARGUMENTS = {
     "python -m benchmarks.certificates --liveness": "specs/money_transfer.accord",
     "python -m benchmarks.soundness": "pattern_inside_some",
     "python -m benchmarks.rewrites": "consensus --set all --rewrites unused_int",
+    "python -m benchmarks.rewrites --payloads": "causal_broadcast --rewrites int",
     "python -m benchmarks.job_queue": "--seconds 0.05 --rounds 1 --fsync off",
     "python -m benchmarks.kv": "--seconds 0.2 --failovers 1",
     "python -m benchmarks.kv --profile": "--seconds 0.5",

@@ -1,7 +1,8 @@
-"""Whether inference depends on how a spec is spelled.
+"""Whether inference and written proofs depend on how a spec is spelled.
 
     python -m benchmarks.rewrites [--rewrites A,B] [--sample N] [--results FILE] [SPEC ...]
     python -m benchmarks.rewrites --write FOLDER [SPEC ...]
+    python -m benchmarks.rewrites --payloads [--rewrites A,B] [--results FILE] [SPEC ...]
 
 Each spec loses its proof and is rewritten in each way that applies. Inference then runs on the
 result and on the original, as in `benchmarks.infer`. A SPEC is a file, or a pattern for the names
@@ -9,6 +10,9 @@ in the corpus, such as `crdts/*` or `textbook_raft`.
 
 A third of the corpus is held out, so that there is a figure for specs on which inference was not
 tuned. It runs only with `--set held-out` or `--set all`.
+
+With `--payloads` the corpus is the bundled specs, which keep their proofs of safety. The rewrites
+are `record`, `union`, `list` and `int`, each of which replaces the opaque types. The prover runs.
 """
 
 from __future__ import annotations
@@ -33,9 +37,11 @@ from benchmarks.checking import ROOT
 from benchmarks.infer import Tree
 from benchmarks.proofless import without_proof
 from benchmarks.rewrites import REWRITES, NotApplicable
+from benchmarks.rewrites.payloads import PAYLOADS, prove, safety_only, with_payloads
 
 RAFT = ROOT / "specs/tutorial/textbook_raft.accord"
 CORPUS = (*sorted(ROOT.glob("tests/inference/*/*.accord")), RAFT)
+BUNDLED = sorted(ROOT.glob("specs/*.accord"), key=lambda path: (path.stem == "raft", path))
 ORIGINAL = "original"
 SETS = "tuning", "held-out"
 _TOLERATED = 3
@@ -109,6 +115,22 @@ def cases(
     return sorted(found, key=lambda case: (case.path, case.rewrite != ORIGINAL, case.rewrite))
 
 
+def payload_cases(paths: Sequence[Path], kinds: Sequence[str]) -> Iterator[Case]:
+    """Yield specs with payloads, each after its original, and print the types that stay opaque."""
+    for path in paths:
+        original, found = safety_only(load(path)), []
+        try:
+            for kind in (kind for kind in kinds if kind != ORIGINAL):
+                source, refused = with_payloads(original, kind)
+                found.append(Case(path, kind, source))
+                for name, reason in refused.items():
+                    print(f"{name_of(path)} {kind}: not for {name}: {reason}", flush=True)
+        except NotApplicable as reason:
+            print(f"{name_of(path)}: does not apply: {reason}", flush=True)
+        else:
+            yield from (Case(path, ORIGINAL, original), *found)
+
+
 def _run(chosen: Sequence[Case], options: argparse.Namespace, folder: Path) -> Iterator[Result]:
     """Yield the result of each case and seed, from the results file if it is there."""
     file: Path = options.results or folder / "results"
@@ -120,8 +142,11 @@ def _run(chosen: Sequence[Case], options: argparse.Namespace, folder: Path) -> I
         for seed in options.seeds:
             key = name_of(case.path), case.rewrite, seed, case.digest, options.time
             if (result := known.get(key)) is None:
-                tree = tree or Tree(options.tree.resolve(), folder)
-                run = tree.run(case.source, options.time, seed, options.jobs)
+                if options.payloads:
+                    run = prove(case.source, options.time, seed)
+                else:
+                    tree = tree or Tree(options.tree.resolve(), folder)
+                    run = tree.run(case.source, options.time, seed, options.jobs)
                 result = Result(*key, round(run.seconds, 2), run.verdict, round(run.work, 2))
                 with file.open("a") as results:
                     print(json.dumps(asdict(result)), file=results)
@@ -130,8 +155,8 @@ def _run(chosen: Sequence[Case], options: argparse.Namespace, folder: Path) -> I
             yield result
 
 
-def summary(results: Sequence[Result]) -> Iterator[str]:
-    """Yield the lines of a table for each set of specs."""
+def summary(results: Sequence[Result], payloads: bool = False) -> Iterator[str]:
+    """Yield the lines of a table for each set of specs, or with `payloads` for the written proofs."""
     originals = {(r.spec, r.seed): r for r in results if r.rewrite == ORIGINAL}
 
     def row(title: str, runs: Sequence[Result]) -> str:
@@ -144,13 +169,14 @@ def summary(results: Sequence[Result]) -> Iterator[str]:
         cells += [len(pairs) - len(ratios), f"{geometric_mean(ratios):.2f}" if ratios else ""]
         return f"| {' | '.join(map(str, cells))} |"
 
-    for title in SETS:
-        own = [result for result in results if set_of(result.spec) == title]
+    written = [r for r in results if originals[r.spec, r.seed].verdict == "proved"]
+    sets = {title: [result for result in results if set_of(result.spec) == title] for title in SETS}
+    for title, own in ({"bundled": written} if payloads else sets).items():
         if own:
             yield ""
             yield f"| {title} set | runs | proved | within {_TOLERATED} times | lost | work ratio |"
             yield "| --- " * 6 + "|"
-            for rewrite in (ORIGINAL, *REWRITES):
+            for rewrite in (ORIGINAL, *REWRITES, *PAYLOADS):
                 if runs := [result for result in own if result.rewrite == rewrite]:
                     yield row(rewrite, runs)
             if runs := [result for result in own if result.rewrite != ORIGINAL]:
@@ -169,10 +195,12 @@ def _write(chosen: Sequence[Case], folder: Path) -> None:
         print(f"{rewrite}: {number} written")
 
 
-def _paths(parser: argparse.ArgumentParser, specs: Sequence[str], sets: str) -> list[Path]:
+def _paths(
+    parser: argparse.ArgumentParser, specs: Sequence[str], sets: str, corpus: Sequence[Path]
+) -> list[Path]:
     paths: list[Path] = []
     for spec in specs or ["*"]:
-        named = [p for p in CORPUS if fnmatch(name_of(p), spec) or fnmatch(p.stem, spec)]
+        named = [p for p in corpus if fnmatch(name_of(p), spec) or fnmatch(p.stem, spec)]
         if not named and not Path(spec).is_file():
             parser.error(f"`{spec}` is not a file, and matches no spec of the corpus")
         paths += named or [Path(spec).resolve()]
@@ -195,7 +223,8 @@ def main(arguments: Sequence[str] | None = None) -> None:
     add = parser.add_argument
     add("specs", nargs="*", metavar="SPEC")
     add("--set", choices=(*SETS, "all"), default="tuning")
-    add("--rewrites", type=lambda text: text.split(","), default=[*REWRITES], metavar="A,B")
+    add("--rewrites", type=lambda text: text.split(","), metavar="A,B")
+    add("--payloads", action="store_true", help="measure written proofs with other payloads")
     add("--seeds", type=lambda text: [*map(int, text.split(","))], default=[0], metavar="N,N")
     add("--sample", type=int, metavar="N", help="take N of the rewritten specs, at random")
     add("--sample-seed", type=int, default=0, metavar="N")
@@ -205,18 +234,25 @@ def main(arguments: Sequence[str] | None = None) -> None:
     add("--tree", type=Path, default=ROOT, metavar="FOLDER", help="measure another source tree")
     add("--write", type=Path, metavar="FOLDER", help="write the specs, and run nothing")
     options = parser.parse_args(arguments)
-    for unknown in sorted({*options.rewrites} - {ORIGINAL, *REWRITES}):
+    known = [*PAYLOADS] if options.payloads else [*REWRITES]
+    rewrites = options.rewrites or known
+    for unknown in sorted({*rewrites} - {ORIGINAL, *known}):
         parser.error(f"there is no rewrite `{unknown}`; `--help` lists them")
-    paths = _paths(parser, options.specs, options.set)
+    if options.payloads and (options.sample is not None or options.tree != ROOT):
+        parser.error("--payloads measures all specs that are named, in this source tree")
     try:
-        chosen = cases(paths, options.rewrites, options.sample, options.sample_seed)
+        if options.payloads:
+            chosen = [*payload_cases(_paths(parser, options.specs, "all", BUNDLED), rewrites)]
+        else:
+            paths = _paths(parser, options.specs, options.set, CORPUS)
+            chosen = cases(paths, rewrites, options.sample, options.sample_seed)
     except SpecError as error:
         parser.error(f"{error.diagnostics[0].span}: {error.diagnostics[0].message}")
     if options.write:
         _write(chosen, options.write)
         return
     with TemporaryDirectory(prefix="accordant-rewrites-") as folder:
-        print(*summary([*_run(chosen, options, Path(folder))]), sep="\n")
+        print(*summary([*_run(chosen, options, Path(folder))], options.payloads), sep="\n")
 
 
 if __name__ == "__main__":

@@ -29,8 +29,8 @@ each claim means the same in both. The abstraction only adds other interpretatio
 - *Liveness.* The same executions are fair, and the proof rule takes no opaque type to be finite.
 - *Upgrades.* The composition of the versions is abstracted, and not each version. So a conversion
   between different payloads is code that takes one apart and builds the other.
-- *Vacuity* and counterexamples do not carry over from the abstraction, since it has more
-  executions. They are always decided on the spec's own model.
+- *Vacuity.* An execution of the abstraction need not be one of the spec. So counterexamples, the
+  initial state and the handlers that can never run are also looked for in the spec's own model.
 
 Which types are chosen affects only whether a proof is found; see `_Inference.payloads`.
 """
@@ -461,7 +461,7 @@ class _Solution:
     def _type(self, use: Any) -> Any:
         type_, root = use.type, use.root
         if root in self._payloads:
-            opaque = types.OpaqueType(f"payload {self._payloads[root]}", self._span)
+            opaque = types.OpaqueType(f"{type_} payload {self._payloads[root]}", self._span)
             return self.opaques.setdefault(root, opaque)
         parts = tuple(map(self._type, use.parts))
         if isinstance(type_, types.RecordType):

@@ -29,8 +29,8 @@ from accordant.errors import UsageError
 from accordant.finite.integers import has_computed_values, has_integers
 from accordant.model.claims import assertions_of, has_claims, selects_all
 from accordant.model.claims import names_of as names_of
-from accordant.model.system import Eventuality, Model, Property
-from accordant.model.term import subterms
+from accordant.model.system import Action, Eventuality, Model, Property
+from accordant.model.term import Apply, Sort, Var, conjuncts, subterms
 from accordant.modelcheck import MORE_TIME
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
@@ -295,21 +295,32 @@ class _Verification:
                 return ()  # only models without errors are remembered
             return vacuity_of_part(self.work, self.search, covered, self.left)
         if findings is None:
-            findings = vacuity_of_whole(
-                self.work,
-                self.search,
-                self.finder,
-                self.options.cache,
-                proved,
-                self.left,
-                self._shown(),
-                notes=self.options.search,
-            )
+            findings = self._vacuity(self.abstraction or self, proved)
         if has_claims(self.model):
             return findings
         message = f"{self.model.name} has no claims to check"
         message += ", except on demand" * bool(self.model.on_demand)
         return (*findings, Finding("note", "nothing_claimed", self.model.name, message, None))
+
+    def _vacuity(self, of: _Verification, proved: bool) -> tuple[Finding, ...]:
+        """Return the findings on the whole model, or `of` its abstraction together with it.
+
+        What is dead or redundant there is so here. The converse fails, so the model is checked too:
+        for an initial state, and for dead actions among those whose guards test a payload.
+        """
+        cache, notes, shown = self.options.cache, self.options.search, self._shown()
+        found = vacuity_of_whole(
+            of.work, of.search, of.finder, cache, proved, self.left, shown, notes=notes
+        )
+        if of is self:
+            return found
+        payloads = {d.sort for d in of.model.sorts} - {d.sort for d in self.model.sorts}
+        testing = {action.name for action in of.model.actions if _tests(action, payloads)}
+        actions = tuple(action for action in self.work.model.actions if action.name in testing)
+        work = replace(self.work, model=structs.replace(self.work.model, actions=actions))
+        own = vacuity_of_part(work, self.search, {*names_of(self.model)}, self.left)
+        names, kinds = {one.name for one in own}, ("dead_action", "unseen_action", "redundant")
+        return (*own, *(one for one in found if one.kind in kinds and one.name not in names))
 
     def _is_reported(self, fact: FactResult) -> bool:
         """Whether a fact is in the report. All proofs depend on what is claimed of each quorum."""
@@ -808,6 +819,17 @@ class _Abstraction(_Verification):
             if one.obligation.name not in helpers
             and failed.isdisjoint(core := closure(one.depends_on, depends))
         }
+
+
+def _tests(action: Action, sorts: Set[Sort]) -> bool:
+    """Whether a guard says more about values of some sorts than that a message has them."""
+    parts = (
+        part
+        for part in conjuncts(action.guard)
+        if not (isinstance(part, Apply) and part.symbol.is_history)
+        or not all(isinstance(argument, Var) for argument in part.arguments)
+    )
+    return any(one.sort in sorts for part in action.unfolded(*parts) for one in subterms(part))
 
 
 def _no_numbers(model: Model) -> Finding:

@@ -1,0 +1,267 @@
+"""Payloads are proved and checked as opaque types, and no verdict depends on that."""
+
+import json
+import time
+
+import accordant
+import pytest
+from accordant.certify.writing import certify
+from accordant.frontend import abstracted
+from accordant.lower.payloads import abstract
+from accordant.model.term import INT
+from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.proofcheck.certificate import Refused, parse
+from accordant.proofcheck.check import Options
+from accordant.proofcheck.whole import check_certificate
+from msgspec.structs import replace
+
+from tests.compiling import compile_text
+
+HEAD = """protocol P
+opaque Key
+counter Slot
+union Command: Noop, Stop, Put(key: Key, slot: Slot, n: int)
+union Bit: Low, High
+record Pair(a: bool, b: bool)
+record Batch(commands: list Command, keys: set Key)
+"""
+RELAY = """request Give(v: {0})
+message Carry(v: {0})
+role N:
+    durable got: option {0}
+    {1}
+    on request Give(v): broadcast Carry(v) to N
+    on Carry(v):
+        got := some v
+        {2}
+safety valid: forall n: N, v: {0}: n.got = some v implies requested Give(v){3}
+invariant carried: forall v: {0}: sent Carry(v) implies requested Give(v)
+"""
+
+
+def relay(type_, declared="", code="pass", otherwise=""):
+    return HEAD + RELAY.format(type_, declared, code, otherwise)
+
+
+def stored(type_, variables, code, claim):
+    lines = "".join(f"    durable {line}\n" for line in variables.split("; "))
+    role = f"role N single:\n{lines}    on request Give(v): {code}\n"
+    return f"{HEAD}request Give(v: {type_})\n{role}safety p: {claim}\n"
+
+
+def verified(text, **options):
+    one = compile_text(text)
+    opaque = abstracted(one.protocol, one.model)
+    assert opaque is not None
+    return one, verify(one.model, VerifyOptions(**options), abstract=opaque)
+
+
+def proof_of(text):
+    return verified(text, search=False, vacuity=False, counterexample_seconds=0.2)
+
+
+def checking():
+    return Options(time.monotonic() + 600)
+
+
+@pytest.mark.parametrize("type_", ["Command", "Pair", "Batch", "list int", "int", "(Slot, int)"])
+def test_a_payload_has_one_column_and_no_theory(type_):
+    one, report = proof_of(relay(type_))
+    model = abstracted(one.protocol, one.model)
+    assert INT not in {declared.sort for declared in model.sorts}
+    (history,) = model.messages[0].histories
+    assert len(history.symbol.arguments) == 2 + type_.startswith("(")
+    assert (report.status, report.abstracted) == ("proved", True)
+
+
+def test_one_use_of_int_is_a_payload_beside_another():
+    protocol = abstract(compile_text(relay("int", "count: int", "count += 1")).protocol)
+    assert [str(v.type) for v in protocol.roles[0].variables] == ["option int payload 1", "int"]
+
+
+@pytest.mark.parametrize(
+    "claim", ["N.x >= 0", "N.x = N.y + 1", "forall k: int: k in N.s implies k < 5"]
+)
+def test_what_a_claim_takes_apart_is_no_payload(claim):
+    code = "\n        x := v\n        s += v"
+    text = stored("int", "x: int; y: int; s: set int", code, claim)
+    assert abstract(compile_text(text).protocol) is None
+
+
+APPLIED = relay(
+    "Command",
+    "durable store: map Key to int",
+    """match v:
+            case Put(key, _, n): store[key] := n
+            case Stop: got := some Noop
+            case Noop: pass""",
+    " or v is Noop",
+)
+
+
+def test_code_may_build_a_payload_and_take_it_apart():
+    one, report = proof_of(APPLIED)
+    assert (report.status, report.abstracted) == ("proved", True)
+    certificate, checked = certify(one, report, checking())
+    assert (checked.status, certificate.abstracted) == ("confirmed", ("spec",))
+    assert check_certificate(parse(certificate.text()), one, checking()).status == "confirmed"
+
+
+TWO = "x: option {0}; y: option {0}", "\n        y := x\n        x := some v"
+WRONG = {
+    "two values differ": stored("Bit", TWO[0].format("Bit"), TWO[1], "N.y is none or N.x = N.y"),
+    "a type is infinite": stored("Bit", "s: set Bit", "s += v", "exists b: Bit: b not in N.s"),
+    "a set is small": stored("Pair", "s: set Pair", "s += v", "size(N.s) <= 3"),
+    "an unused value": stored(
+        "Bit", "s: set Bit", "s += v", "size({b: Bit where b not in N.s}) > 0"
+    ),
+    "the default is unused": stored("int", "x: int; y: int = 1", "y := v", "N.x != N.y"),
+    "literals are equal": stored("Command", "x: Command = Stop", "pass", "N.x = Noop"),
+    "a field is lost": stored(
+        "Pair",
+        "x: Pair; y: Pair",
+        "\n        x := v\n        y := Pair(v.a, false)",
+        "forall p: Pair: N.x = p implies N.y = p",
+    ),
+    "a case is missed": stored(
+        "Command",
+        "x: Command = Noop",
+        "\n        if v is Put: pass\n        else: x := v",
+        "forall c: Command: N.x = c implies c = Noop",
+    ),
+    "a pick is the last": stored(
+        "int",
+        "x: int; s: set int",
+        "\n        pick w in s + v\n        s += v\n        x := w\n        assert x = v",
+        "true",
+    ),
+}
+
+
+@pytest.mark.parametrize("name", WRONG)
+def test_a_bug_that_depends_on_the_payload_is_refuted_with_its_values(name):
+    one, report = verified(WRONG[name], vacuity=False)
+    assert (report.status, report.abstracted) == ("refuted", False)
+    sorts = {sort for found in report.executions for sort in found.trace.states[0].carriers}
+    assert sorts and sorts <= {declared.sort for declared in one.model.sorts}
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        stored("Bit", "x: Bit = Low", "x := v", "N.x = Low or N.x = High"),
+        stored("Command", "x: Command = Stop", "pass", "N.x != Noop"),
+    ],
+    ids=["finite", "distinct"],
+)
+def test_a_proof_that_needs_the_payload_falls_back_and_cannot_be_certified_without_it(text):
+    one, report = proof_of(text)
+    assert (report.status, report.abstracted) == ("proved", False)
+    certificate, checked = certify(one, report, checking())
+    assert (checked.status, certificate.abstracted) == ("confirmed", ())
+    claimed = replace(certificate, abstracted=("spec",))
+    assert check_certificate(claimed, one, checking()).status != "confirmed"
+
+
+def test_a_certificate_cannot_make_up_a_payload():
+    one = compile_text(relay("Key"))
+    report = verify(one.model, VerifyOptions(search=False, vacuity=False))
+    certificate, _ = certify(one, report, checking())
+    assert "abstracted" not in certificate.text()
+    with pytest.raises(Refused, match="the spec has none"):
+        check_certificate(replace(certificate, abstracted=("spec",)), one, checking())
+
+
+def test_a_default_is_its_literal():
+    text = stored("int", "x: int", "x := v", "N.x = 0 or requested Give(N.x)")
+    assert proof_of(text)[1].abstracted
+
+
+def test_a_proof_from_the_abstraction_depends_on_what_it_used():
+    text = relay("Bit").replace("broadcast Carry(v)", "broadcast Carry(Low)")
+    _, report = proof_of(text)
+    assert [result.status for result in report.properties] == ["unknown", "unknown"]
+
+
+@pytest.mark.parametrize(
+    ("added", "status"),
+    [
+        ("    on request Both(v) when v = Low and v = High: pass\n", "unreachable handler"),
+        ("    on request Both(v) when v = Low: pass\n", "proved"),
+        (
+            "    on request Both(v): pass\nconst a: Bit\nconst b: Bit\nconst c: Bit\n"
+            "assume three: a != b and b != c and a != c\n",
+            "vacuous",
+        ),
+    ],
+    ids=["dead", "alive", "no state"],
+)
+def test_vacuity_is_decided_with_the_real_payload(added, status):
+    text = relay("Bit").replace("safety", f"{added}request Both(v: Bit)\nsafety")
+    _, report = verified(text)
+    assert (report.status, report.abstracted) == (status, True)
+
+
+LIVE = """protocol P
+union Bit: Low, High
+request Give(v: Bit)
+message Carry(v: Bit) reliable
+role N single never crashes:
+    got: set Bit
+    on request Give(v): send Carry(v) to self
+    on Carry(v): got += v
+safety valid: forall v: Bit: v in N.got implies sent Carry(v)
+eventually arrives:
+    forall v: Bit: sent Carry(v) leads to {}
+    proof:
+        inductive sent Carry(v) implies v in N.got or pending Carry(v)
+        never pending Carry(v)
+"""
+
+
+@pytest.mark.parametrize(
+    ("goal", "parts"),
+    [
+        ("v in N.got", ("spec", "eventually arrives")),
+        ("Low in N.got or High in N.got", ("spec",)),
+        ("Low in N.got", None),
+    ],
+)
+def test_a_liveness_proof_falls_back_too(goal, parts):
+    one, report = verified(LIVE.format(goal), vacuity=False)
+    assert report.eventualities[0].status == ("proved" if parts else "refuted")
+    if parts:
+        certificate, _ = certify(one, report, checking())
+        assert certificate.abstracted == parts
+        assert check_certificate(certificate, one, checking()).status == "confirmed"
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "parts"),
+    [
+        (relay("Bit"), relay("Bit", "count: int", "count += 1"), ["spec", "rolling"]),
+        (
+            stored("Bit", "x: Bit = Low", "x := v", "true"),
+            stored("Bit", "x: Bit = Low", "x := v", "N.x != Mid")
+            .replace("High", "High, Mid")
+            .replace("Give(v):", "Give(v) when v != Mid:"),
+            [],
+        ),
+        (
+            stored("Bit", "x: Bit = Low", "x := v", "true"),
+            stored("Bit", "x: Bit = Low", "pass", "N.x = Low"),
+            None,
+        ),
+    ],
+    ids=["same", "extended", "unsafe"],
+)
+def test_an_upgrade_is_proved_in_the_same_way(tmp_path, old, new, parts):
+    before, after, file = (tmp_path / name for name in ("old.accord", "new.accord", "proof.json"))
+    before.write_text(old)
+    after.write_text(new)
+    options = {"previous": [before], "mode": "rolling", "jobs": 1}
+    result = accordant.verify(after, certificate=file, **options)
+    assert result.exit_code == (parts is None)
+    if parts is not None:
+        assert json.loads(file.read_text()).get("abstracted", []) == parts
+        assert accordant.check_proof(file, spec=after, **options).exit_code == 0
