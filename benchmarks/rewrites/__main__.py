@@ -156,7 +156,7 @@ def _run(chosen: Sequence[Case], options: argparse.Namespace, folder: Path) -> I
 
 
 def summary(results: Sequence[Result], payloads: bool = False) -> Iterator[str]:
-    """Yield the lines of a table for each set of specs, or with `payloads` for the written proofs."""
+    """Yield the lines of a table for each set of specs, or for the written proofs."""
     originals = {(r.spec, r.seed): r for r in results if r.rewrite == ORIGINAL}
 
     def row(title: str, runs: Sequence[Result]) -> str:

@@ -143,7 +143,7 @@ def test_a_bug_that_depends_on_the_payload_is_refuted_with_its_values(name):
     one, report = verified(WRONG[name], vacuity=False)
     assert (report.status, report.abstracted) == ("refuted", False)
     sorts = {sort for found in report.executions for sort in found.trace.states[0].carriers}
-    assert sorts and sorts <= {declared.sort for declared in one.model.sorts}
+    assert set() < sorts <= {declared.sort for declared in one.model.sorts}
 
 
 @pytest.mark.parametrize(
