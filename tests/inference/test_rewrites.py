@@ -128,3 +128,15 @@ def test_recorded_runs_are_not_repeated(tmp_path, capsys):
     results.write_text("\n".join(map(json.dumps, lines)))
     main([str(spec), "--set", "all", "--rewrites", "fifo", "--results", str(results)])
     assert "| all rewrites | 1 | 1 (100%) | 0 (0%) | 0 | 4.00 |" in capsys.readouterr().out
+
+
+def test_a_written_proof_is_measured_with_each_payload(tmp_path, capsys):
+    (spec := tmp_path / "votes.accord").write_text(
+        "protocol Votes\nopaque Value\nrequest Give(v: Value)\nrole N:\n"
+        "    seen: map Value to bool\n    on request Give(v): seen[v] := true\n"
+        "safety valid: forall n: N, v: Value: n.seen[v] implies requested Give(v)\n"
+    )
+    main(["--payloads", str(spec)])
+    out = capsys.readouterr().out
+    assert "list: not for Value: the key of a map" in out
+    assert "| all rewrites | 4 | 3 (75%) | 3 (75%) | 1 |" in out

@@ -123,6 +123,9 @@ WRONG = {
         "\n        x := v\n        y := Pair(v.a, false)",
         "forall p: Pair: N.x = p implies N.y = p",
     ),
+    "a list is built": stored(
+        "list int", "x: list int", "x := [len(v), 2]", "forall k: list int: N.x = k implies k = []"
+    ),
     "a case is missed": stored(
         "Command",
         "x: Command = Noop",
@@ -170,6 +173,11 @@ def test_a_certificate_cannot_make_up_a_payload():
     assert "abstracted" not in certificate.text()
     with pytest.raises(Refused, match="the spec has none"):
         check_certificate(replace(certificate, abstracted=("spec",)), one, checking())
+
+
+def test_what_is_built_from_a_collection_is_no_payload():
+    text = relay("Batch", "durable last: Batch", "last := Batch([], {})")
+    assert "Batch" in map(str, abstract(compile_text(text).protocol).records)
 
 
 def test_a_default_is_its_literal():

@@ -10,14 +10,14 @@ flow from one to the other, or is compared with it. So one use of `int` can be a
 another is not. All occurrences of a declared record or union are one variable.
 
 Code may still build a payload or take it apart. For a payload `P` of type `T`, a literal becomes a
-constant, another constructor is followed by a function from `T` to `P`, and what reads a part is
-preceded by a function from `P` to `T`. These are shared constants, of which nothing is assumed.
+constant and another constructor a function into `P`. What reads a part first applies a function
+from `P` to `T`. All these are shared constants of the protocol, of which nothing is assumed.
 
 Why it is sound. A proof holds for every non-empty set as an opaque type, finite or not, and for all
-values of the constants. Take the values of `T` for `P`, the identity for both functions, each
-literal for its constant, and the default of `T`, if it has one, for the blank of `P`. Then each
-expression has the value that it has in the spec, so the two protocols have the same executions, and
-each claim means the same in both. The abstraction only adds other interpretations. In particular:
+values of the constants. Take the values of `T` for `P`, the real literals and constructors for
+theirs, the identity from `P` to `T`, and the default of `T`, if it has one, for the blank of `P`.
+Then each expression has the value that it has in the spec, so both protocols have the same
+executions, and each claim means the same. The abstraction only adds interpretations. In detail:
 
 - *Cardinality.* Nothing says that `P` is infinite or that two of its values differ. A claim that
   needs `T` to be finite, or large, fails in the abstraction.
@@ -46,10 +46,12 @@ from msgspec.structs import replace
 from accordant.diagnostics import Span
 from accordant.typecheck import checked, types, walk
 from accordant.typecheck.finiteness import uses_integers
+from accordant.typecheck.maps import is_default
 from accordant.typecheck.types import Type
 
 _DECLARED: Final = (types.RecordType, types.UnionType)
 _PAYLOADS: Final = (*_DECLARED, types.ListType, types.IntType)
+_CONSTRUCTORS: Final = (checked.RecordValue, checked.UnionValue, checked.ListValue)
 _SIGNATURES: Final = (
     checked.Message,
     checked.Request,
@@ -69,10 +71,11 @@ def abstract(protocol: checked.Protocol) -> checked.Protocol | None:
         return None
     solution = _Solution(payloads, protocol.span)
     found = walk.mapped(typed, solution.rule)
-    declared = solution.declared
+    used = {one for one in checked.walk(found) if isinstance(one, (*_DECLARED, types.OpaqueType))}
+    declared = {old: new for old, new in solution.declared.items() if new in used}
     found = replace(
         found,
-        opaques=(*found.opaques, *solution.opaques.values()),
+        opaques=(*found.opaques, *(t for t in solution.opaques.values() if t in used)),
         records=tuple(declared[t] for t in protocol.records if t in declared),
         unions=tuple(declared[t] for t in protocol.unions if t in declared),
         constants=(*found.constants, *solution.constants.values()),
@@ -224,7 +227,10 @@ class _Inference:
     def _built(self, node: Any) -> Any:
         """Return an expression whose node makes the structure of its value."""
         use = node.type
-        if use.type == types.INT and not isinstance(node, checked.IntValue):
+        if isinstance(node, _CONSTRUCTORS):
+            if any(types.has_collection(_use_of(part).type) for part in walk.parts(node)):
+                self._concrete.append(use)  # a constant function can take no collection
+        elif not isinstance(node, checked.IntValue):
             self._computed.append(use)
         return _lookup(use, _Coercion(use, opens=False), replace(node, type=self._structure(use)))
 
@@ -282,8 +288,8 @@ class _Inference:
                 self._same(use.parts[0], *node.elements)
                 return self._built(node)
             case checked.ListOf:
+                self._concrete.append(use)
                 self._same(use.parts[0], node.element)
-                return self._built(node)
             case checked.IntValue | checked.Size:
                 return self._built(node)
             case checked.Arithmetic:
@@ -440,19 +446,24 @@ class _Solution:
         use, value, span = node.map.use.root, node.key, node.span
         if use not in self._payloads:
             return value
-        opaque = self._type(use)
+        opaque, parts = self._type(use), walk.parts(value)
         if node.map.opens:
-            name, result = f"content of {opaque}", self._type(node.type)
-        elif walk.parts(value):
-            name, result = f"{opaque} of", opaque
-        elif isinstance(value, checked.UnionValue):
-            return self._constant(f"{opaque} {value.case.name}", opaque)
-        elif isinstance(value, checked.IntValue) and value.value:
-            return self._constant(f"{opaque} {value.value}", opaque)
-        else:  # the default, which is what an empty map has at any key
+            return self._applied(f"content of {opaque}", value, self._type(node.type))
+        if not parts and is_default(value):  # the blank, which an empty map has at any key
             empty = checked.EmptyMap(types.MapType(types.BOOL, opaque), span)
             return _lookup(opaque, empty, checked.BoolValue(True, span))
-        return _lookup(result, self._constant(name, types.MapType(value.type, result)), value)
+        if isinstance(value, checked.IntValue):
+            return self._constant(f"{opaque} {value.value}", opaque)
+        if not isinstance(value, _CONSTRUCTORS):  # a computed integer
+            return self._applied(f"{opaque} of", value, opaque)
+        case = value.case.name if isinstance(value, checked.UnionValue) else f"of {len(parts)}"
+        if not parts:
+            return self._constant(f"{opaque} {case}", opaque)
+        row = checked.TupleValue(types.TupleType(tuple(part.type for part in parts)), parts, span)
+        return self._applied(f"{opaque} {case}", row, opaque)
+
+    def _applied(self, name: str, argument: checked.Expression, result: Type) -> checked.Lookup:
+        return _lookup(result, self._constant(name, types.MapType(argument.type, result)), argument)
 
     def _constant(self, name: str, type_: Type) -> checked.Read:
         variable = checked.Variable(None, name, type_, "const", None, None, self._span)
