@@ -291,7 +291,7 @@ class _ListTriggers(Triggers):
         # Z3 is slow to see that an index below 1 is 0, unless that equation is an atom.
         for clause in self.clauses.all:
             match clause.literals:
-                case [("=" | "iff", (str(read), (str(unit), *_) as single, "0"), _)] if (
+                case [("=" | "iff", (str(read), tuple((str(unit), *_)) as single, "0"), _)] if (
                     clause.is_law and unit in self._constructors and self._is_pattern(single)
                 ):
                     index = self.clauses.variable("Int")

@@ -11,6 +11,9 @@ a proof that depends on an unproved claim is first tried again without it.
 
 The searches have limits on their work (see `deadline`), so their results do not depend on the
 machine's load. Shares of the time limit only end a stage that would leave none for the later ones.
+
+A spec with payloads is first proved with opaque ones; see `lower.payloads`. If that fails, the
+obligations that it leaves open are decided on the spec's own model.
 """
 
 from __future__ import annotations
@@ -29,8 +32,8 @@ from accordant.errors import UsageError
 from accordant.finite.integers import has_integers
 from accordant.model.claims import assertions_of, has_claims, selects_all
 from accordant.model.claims import names_of as names_of
-from accordant.model.system import Eventuality, Model, Property
-from accordant.model.term import subterms
+from accordant.model.system import Action, Eventuality, Model, Property
+from accordant.model.term import Apply, Sort, Var, conjuncts, subterms
 from accordant.modelcheck import MORE_TIME
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
@@ -100,6 +103,9 @@ _LONGER, _AFTER_FAILURE = 6, 30.0
 """The smallest of many hard obligations gets so many times the work for a counterexample. Once one
 has any, the proof has failed, and the others share so much work."""
 
+_ABSTRACT_SHARE = 0.5
+"""Of the time that is left, so much may go into the proof with opaque payloads."""
+
 _REPROOF_SHARE = 0.2
 """Of the time that is left, so much may go into proofs that do without what is not proved: where
 nearly all depends on it there is little to win, and the search for executions needs time."""
@@ -110,10 +116,12 @@ def verify(
     options: VerifyOptions | None = None,
     progress: Progress = lambda done, total, text: None,
     on_verdict: Callable[[Result], None] = lambda result: None,
+    abstract: Model | None = None,
 ) -> Report:
     """Return the verdict on everything that `model` claims.
 
     `on_verdict` is called with each verdict as soon as it is known, in the order of the report.
+    `abstract` is what `frontend.abstracted` makes of the model; it is not used for `objects`.
     Raises `ReplayError` if a solver's refutation does not hold in the evaluator, which is an
     error of this program.
     """
@@ -124,13 +132,15 @@ def verify(
     answered: dict[tuple[str, str, str | None], ObligationResult] = {}
 
     def work(progress: Progress, on_verdict: Callable[[Result], None]) -> Report:
-        return _Verification(model, chosen, progress, on_verdict, answered).report()
+        return _Verification(model, chosen, progress, on_verdict, answered).report(abstract)
 
     report = report_in_time(model, chosen.timeout, chosen.only, progress, on_verdict, work)
     return structs.replace(report, obligations=report.obligations or tuple(answered.values()))
 
 
 class _Verification:
+    after_failure = _AFTER_FAILURE
+
     def __init__(
         self,
         model: Model,
@@ -155,6 +165,8 @@ class _Verification:
         self.after_refutation = _AFTER_REFUTATION
         self.patience = Deadline(options.timeout)
         """The limit for obligations that the first attempt leaves open."""
+        self.abstraction: _Abstraction | None = None  # if it proves everything
+        self.proofs: dict[tuple[str, str, str | None], Answer] = {}  # or else, what it does prove
 
     # A proof that comes from the cache needs neither of these, and is spared loading them.
 
@@ -211,12 +223,12 @@ class _Verification:
         alone = self.options.jobs == 1 and self.options.pool is None
         return outer.after_work(work).within(min(share * self.left, self.left if alone else work))
 
-    def report(self) -> Report:
+    def report(self, abstract: Model | None = None) -> Report:
         """Decide everything."""
         facts = tuple(fact for fact in self.facts if self._is_reported(fact))
         for fact in facts:
             self.on_verdict(fact)
-        answers, results = self._answers()
+        answers, results = self._answers() if abstract is None else self._answers_with(abstract)
         results = [
             structs.replace(result, uses=answer.depends_on, corollary=answer.corollary)
             for answer, result in zip(answers, results, strict=True)
@@ -251,7 +263,7 @@ class _Verification:
                 raise ReplayError(f"{result.scenario.name} violates {expectation}, which is proved")
         untouched = (
             ObligationResult(obligation, Proved("untouched"), 0.0)
-            for obligation in self.work.untouched
+            for obligation in (self.abstraction or self).work.untouched
             if covered is None or obligation.name in covered
         )
         return Report(
@@ -267,6 +279,7 @@ class _Verification:
             eventualities=eventualities,
             scenarios=scenarios,
             given=() if covered is None else self._given(answers, covered),
+            abstracted=self.abstraction is not None,
         )
 
     def _findings(
@@ -286,21 +299,32 @@ class _Verification:
                 return ()  # only models without errors are remembered
             return vacuity_of_part(self.work, self.search, covered, self.left)
         if findings is None:
-            findings = vacuity_of_whole(
-                self.work,
-                self.search,
-                self.finder,
-                self.options.cache,
-                proved,
-                self.left,
-                self._shown(),
-                notes=self.options.search,
-            )
+            findings = self._vacuity(self.abstraction or self, proved)
         if has_claims(self.model):
             return findings
         message = f"{self.model.name} has no claims to check"
         message += ", except on demand" * bool(self.model.on_demand)
         return (*findings, Finding("note", "nothing_claimed", self.model.name, message, None))
+
+    def _vacuity(self, of: _Verification, proved: bool) -> tuple[Finding, ...]:
+        """Return the findings on the whole model, or `of` its abstraction together with it.
+
+        What is dead or redundant there is so here. The converse fails, so the model is checked too:
+        for an initial state, and for dead actions among those whose guards test a payload.
+        """
+        cache, notes, shown = self.options.cache, self.options.search, self._shown()
+        found = vacuity_of_whole(
+            of.work, of.search, of.finder, cache, proved, self.left, shown, notes=notes
+        )
+        if of is self:
+            return found
+        payloads = {d.sort for d in of.model.sorts} - {d.sort for d in self.model.sorts}
+        testing = {action.name for action in of.model.actions if _tests(action, payloads)}
+        actions = tuple(action for action in self.work.model.actions if action.name in testing)
+        work = replace(self.work, model=structs.replace(self.work.model, actions=actions))
+        own = vacuity_of_part(work, self.search, {*names_of(self.model)}, self.left)
+        names, kinds = {one.name for one in own}, ("dead_action", "unseen_action", "redundant")
+        return (*own, *(one for one in found if one.kind in kinds and one.name not in names))
 
     def _is_reported(self, fact: FactResult) -> bool:
         """Whether a fact is in the report. All proofs depend on what is claimed of each quorum."""
@@ -311,6 +335,17 @@ class _Verification:
         return not isinstance(fact.verdict, FactProved)
 
     # --- what is selected ---------------------------------------------------------------------
+
+    def _answers_with(self, abstract: Model) -> tuple[list[Answer], list[ObligationResult]]:
+        """Return the answers for the abstraction if they are all proofs, and else the model's."""
+        options = replace(self.options, timeout=_ABSTRACT_SHARE * self.left)
+        other = _Abstraction(abstract, options, self.progress, self.on_verdict, {})
+        answers, results = other._answers()
+        if _unproved(results):
+            self.proofs = other.reusable(answers)
+            return self._answers()
+        self.abstraction = other
+        return answers, results
 
     def _answers(self) -> tuple[list[Answer], list[ObligationResult]]:
         """Prove what is selected, and all that the proofs of selected properties depend on."""
@@ -340,7 +375,8 @@ class _Verification:
         if (advisor := self.options.advisor) and lacks_hints(self.model):
             model = structs.replace(self.model, axioms=(*self.model.axioms, *self.axioms))
             advise = partial(advised, model=model, advisor=advisor, seconds=self.left / 2)
-        solved = self.corollaries.beforehand(tasks, advise)
+        solved = {t: replace(self.proofs[_key(t)], task=t) for t in tasks if _key(t) in self.proofs}
+        solved |= self.corollaries.beforehand([t for t in tasks if t not in solved], advise)
         work = replace(self.work, tasks=tuple(task for task in tasks if task not in solved))
         if advise is not None:
             solved |= {one.task: one for one in self._solve(work, "triage", noted=True)}
@@ -464,7 +500,8 @@ class _Verification:
             self.progress(i, len(answers), f"a counterexample to {answer.obligation.name}")
             refuted = self._counterexample(answer, work)
             if refuted is not None:
-                found[i], self.patience = refuted, self._limit(self.patience, _AFTER_FAILURE, 0.5)
+                found[i] = refuted
+                self.patience = self._limit(self.patience, self.after_failure, 0.5)
                 self._note(answer.task, refuted, answer.seconds)
             elif among is None:
                 return
@@ -712,7 +749,17 @@ class _Verification:
             return LivenessProof(reason=f"`{first}`{more} not proved", waits_for=names)
 
         limit = partial(allowance, self.options.search_seconds)
-        return prove(self.model, claim, self.axioms, self._solve, limit)
+        if (other := self.abstraction) is None:
+            return prove(self.model, claim, self.axioms, self._solve, limit)
+        found = prove(self.model, claim, other.axioms, self._solve, limit, other.model)
+        if found.obligations:
+            return found
+        return prove(self.model, claim, self.axioms, self._solve, limit, unproved=self._helpers)
+
+    @property
+    def _helpers(self) -> set[str]:
+        """The names of the invariants that the encoding adds."""
+        return {p.name for p in self.work.properties} - {p.name for p in self.model.properties}
 
     @cached_property
     def _led_to(self) -> dict[str, Reachable]:
@@ -746,6 +793,41 @@ class _Verification:
         found = self.search.find_violation(property_.name, min(work, left))
         self.after_refutation -= meter().done - begun
         return found
+
+
+class _Abstraction(_Verification):
+    """The obligations with opaque payloads. A counterexample to one only ends the attempt."""
+
+    after_failure = 0.0
+
+    def reusable(self, answers: Sequence[Answer]) -> dict[tuple[str, str, str | None], Answer]:
+        """Return the proofs that can stand beside those of the spec's own model.
+
+        Both models have the same reachable states, so one induction can take each step from either.
+        The encoding's invariants differ, so a proof also depends on what theirs depend on here. A
+        corollary could be circular together with one of the other model.
+        """
+        helpers = self._helpers
+        depends = dependencies([one for one in answers if one.obligation.name in helpers])
+        failed = helpers & {a.obligation.name for a in answers if not isinstance(a.outcome, Proved)}
+        return {
+            _key(one.task): replace(one, core=tuple(sorted(core)))
+            for one in answers
+            if isinstance(one.outcome, Proved) and not one.corollary
+            if one.obligation.name not in helpers
+            and failed.isdisjoint(core := closure(one.depends_on, depends))
+        }
+
+
+def _tests(action: Action, sorts: Set[Sort]) -> bool:
+    """Whether a guard says more about values of some sorts than that a message has them."""
+    parts = (
+        part
+        for part in conjuncts(action.guard)
+        if not (isinstance(part, Apply) and part.symbol.is_history)
+        or not all(isinstance(argument, Var) for argument in part.arguments)
+    )
+    return any(one.sort in sorts for part in action.unfolded(*parts) for one in subterms(part))
 
 
 def _no_numbers(model: Model) -> Finding:
