@@ -291,19 +291,15 @@ class _ListTriggers(Triggers):
         # Z3 is slow to see that an index below 1 is 0, unless that equation is an atom.
         for clause in self.clauses.all:
             match clause.literals:
-                case [("=" | "iff", (str(read), tuple((str(unit), *_)) as single, "0"), _)] if (
+                case [("=" | "iff", (str(read), (str(unit), *_) as single, "0"), _)] if (
                     clause.is_law and unit in self._constructors and self._is_pattern(single)
                 ):
                     index = self.clauses.variable("Int")
-                    bound = tuple(
-                        (v, self.clauses.sorts[v]) for v in self.clauses.variables((single, index))
-                    )
-                    cases = ("or", *((sign, index, "0") for sign in "<=>"))
-                    yield (
-                        "forall",
-                        bound,
-                        ("!", cases, ":qid", "split", ":pattern", ((read, single, index),)),
-                    )
+                    names = self.clauses.variables((single, index))
+                    bound: Expr = tuple((v, self.clauses.sorts[v]) for v in names)
+                    cases: Expr = ("or", *((sign, index, "0") for sign in "<=>"))
+                    pattern: Expr = (read, single, index)
+                    yield "forall", bound, ("!", cases, ":qid", "split", ":pattern", (pattern,))
 
     def _sort(self, term: Expr) -> str | None:
         if (head := head_of(term)) == "ite":
