@@ -69,7 +69,7 @@ class Instance:
         program = write(model, self.start, symmetric=symmetric_sorts(model, self.start))
         self.layout = program.layout
         self.engine = Engine(program, Limits(quick=True))
-        self._rivals = HandlerPriority(model)
+        self._priority = HandlerPriority(model)
         self._actions = {action.name: action for action in model.actions}
         # The same handlers, which wait for nothing but their own node.
         self._alone = replace(model, actions=tuple(map(_alone, model.actions)))
@@ -102,7 +102,7 @@ class Instance:
         possible = {
             _label(action, arguments): Step(action, arguments[action.node], after)
             for action, arguments, after in machine(self.model).successors(state)
-            if not self._rivals.take(state, action, arguments)
+            if not self._priority.take(state, action, arguments)
         }
         could: dict[tuple[str, Value], list[Label]] = {}
         for action in self._alone.actions:

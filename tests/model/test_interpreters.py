@@ -193,7 +193,7 @@ def native(case: Case) -> Iterator[Value]:
         for s in case.states
     ]
     program = write(
-        replace(case.model, symbols=(*symbols, *flags), actions=actions), states[0], rivals=False
+        replace(case.model, symbols=(*symbols, *flags), actions=actions), states[0], priority=False
     )
     with Engine(program, Limits(threads=1, quick=True)) as engine:
         for state in states:

@@ -6,7 +6,7 @@ import pytest
 from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.structure import Structure
 from accordant.model.term import FALSE
-from accordant.modelcheck.headroom import Room, Used
+from accordant.modelcheck.headroom import Headroom, Used
 from accordant.modelcheck.initial_states import Keys, starts
 from accordant.modelcheck.instance import instance
 from accordant.modelcheck.scenarios import native as scenario_visit
@@ -174,7 +174,7 @@ def test_the_engine_notes_which_values_are_used(monkeypatch: pytest.MonkeyPatch)
     scenario, keys = model.scenarios[0], Keys(model)
     (start,) = starts(model, instance(model, scenario, 1), {})
     stages = Stages(model, scenario, Deadline(None))
-    stages.room = room = Room(model, model.actions, FALSE)
+    stages.room = room = Headroom(model, model.actions, FALSE)
     reached = [stages.first(start)]
     seen = {(keys(start), reached[0].used)}
     for stage in reached:

@@ -45,21 +45,21 @@ def sizes_of(text: str) -> dict[str, int]:
 
 @pytest.mark.default_cases("False-two_phase_commit", "True-paxos", "True-two_phase_commit")
 @pytest.mark.parametrize("name", [path.stem for path in SPECS])
-@pytest.mark.parametrize("rivals", [True, False])
+@pytest.mark.parametrize("priority", [True, False])
 @pytest.mark.slow_cases("*-raft", "False-*")
-def test_every_step_of_random_states_is_the_same(name: str, rivals: bool) -> None:
+def test_every_step_of_random_states_is_the_same(name: str, priority: bool) -> None:
     model = model_of(name)
     start = instance(model)
     if has_ticks(model):
         with pytest.raises(TooLarge, match="has no clocks"):
-            write(model, start, rivals=rivals)
+            write(model, start, priority=priority)
         return
-    program = write(model, start, rivals=rivals)
+    program = write(model, start, priority=priority)
     layout, later, chance = program.layout, HandlerPriority(model), random.Random(0)
     with Engine(program, ONE) as engine:
         state = start
         for _ in range(12):
-            if rivals:
+            if priority:
                 expected = {
                     (number, layout.pack(s))
                     for number, s in taken(model, state, later)
@@ -112,10 +112,10 @@ def test_instances_have_so_many_states(name: str, sizes: str, states: str) -> No
 
 def reachable(model: Model, start: Structure) -> set[int]:
     """Return the states that the evaluator reaches, packed."""
-    layout, rivals = Layout(model, start), HandlerPriority(model)
+    layout, priority = Layout(model, start), HandlerPriority(model)
     seen, waiting = {layout.pack(start)}, [start]
     while waiting:
-        for _, after in taken(model, waiting.pop(), rivals):
+        for _, after in taken(model, waiting.pop(), priority):
             bits = layout.pack(after)
             if bits not in seen:
                 seen.add(bits)

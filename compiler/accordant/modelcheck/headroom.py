@@ -38,7 +38,7 @@ Used = frozenset[tuple[Sort, Value]]
 NOTHING: Used = frozenset()
 
 
-class Room:
+class Headroom:
     """Tracks the ordered values that executions of some actions use on the way to a formula."""
 
     def __init__(self, model: Model, actions: Iterable[Action], formula: Term) -> None:
@@ -131,3 +131,6 @@ def _introducing(action: Action) -> Iterator[Var]:
     if isinstance(action.trigger, Received):
         known.update(v for field in action.trigger.fields for v in field.variables)
     yield from (v for v in action.parameters if v not in known)
+
+
+Room = Headroom  # its former name

@@ -76,8 +76,8 @@ class Collections:
         numbers = (int(is_map), len(columns), keys, len(rows), size, longest, base)
         most = values.keys if rows and isinstance(values, Maps) else longest
         tabled = min(size, _TABLED // (1 + most * len(columns))) if most < 256 else 0
-        room = f"(u8[{tabled + 1}]){{0}},(Int[{tabled * most * len(columns) + 1}]){{0}}"
-        return f"{{{','.join(map(str, numbers))},{table},{about},{tabled},{most},{room}}}"
+        buffers = f"(u8[{tabled + 1}]){{0}},(Int[{tabled * most * len(columns) + 1}]){{0}}"
+        return f"{{{','.join(map(str, numbers))},{table},{about},{tabled},{most},{buffers}}}"
 
     def _rows(self, sort: Sort) -> list[Row]:
         carriers = self._layout.start.carriers

@@ -223,13 +223,13 @@ class Engine:
         With a `fingerprint`, only the states that have it.
         """
         state = self._array(bits)
-        room = min(256, 1 + (1 << 20) // self._words)
+        capacity = min(256, 1 + (1 << 20) // self._words)
         while True:
-            states, by = (_U64 * (room * self._words))(), (ctypes.c_uint32 * room)()
-            count = self._library.successors(state, states, by, room, fingerprint)
-            if count <= room:
+            states, by = (_U64 * (capacity * self._words))(), (ctypes.c_uint32 * capacity)()
+            count = self._library.successors(state, states, by, capacity, fingerprint)
+            if count <= capacity:
                 break
-            room = count
+            capacity = count
         raw = bytes(states)
         size = self._words * 8
         for i in range(count):

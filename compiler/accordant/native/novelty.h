@@ -140,7 +140,7 @@ void left_range(Worker *w, u64 *t) { undo(w, t), tick(w); }
 
 void broken(Worker *w, u64 print, u32 claim) { N.claim = claim, longjmp(w->late, 1); }
 
-/* Of the steps that change the state, each is in the end the one after the tree with equal chance. */
+/* Of the steps that change the state, each is in the end the one after the tree with equal probability. */
 void successor(Worker *w, u64 *t, u32 action) {
     u64 changed = 0;
     EACH_WORD(i, &w->dirty) changed |= t[i] ^ w->s[i];

@@ -74,9 +74,9 @@ class Roamer:
         It takes at most `steps` steps, which the `seed` determines.
         """
         count = len(starts) // self.size
-        room = ctypes.create_string_buffer(starts, self.size * (count + most))
-        found = self._library.discover(self._instance, seed, room, count, count + most, steps)
-        return ctypes.string_at(room, self.size * found)
+        buffer = ctypes.create_string_buffer(starts, self.size * (count + most))
+        found = self._library.discover(self._instance, seed, buffer, count, count + most, steps)
+        return ctypes.string_at(buffer, self.size * found)
 
     def roam(self, seed: int, starts: bytes, steps: int, every: int, most: int) -> bytes:
         """Return up to `most` states of random executions from `starts`, of up to `steps` steps.
@@ -84,17 +84,17 @@ class Roamer:
         On average one in `every` states is returned. The `seed` determines which.
         """
         count = len(starts) // self.size
-        room = ctypes.create_string_buffer(self.size * most)
-        found = self._library.roam(self._instance, seed, starts, count, steps, every, room, most)
-        return ctypes.string_at(room, self.size * found)
+        buffer = ctypes.create_string_buffer(self.size * most)
+        found = self._library.roam(self._instance, seed, starts, count, steps, every, buffer, most)
+        return ctypes.string_at(buffer, self.size * found)
 
     def columns(self, states: bytes, first: int, count: int) -> list[int]:
         """Return, for each of `count` bits from `first` on, in which states it is set."""
         number = len(states) // self.size
         size = max(1, -(-number // 8))
-        room = ctypes.create_string_buffer(size * count)
-        self._library.gather(self._instance, states, number, first, count, room, size)
-        whole, none = memoryview(room), bytes(size)
+        buffer = ctypes.create_string_buffer(size * count)
+        self._library.gather(self._instance, states, number, first, count, buffer, size)
+        whole, none = memoryview(buffer), bytes(size)
         rows = (bytes(whole[i * size : (i + 1) * size]) for i in range(count))
         return [0 if row == none else int.from_bytes(row, "little") for row in rows]
 

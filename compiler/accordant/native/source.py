@@ -104,15 +104,15 @@ def write(
     claims: Collection[str] | None = None,
     kept: Collection[Symbol] | None = None,
     symmetric: Collection[Sort] = (),
-    rivals: bool | HandlerPriority = True,
+    priority: bool | HandlerPriority = True,
     sparse: bool | None = None,
     zones: Zones | None = None,
 ) -> Program:
     """Return the program of the instance that begins in `start`. Raises `TooLarge`.
 
     `claims`: the names of the properties and assertions to check, all if None. `kept`, `zones`: see
-    `Layout`. `symmetric`: the sorts for symmetry reduction; see `symmetric_sorts`. `rivals`: the
-    priority of handlers. True means that the first to accept an event takes it, as in generated
+    `Layout`. `symmetric`: the sorts for symmetry reduction; see `symmetric_sorts`. `priority`: the
+    order of handlers. True means that the first to accept an event takes it, as in generated
     code, and False that any may. `sparse`: whether only the non-zero words of a state are stored;
     by default, if it is large.
     """
@@ -129,7 +129,7 @@ def write(
         parts = (_text(name) for name in _PARTS if zones or name != "covered.h")
         return "".join((telling, _symmetry(writer) if elements else "", *parts))
 
-    return _checking(layout, claims, rivals, sparse, sizes, main)
+    return _checking(layout, claims, priority, sparse, sizes, main)
 
 
 def write_novelty(
@@ -198,7 +198,7 @@ def _is_sparse(layout: Layout) -> bool:
 def _checking(
     layout: Layout,
     claims: Collection[str] | None,
-    rivals: bool | HandlerPriority,
+    priority: bool | HandlerPriority,
     sparse: bool,
     sizes: Mapping[str, int],
     search: Callable[[Writer], str],
@@ -211,9 +211,9 @@ def _checking(
     names = (*formulas, *(name for name in asserted if claims is None or name in claims))
     numbers = {name: number for number, name in enumerate(names)}
     writer = Writer(layout, sparse)
-    if rivals is True:
-        rivals = HandlerPriority(model)
-    actions = Actions(writer, rivals or None, numbers)
+    if priority is True:
+        priority = HandlerPriority(model)
+    actions = Actions(writer, priority or None, numbers)
     functions = _functions(model, actions)
     judge = _judge(writer, formulas, numbers)
     sizes = {"CLAIMS": len(names), **sizes}

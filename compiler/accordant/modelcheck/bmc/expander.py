@@ -110,9 +110,9 @@ class Expander:
     remembers_all = False  # every compound formula, and not only the quantified ones
 
     def __init__(
-        self, model: Model, sizes: Mapping[Sort, int], circuit: Circuit, room: float = inf
+        self, model: Model, sizes: Mapping[Sort, int], circuit: Circuit, capacity: float = inf
     ) -> None:
-        """`room`: how many results are remembered before all are forgotten."""
+        """`capacity`: how many results are remembered before all are forgotten."""
         self.model = model
         self.circuit = circuit
         self.relations: dict[Symbol, dict[PlaceRow, Literal]] = {}
@@ -123,7 +123,7 @@ class Expander:
         self._compiled: dict[Term, Formula] = {}
         self._free: dict[Term, frozenset[Var]] = {}
         self._memories: list[dict[object, Literal]] = []
-        self._room, self._kept = room, 0
+        self._capacity, self._kept = capacity, 0
         self._enums = model.enums
 
     # --- variables ----------------------------------------------------------------------
@@ -180,7 +180,7 @@ class Expander:
             if found is None:
                 found = memory[key] = expand()
                 self._kept += 1
-                if self._kept > self._room:
+                if self._kept > self._capacity:
                     self._kept = 0
                     for one in self._memories:
                         one.clear()

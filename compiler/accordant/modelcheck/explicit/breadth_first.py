@@ -72,7 +72,7 @@ class Visit(ABC):
         self._ignored: Collection[str] = ()
         self._told: Collection[str] = ()
         self._ends: frozenset[str] | set[str] = frozenset()
-        self._rivals = HandlerPriority(model)
+        self._priority = HandlerPriority(model)
         self.deadline, self.work = Deadline(None), 0.0
 
     def run(self, work: float) -> tuple[Stop, tuple[Broken, ...]]:
@@ -167,19 +167,19 @@ class NativeVisit(Visit):
         symmetric: bool = True,
         *,
         kept: Collection[Symbol] | None = None,
-        rivals: HandlerPriority | None = None,
+        priority: HandlerPriority | None = None,
         counted: bool = True,
         quick: bool = True,
         zones: Zones | None = None,
     ) -> None:
         """`symmetric`: whether to use symmetry reduction.
 
-        `kept`, `rivals`: see `write`. `counted`: see `symmetric_sorts`. `quick`: whether to begin
+        `kept`, `priority`: see `write`. `counted`: see `symmetric_sorts`. `quick`: whether to begin
         with a program that compiles sooner, in case there are few states. `zones`: what is
         compiled in place of the model.
         """
         super().__init__(model, start, claims)
-        self._rivals = rivals or self._rivals
+        self._priority = priority or self._priority
         clocked = {s.arguments[0] for s in model.symbols if s.kind == "clock"}
         if zones is not None:
             model, start = zones.model, zones.start
@@ -190,7 +190,7 @@ class NativeVisit(Visit):
             claims=claims,
             kept=kept,
             symmetric=[sort for sort in sorts if sort not in clocked],  # a zone names its clocks
-            rivals=self._rivals if zones is None else True,
+            priority=self._priority if zones is None else True,
             zones=zones,
         )
         self._limits = limits or Limits()
@@ -271,13 +271,13 @@ class NativeVisit(Visit):
         layout, state = self.program.layout, self.start
         steps = []
         for number, bits in self._path(fingerprint):
-            step, state = step_to(layout, self._rivals, self.model.actions[number], state, bits)
+            step, state = step_to(layout, self._priority, self.model.actions[number], state, bits)
             steps.append(step)
         return steps, state
 
 
 def step_to(
-    layout: Layout, rivals: HandlerPriority, action: Action, state: Structure, bits: int
+    layout: Layout, priority: HandlerPriority, action: Action, state: Structure, bits: int
 ) -> tuple[Step, Structure]:
     """Return the step of an action that leads to the state with these bits, and that state."""
     evaluator = machine(layout.model)
@@ -286,7 +286,7 @@ def step_to(
         if (
             layout.fits(after)
             and layout.pack(after) == bits
-            and not rivals.take(state, action, arguments)
+            and not priority.take(state, action, arguments)
         ):
             return Step(action, dict(arguments)), after
     raise ReplayError(f"the evaluator does not take a step of {action.name}")
@@ -383,7 +383,7 @@ class EvaluatedVisit(Visit):
                 if self.deadline.remaining <= 0:
                     self._next = number
                     return Stop.TIME
-                if self._rivals.take(state, action, arguments):
+                if self._priority.take(state, action, arguments):
                     continue
                 self._steps += 1
                 if len(self._states) > self._most or self._steps > _EACH * self._most:

@@ -147,11 +147,11 @@ class DeepSearch:
     def _trace(self, instance: _Instance, found: Violation) -> Trace | None:
         """Return the execution as the evaluator takes it; None if zones have no real times."""
         model, state, steps = instance.begun.model, instance.start, []
-        layout, rivals = instance.engine.layout, HandlerPriority(model)
+        layout, priority = instance.engine.layout, HandlerPriority(model)
         if instance.begun.zoned:
             return instance.begun.timed(layout, found.steps, found.last, found.claim)
         for number, bits in found.steps:
-            step, state = step_to(layout, rivals, model.actions[number], state, bits)
+            step, state = step_to(layout, priority, model.actions[number], state, bits)
             steps.append(step)
         if all(p.name != found.claim for p in model.properties):
             steps.append(failing_step(model, model.actions[found.last], state, found.claim))

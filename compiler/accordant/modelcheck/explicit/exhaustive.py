@@ -249,8 +249,11 @@ def _walked(
 
 
 def _respects_priority(model: Model, found: Reachable) -> bool:
-    rivals, steps = HandlerPriority(model), zip(found.trace.states, found.trace.steps, strict=False)
-    return not any(rivals.take(state, step.action, step.arguments) for state, step in steps)
+    priority, steps = (
+        HandlerPriority(model),
+        zip(found.trace.states, found.trace.steps, strict=False),
+    )
+    return not any(priority.take(state, step.action, step.arguments) for state, step in steps)
 
 
 class Schedule:

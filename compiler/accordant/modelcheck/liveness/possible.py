@@ -48,7 +48,7 @@ from accordant.model.substitute import bound_variables
 from accordant.model.system import Action, Crashed, Forged, Model, Possibility
 from accordant.model.term import INT, Sort, Symbol, Term, Var, symbols_of
 from accordant.modelcheck import LIVENESS_STATES
-from accordant.modelcheck.headroom import NOTHING, Room
+from accordant.modelcheck.headroom import NOTHING, Headroom
 from accordant.modelcheck.initial_states import Keys
 from accordant.modelcheck.liveness.calls import delays, named
 from accordant.modelcheck.liveness.draws import (
@@ -373,9 +373,9 @@ class _Reachability(Survey):
         return any(symbols_of(term) & swept for term in terms)
 
     @cached_property
-    def headroom(self) -> Room:
+    def headroom(self) -> Headroom:
         """The headroom of ordered values on the paths to the formula."""
-        return Room(self.model, self.helping, self.possibility.formula)
+        return Headroom(self.model, self.helping, self.possibility.formula)
 
 
 class _WithLoss(_Reachability):

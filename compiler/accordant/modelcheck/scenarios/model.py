@@ -74,7 +74,7 @@ class ScenarioModel:
     origins: Mapping[str, str]
     claims: Mapping[str, int]
     names: Mapping[Var, Symbol]
-    rivals: HandlerPriority
+    priority: HandlerPriority
     kept: frozenset[Symbol]
     used: Mapping[Sort, Symbol]
 
@@ -137,15 +137,15 @@ class _Writing:
             actions=tuple(actions),
             properties=tuple(Property("invariant", name, f) for name, f in claims.items()),
         )
-        rivals = HandlerPriority(model, origins)
+        priority = HandlerPriority(model, origins)
         asked = {s for claim in claims.values() for s in symbols_of(claim)}
-        takers = (t for earlier in rivals.earlier.values() for a in earlier for t in a.takers)
+        takers = (t for earlier in priority.earlier.values() for a in earlier for t in a.takers)
         asked.update(s for t in takers for f in _asked(t) for s in symbols_of(f))
         kept = relevant(made, asked)
         made, used = with_usage(made, kept, sorts)
         start = self._start(elements, used)
         every = kept.union(used.values())
-        return ScenarioModel(made, start, origins, lines, self._symbols, rivals, every, used)
+        return ScenarioModel(made, start, origins, lines, self._symbols, priority, every, used)
 
     def _start(self, elements: Sequence[Value], used: Mapping[Sort, Symbol]) -> Structure:
         """Return the state of the first stage, with what it says of the scenario."""

@@ -18,7 +18,7 @@ from accordant.finite.integers import with_own_integers
 from accordant.model.system import GivenStep, OpenSteps
 from accordant.model.term import Sort, Term
 from accordant.modelcheck.explicit.breadth_first import NativeVisit
-from accordant.modelcheck.headroom import Room
+from accordant.modelcheck.headroom import Headroom
 from accordant.modelcheck.replay import ReplayError
 from accordant.modelcheck.scenarios.model import END, scenario_model
 from accordant.modelcheck.scenarios.stages import Stage, Stages
@@ -74,7 +74,7 @@ def seek(
     formula: Term,
     is_expected: Callable[[Stage], bool],
     deadline: Deadline,
-    room: Room | None = None,
+    room: Headroom | None = None,
 ) -> Sought:
     """Look for an execution from `first` on, at whose end the evaluator agrees to the formula.
 
@@ -91,7 +91,7 @@ class _Search:
         first: Stage,
         formula: Term,
         is_expected: Callable[[Stage], bool],
-        room: Room | None,
+        room: Headroom | None,
         deadline: Deadline,
     ) -> None:
         self._stages = stages
@@ -138,7 +138,7 @@ class _Search:
             made.start,
             limits=replace(limits, states=_KEPT, kept=True) if made.used and not width else limits,
             kept=made.kept,
-            rivals=made.rivals,
+            priority=made.priority,
             counted=False,
         )
         visit.doubts, visit.deadline = sys.maxsize, self._deadline

@@ -6,7 +6,7 @@ found is a shortest one. That mostly takes milliseconds. After as much work as a
 cost, the native engine takes over (see `native`), unless the model has ticks.
 
 A scenario is impossible only after an exhaustive search. If an execution may only lack ordered
-values (see `Room`), the search is repeated with more of them; if that stays so, it is `unknown`.
+values (see `Headroom`), the search is repeated with more; if that stays so, it is `unknown`.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ from accordant.model.system import (
 )
 from accordant.model.term import Sort, Term, conjuncts, free_variables, negation, symbols_of
 from accordant.model.text import show_condition, show_term
-from accordant.modelcheck.headroom import Room
+from accordant.modelcheck.headroom import Headroom
 from accordant.modelcheck.initial_states import Keys, are_all, starts
 from accordant.modelcheck.instance import fixed_constants, has_all_sets, instance, owners
 from accordant.modelcheck.scenarios.native import seek
@@ -186,7 +186,9 @@ class _Search:
             if not (self.cramped or self.drawn):
                 break
             self.left = _AGAIN
-            self.stages.room = self.stages.room or Room(self.model, self._concerned(), self.formula)
+            self.stages.room = self.stages.room or Headroom(
+                self.model, self._concerned(), self.formula
+            )
         unknown = answer or late
         assert unknown is not None
         return unknown
@@ -260,7 +262,7 @@ class _Search:
     def _concerned(self) -> Iterator[Action]:
         """Yield the actions that may be taken, and those that may take an event before them."""
         given = {a for s in self.scenario.steps if isinstance(s, GivenStep) for a in s.actions}
-        given |= {rival.name for name in given for rival in self.stages.rivals.earlier[name]}
+        given |= {handler.name for name in given for handler in self.stages.priority.earlier[name]}
         any_ = any(isinstance(step, OpenSteps) for step in self.scenario.steps)
         for action in self.model.actions:
             if any_ or action.name in given or isinstance(action.trigger, Started):

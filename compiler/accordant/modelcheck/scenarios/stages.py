@@ -29,7 +29,7 @@ from accordant.model.system import (
     Ticked,
 )
 from accordant.model.term import Term, Var
-from accordant.modelcheck.headroom import NOTHING, Room, Used
+from accordant.modelcheck.headroom import NOTHING, Headroom, Used
 from accordant.modelcheck.instance import known_from_the_start, starting
 from accordant.verdict import Step, Trace
 
@@ -69,7 +69,7 @@ class Stage:
 class Stages:
     """Leads from stage to stage. `room`: what the executions use is noted for it, if it is given.
 
-    `rivals`: handlers that take an event before others. `guessed`: whether a step was tried with
+    `priority`: handlers that take an event before others. `guessed`: whether a step was tried with
     an input of a computed sort that the scenario leaves open, and so with only some of its values.
     """
 
@@ -77,9 +77,9 @@ class Stages:
         self.model = model
         self.scenario = scenario
         self.deadline = deadline
-        self.room: Room | None = None
+        self.room: Headroom | None = None
         self.guessed = False
-        self.rivals = HandlerPriority(model)
+        self.priority = HandlerPriority(model)
         self.actions = {action.name: action for action in model.actions}
         self.nodes: dict[Var, Value] = {node: node.name for node in scenario.nodes}
         self.lines = (*self._starts(), *scenario.steps)
@@ -196,7 +196,7 @@ class Stages:
         spend(_GUARD)
         for arguments in self._machine.enabled(action, stage.state, known):
             self.deadline.check(_STEP)
-            if not self.rivals.take(stage.state, action, arguments):
+            if not self.priority.take(stage.state, action, arguments):
                 parameters = tuple(arguments[parameter] for parameter in action.parameters)
                 after, changes = self._machine.updates(action).apply(stage.state, parameters)
                 step = Step(action, dict(arguments))

@@ -348,8 +348,8 @@ def _faster(search: Search, stall: Stall) -> Faster | None:
         others = [other for other in stall.timers if other != timer]
         if not others:
             break
-        rival = min(others, key=lambda other: other.delay)
-        high = min(rival.delay[0], timer.delay[1]) // 5
+        first = min(others, key=lambda other: other.delay)
+        high = min(first.delay[0], timer.delay[1]) // 5
         if high and search.livelock({timer: ((high + 1) // 2, high)}) is None:
-            return Faster(timer.name, timer.delay, rival.name, rival.delay, ((high + 1) // 2, high))
+            return Faster(timer.name, timer.delay, first.name, first.delay, ((high + 1) // 2, high))
     return None
