@@ -7,14 +7,16 @@ from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.structure import Structure
 from accordant.model.term import FALSE
 from accordant.modelcheck.headroom import Headroom, Used
-from accordant.modelcheck.initial_states import Keys, starts
+from accordant.modelcheck.initial_states import starts
 from accordant.modelcheck.instance import instance
 from accordant.modelcheck.scenarios import native as scenario_visit
 from accordant.modelcheck.scenarios import search as scenarios
+from accordant.modelcheck.scenarios.model import ScenarioModel
 from accordant.modelcheck.scenarios.native import seek
 from accordant.modelcheck.scenarios.search import decide
-from accordant.modelcheck.scenarios.stages import Stages
+from accordant.modelcheck.scenarios.stages import ScenarioVisit
 from accordant.native.build import NoCompiler
+from accordant.native.engine import Stop
 from accordant.verdict import Impossible, Reachable, ScenarioResult, Unknown
 
 from tests.compiling import ROOT, model_of
@@ -162,7 +164,7 @@ def test_what_has_room_for_further_values_is_certain(monkeypatch: pytest.MonkeyP
     )
     given = "with a, b, c, d: Lamp; ...; expect exists l: Lamp: l.lit and l.mark = zero"
     monkeypatch.setattr(scenarios, "_ALONE", 60.0)
-    monkeypatch.setattr(scenarios, "_AGAIN", 200)
+    monkeypatch.setattr(scenarios, "_AGAIN", 0.02)
     assert result_of(spec, given).status == "does not happen"
     monkeypatch.setattr(scenarios, "compiler", lambda: None)
     assert result_of(spec, given).status == "unknown"
@@ -171,27 +173,21 @@ def test_what_has_room_for_further_values_is_certain(monkeypatch: pytest.MonkeyP
 def test_the_engine_notes_which_values_are_used(monkeypatch: pytest.MonkeyPatch) -> None:
     spec = TICKETS.replace("on request Draw:", "on request Draw when last = zero:")
     model = model_of(f"{spec}scenario s:\n    with m, n: Node\n    ...\n    expect false\n")
-    scenario, keys = model.scenarios[0], Keys(model)
+    scenario = model.scenarios[0]
     (start,) = starts(model, instance(model, scenario, 1), {})
-    stages = Stages(model, scenario, Deadline(None))
-    stages.room = room = Headroom(model, model.actions, FALSE)
-    reached = [stages.first(start)]
-    seen = {(keys(start), reached[0].used)}
-    for stage in reached:
-        for after in stages.any(stage, scenario.nodes, model.actions):
-            if (keys(after.state), after.used) not in seen:
-                seen.add((keys(after.state), after.used))
-                reached.append(after)
+    derived, headroom = ScenarioModel(model, scenario, FALSE), Headroom(model, model.actions, FALSE)
+    visit = ScenarioVisit(derived, start, headroom)
+    assert visit.run(60.0)[0] is Stop.DONE
     asked: list[Used] = []
 
     def left(used: Used, _: Structure) -> bool:
         asked.append(used)
         return True
 
-    monkeypatch.setattr(room, "left", left)
-    assert seek(stages, reached[0], FALSE, lambda _: False, Deadline(60.0), room).roomy
+    monkeypatch.setattr(headroom, "left", left)
+    assert seek(derived, visit.nodes[0], Deadline(60.0), headroom).headroom
     assert len(asked) == len(set(asked))
-    assert set(asked) == {used for _, used in seen}
+    assert set(asked) == {node.used for node in visit.nodes}
 
 
 @pytest.mark.ci

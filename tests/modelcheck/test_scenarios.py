@@ -6,7 +6,7 @@ import pytest
 from accordant.deadline import OutOfTime
 from accordant.modelcheck.scenarios import search as scenarios
 from accordant.modelcheck.scenarios.search import decide, shown
-from accordant.modelcheck.scenarios.stages import Stages
+from accordant.modelcheck.scenarios.stages import ScenarioVisit
 from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.verdict import Impossible, Reachable, ScenarioResult, Step, Unknown
 
@@ -164,7 +164,7 @@ def test_out_of_time_is_no_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
         raise OutOfTime
 
     monkeypatch.setattr(scenarios, "compiler", lambda: None)
-    monkeypatch.setattr(Stages, "any", late)
+    monkeypatch.setattr(ScenarioVisit, "_open", late)
     verdict = result_of(
         "m: request Put(_)\n...\nm: crash\n...\nexpect m.ballot != m.ballot"
     ).verdict

@@ -7,19 +7,21 @@ execution is replayed, and a violation does not count if it is due to an instanc
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Iterator, Mapping
-from dataclasses import replace
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+from functools import cached_property
 from pathlib import Path
 from typing import IO, TypeAlias
 
 from accordant.cache.keys import platform_name
 from accordant.cache.store import Store
-from accordant.deadline import Deadline, spend
+from accordant.deadline import Deadline, OutOfTime, spend
 from accordant.finite.priority import HandlerPriority
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
 from accordant.model.system import Action, Model, Ticked
 from accordant.model.term import Symbol, Var
+from accordant.modelcheck.headroom import NOTHING, Used
 from accordant.modelcheck.replay import (
     ReplayError,
     broken_assertions,
@@ -63,8 +65,14 @@ class Visit(ABC):
 
     doubts = 3
 
-    def __init__(self, model: Model, start: Structure, claims: Collection[str] | None) -> None:
-        """`claims`: the properties and assertions to look at; None for all."""
+    def __init__(
+        self,
+        model: Model,
+        start: Structure,
+        claims: Collection[str] | None,
+        priority: HandlerPriority | None,
+    ) -> None:
+        """`claims`: those to check; None for all. `priority`: of handlers, if not the model's."""
         self.model = model
         self.start = start
         self.claims = claims
@@ -72,7 +80,7 @@ class Visit(ABC):
         self._ignored: Collection[str] = ()
         self._told: Collection[str] = ()
         self._ends: frozenset[str] | set[str] = frozenset()
-        self._priority = HandlerPriority(model)
+        self._priority = priority or HandlerPriority(model)
         self.deadline, self.work = Deadline(None), 0.0
 
     def run(self, work: float) -> tuple[Stop, tuple[Broken, ...]]:
@@ -178,8 +186,7 @@ class NativeVisit(Visit):
         with a program that compiles sooner, in case there are few states. `zones`: what is
         compiled in place of the model.
         """
-        super().__init__(model, start, claims)
-        self._priority = priority or self._priority
+        super().__init__(model, start, claims, priority)
         clocked = {s.arguments[0] for s in model.symbols if s.kind == "clock"}
         if zones is not None:
             model, start = zones.model, zones.start
@@ -301,11 +308,38 @@ def failing_step(model: Model, action: Action, state: Structure, claim: str) -> 
     raise ReplayError(f"{claim} does not fail in the evaluator")
 
 
+@dataclass(frozen=True, slots=True, eq=False)
+class Node:
+    """A state in the search tree, and the step that leads there from its `parent`.
+
+    `depth`: the steps so far that were not free. `ticks`: how many more there may be, if that is
+    limited. `used`: the ordered values so far, if the search tracks them.
+    """
+
+    state: Structure
+    parent: Node | None = None
+    step: Step | None = None
+    depth: int = 0
+    ticks: int | None = None
+    used: Used = NOTHING
+
+    def trace(self) -> Trace:
+        """Return the execution that leads here."""
+        path = [self]
+        while path[-1].parent is not None:
+            path.append(path[-1].parent)
+        path.reverse()
+        return Trace(tuple(n.state for n in path), tuple(n.step for n in path if n.step))
+
+
 class EvaluatedVisit(Visit):
     """A search by the evaluator: some thousand states a second.
 
     It ends for good where it finds more than `most` states. So few it has seen before a C compiler
     has begun. `ticks`: how often time passes in an execution at most, if that is limited.
+
+    A subclass may have free steps, which add nothing to the depth. They are taken from every new
+    node before any other step, so nodes are still found by their depth (0-1 breadth-first search).
     """
 
     def __init__(
@@ -315,25 +349,24 @@ class EvaluatedVisit(Visit):
         claims: Collection[str] | None = None,
         most: int = 1 << 62,
         ticks: int | None = None,
+        priority: HandlerPriority | None = None,
     ) -> None:
-        super().__init__(model, start, claims)
+        super().__init__(model, start, claims, priority)
         self._most = most
-        self._layout = Layout(model, start)
-        self._states = [start]
-        self._parents: list[tuple[int, Step] | None] = [None]
-        self._depths = [0]
-        self._ticks = [ticks]  # that are left in each state
-        self._seen = {self._layout.key(start): ticks}
+        self.nodes: list[Node] = []
+        self._depths: list[int] = []
+        self._seen: dict[Hashable, int] = {}  # with the most ticks that were left
         self._steps = 0
-        self._next = 0
+        self._next = self._next_free = 0
         self._broken: list[tuple[str, list[Step]]] = []
         self._dropped = self._limited = False
-        self._look(0)
+        self._add(Node(start, ticks=ticks))
 
     @property
     def progress(self) -> Progress:
         """How far it is."""
-        count, depth = len(self._states), self._depths[min(self._next, len(self._states) - 1)]
+        count = len(self._depths)
+        depth = self._depths[min(self._next, count - 1)]
         level = self._depths.count(depth)
         waiting = self._depths.count(depth + 1)
         counts = (count, self._steps, depth, level, waiting, 0, 0, count)
@@ -341,25 +374,36 @@ class EvaluatedVisit(Visit):
 
     def close(self) -> None:
         """Forget the states."""
-        self._states.clear()
+        self.nodes.clear()
 
-    def _look(self, number: int) -> None:
-        """Look at the claims in a state."""
+    @cached_property
+    def _layout(self) -> Layout:
+        return Layout(self.model, self.start)
+
+    def _fits(self, node: Node) -> bool:
+        return self._layout.fits(node.state)
+
+    def _key(self, node: Node) -> Hashable:
+        return self._layout.key(node.state)
+
+    def _add(self, node: Node) -> None:
+        key, ticks = self._key(node), node.ticks or 0
+        if ticks > self._seen.get(key, -1):
+            self._seen[key] = ticks
+            self.nodes.append(node)
+            self._depths.append(node.depth)
+            self._look(node)
+
+    def _look(self, node: Node) -> None:
+        """Check the properties in a new state."""
         for name, holds in machine(self.model).properties.items():
-            if self._asked(name) and not holds(self._states[number]):
-                self._broken.append((name, self._path(number)))
+            if self._asked(name) and not holds(node.state):
+                self._broken.append((name, [*node.trace().steps]))
 
     def _asked(self, name: str) -> bool:
         return name not in (*self._ignored, *self._told) and (
             self.claims is None or name in self.claims
         )
-
-    def _path(self, number: int) -> list[Step]:
-        steps = []
-        while (parent := self._parents[number]) is not None:
-            number, step = parent
-            steps.append(step)
-        return steps[::-1]
 
     def _spend(self, work: float) -> None:
         self.work += work
@@ -367,56 +411,55 @@ class EvaluatedVisit(Visit):
 
     def _go_on(self, work: float) -> Stop:
         until = self.work + work
-        while self._next < len(self._states):
+        while self._next < len(self.nodes):
             if self._broken:
                 return Stop.BROKEN
             if self.work > until:
                 return Stop.TIME
-            number, state = self._next, self._states[self._next]
-            self._next += 1
-            self._spend(_GUARD * len(self.model.actions))
-            if any(not machine(self.model).properties[name](state) for name in self._ends):
-                self._dropped = True
-                continue
-            for action, arguments, after, ticks in self._successors(number):
-                self._spend(_STEP)
-                if self.deadline.remaining <= 0:
-                    self._next = number
-                    return Stop.TIME
-                if self._priority.take(state, action, arguments):
-                    continue
-                self._steps += 1
-                if len(self._states) > self._most or self._steps > _EACH * self._most:
-                    return Stop.LIMIT
-                step = Step(action, dict(arguments))
-                failed = filter(self._asked, broken_assertions(state, step))
-                self._broken += [(name, [*self._path(number), step]) for name in failed]
-                if not self._layout.fits(after):
-                    self._limited = True
-                    continue
-                key = self._layout.key(after)
-                if key not in self._seen or (ticks or 0) > (self._seen[key] or 0):
-                    self._seen[key] = ticks
-                    self._ticks.append(ticks)
-                    self._states.append(after)
-                    self._parents.append((number, step))
-                    self._depths.append(self._depths[number] + 1)
-                    self._look(len(self._states) - 1)
+            free = self._next_free < len(self.nodes)
+            node = self.nodes[self._next_free if free else self._next]
+            try:
+                for child in self._free_children(node) if free else self._children(node):
+                    self._steps += 1
+                    if len(self.nodes) > self._most or self._steps > _EACH * self._most:
+                        return Stop.LIMIT
+                    if self._fits(child):
+                        self._add(child)
+                    else:
+                        self._limited = True
+            except OutOfTime:
+                return Stop.TIME
+            self._next_free += free
+            self._next += not free
         return Stop.BROKEN if self._broken else Stop.DONE
 
-    def _successors(
-        self, number: int
-    ) -> Iterator[tuple[Action, Mapping[Var, Value], Structure, int | None]]:
-        """Yield the steps of a state, each with the state after it and the ticks left there."""
-        evaluator, state = machine(self.model), self._states[number]
+    def _free_children(self, node: Node) -> Iterable[Node]:
+        return ()
+
+    def _children(self, node: Node) -> Iterator[Node]:
+        if any(not machine(self.model).properties[name](node.state) for name in self._ends):
+            self._dropped = True
+            return
         for action in self.model.actions:
-            ticks = self._ticks[number]
+            ticks = node.ticks
             if ticks is not None and isinstance(action.trigger, Ticked):
                 ticks -= 1
                 if ticks < 0:
                     continue
-            for arguments in evaluator.enabled(action, state, {}):
-                yield action, arguments, evaluator.apply(action, state, arguments), ticks
+            for step in self._enabled(node, action, {}):
+                failed = filter(self._asked, broken_assertions(node.state, step))
+                self._broken += [(name, [*node.trace().steps, step]) for name in failed]
+                after = machine(self.model).apply(action, node.state, step.arguments)
+                yield Node(after, node, step, node.depth + 1, ticks)
+
+    def _enabled(self, node: Node, action: Action, known: Mapping[Var, Value]) -> Iterator[Step]:
+        """Yield an action's steps that extend `known`. Raises `OutOfTime`."""
+        self._spend(_GUARD)
+        for arguments in machine(self.model).enabled(action, node.state, known):
+            self._spend(_STEP)
+            self.deadline.check()
+            if not self._priority.take(node.state, action, arguments):
+                yield Step(action, dict(arguments))
 
     def _executions(self) -> Iterator[tuple[str, list[Step]]]:
         yield from self._broken

@@ -1,27 +1,31 @@
-"""A scenario as a model of its own, so that whatever visits states can look for its execution.
+"""The derived model of a scenario: the product of a model and the scenario's lines.
 
-A state says besides which line is next, and what names stand for. A given step is a copy of the
-actions that it can be, possible on its line alone, with the node and the values that the scenario
-gives it; it goes on to the next line. An open step leaves the line as it is. An open stretch can
-end at any time, so what can happen behind it can happen on its line as well. The execution is there
-if a state can be reached in which the claim `END` is broken.
+The lines are the scenario's steps, after the starts of the nodes that it does not start itself. A
+state also stores the next line, and the values of the scenario's names. A given step is a copy of
+each action that it can be, enabled only on its line and with the given node and values; it advances
+the line. An open step stays on its line. An open stretch can end at any time, so whatever is
+enabled after it is enabled on its line too. Time may pass before any line. An execution matches
+the scenario if it violates the claim `END`.
 
-The nodes and names are values that are kept in a state and never change. So the others of their
-sort, of which no line speaks, can still change names (see `native.symmetry`).
+Nodes and names are stored in the state, so symmetry reduction still applies to the other elements
+of their sorts (see `native.symmetry`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from itertools import combinations
+from itertools import combinations, starmap
 from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.finite.evaluate import carrier
+from accordant.finite.evaluate import carrier, evaluate
+from accordant.finite.integers import inputs
 from accordant.finite.priority import HandlerPriority, event_fields
+from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.unbounded import Unbounded
 from accordant.model.forms import instantiate
 from accordant.model.slicing import relevant
 from accordant.model.sorts import EnumSort
@@ -33,6 +37,9 @@ from accordant.model.system import (
     OpenSteps,
     Property,
     Received,
+    Scenario,
+    Started,
+    Ticked,
     Update,
 )
 from accordant.model.term import (
@@ -46,122 +53,167 @@ from accordant.model.term import (
     conjunction,
     disjunction,
     equal,
+    free_variables,
     ite,
     negation,
     symbols_of,
 )
-from accordant.modelcheck.scenarios.stages import Stage, Stages
-from accordant.modelcheck.scenarios.usage import with_usage
+from accordant.modelcheck.initial_states import Keys
+from accordant.modelcheck.instance import known_from_the_start, starting
+from accordant.verdict import Step, Trace
 
 END: Final = "end"
 """The claim that what is expected never comes about after the last line."""
 
-_LINE = Sort("line")
+_LINE = Sort("scenario line")
 _NEXT = Symbol("next line", (), _LINE, mutable=True)
 
 
 @dataclass(frozen=True, slots=True)
+class Copy:
+    """The `action` of a given step, which extends the model's action `origin`.
+
+    `fixed`: the parameters that the scenario determines, as terms without variables.
+    """
+
+    action: Action
+    origin: Action
+    fixed: Mapping[Var, Term]
+
+    def known(self, state: Structure) -> dict[Var, Value]:
+        """Return the values of the fixed parameters."""
+        return {parameter: evaluate(term, state, {}) for parameter, term in self.fixed.items()}
+
+
 class ScenarioModel:
-    """A scenario as a model, from a stage on, with the state there.
+    """The derived `model` of a scenario that expects a `formula` in the model `base`.
 
-    `origins`: the names of its actions, with those of the model's. `claims`: by name, the line that
-    is not reached as long as the claim holds; `END` is not among them. `names`: where it says what
-    names stand for. `kept`: see `Layout`. `used`: see `usage`.
+    `given`: the actions of each given line. `open`, `ticks`: those of all open stretches, and of
+    time. `priority`: of the derived actions.
     """
 
-    model: Model
-    start: Structure
-    origins: Mapping[str, str]
-    claims: Mapping[str, int]
-    names: Mapping[Var, Symbol]
-    priority: HandlerPriority
-    kept: frozenset[Symbol]
-    used: Mapping[Sort, Symbol]
-
-    def line(self, state: Structure) -> int:
-        """Return which line is next in a state."""
-        return int(str(state.functions[_NEXT][()]))
-
-    def is_at(self, state: Structure, stage: Stage) -> bool:
-        """Whether a state is that of a stage, and says the same of the scenario."""
-        functions, own = state.functions, stage.state
-        return (
-            self.line(state) == stage.line
-            and all(functions[self.names[v]][()] == value for v, value in stage.values.items())
-            and all(functions[symbol] == rows for symbol, rows in own.functions.items())
-            and all(state.relations[symbol] == rows for symbol, rows in own.relations.items())
-        )
-
-
-def scenario_model(
-    stages: Stages, first: Stage, formula: Term, used: Collection[Sort] = ()
-) -> ScenarioModel:
-    """Return the model of a scenario that expects a formula, from the stage `first` on.
-
-    `used`: ordered sorts of which a state is to say which values were used.
-    """
-    return _Writing(stages, first).model(formula, used)
-
-
-class _Writing:
-    def __init__(self, stages: Stages, first: Stage) -> None:
-        self._stages = stages
-        self._first = first
-        self._lines = stages.lines
-        scenario = stages.scenario
+    def __init__(self, base: Model, scenario: Scenario, formula: Term) -> None:
+        self.base, self.scenario = base, scenario
+        self.actions = {action.name: action for action in base.actions}
+        self.lines = (*self._starts(), *scenario.steps)
         names = (*scenario.nodes, *(v for columns in scenario.values for v in columns))
         self._symbols = {v: Symbol(f"named {v.name}", (), v.sort, mutable=True) for v in names}
         self._names: dict[Var, Term] = {v: Apply(s, ()) for v, s in self._symbols.items()}
-        self._places = range(first.line, len(self._lines) + 1)
-
-    def model(self, formula: Term, sorts: Collection[Sort]) -> ScenarioModel:
-        """Return the whole."""
-        model = self._stages.model
-        actions, origins = list[Action](), dict[str, str]()
-        for action, origin in (*self._open(), *self._given()):
-            actions.append(action)
-            origins[action.name] = origin
-        if actions:  # what no action changes is not in a state
-            same = (Update(s, (), Apply(s, ())) for s in self._symbols.values())
-            actions[0] = _with(actions[0], same)
-        lines = {f"line {n}": n for n in self._places[1:]}
-        claims = {name: negation(self._at([n])) for name, n in lines.items()}
-        expected = conjunction((self._at(self._before(len(self._lines))), self._put(formula)))
-        claims[END] = negation(expected)
-        elements = tuple(map(str, self._places))
-        made = replace(
-            model.without_instances,
-            sorts=(*model.sorts, EnumSort(_LINE, elements)),
-            symbols=(*model.symbols, _NEXT, *self._symbols.values()),
-            initial=(*model.initial, Update(_NEXT, (), self._element(self._first.line))),
-            actions=tuple(actions),
-            properties=tuple(Property("invariant", name, f) for name, f in claims.items()),
+        self._preset = (*scenario.nodes, *known_from_the_start(base, scenario))
+        self._places = range(len(self.lines) + 1)
+        self._free = tuple(v for v in names if v in free_variables(formula))
+        self._expected = Unbounded(base, formula, self._free)
+        self._keys = Keys(base)
+        self.given, self.open = dict(self._given()), tuple(self._open())
+        unfinished = negation(self._at([len(self.lines)]))
+        self.ticks = tuple(
+            replace(action, guard=conjunction((action.guard, unfinished)))
+            for action in base.actions
+            if isinstance(action.trigger, Ticked)
         )
-        priority = HandlerPriority(model, origins)
-        asked = {s for claim in claims.values() for s in symbols_of(claim)}
-        takers = (t for earlier in priority.earlier.values() for a in earlier for t in a.takers)
-        asked.update(s for t in takers for f in _asked(t) for s in symbols_of(f))
-        kept = relevant(made, asked)
-        made, used = with_usage(made, kept, sorts)
-        start = self._start(elements, used)
-        every = kept.union(used.values())
-        return ScenarioModel(made, start, origins, lines, self._symbols, priority, every, used)
+        copies = [copy for line in self.given.values() for copy in line]
+        self._origins = self.actions | {copy.action.name: copy.origin for copy in copies}
+        self.priority = HandlerPriority(base, {n: a.name for n, a in self._origins.items()})
+        end = conjunction((self._at(self._before(len(self.lines))), self._put(formula)))
+        self.model = replace(
+            base.without_instances,
+            sorts=(*base.sorts, EnumSort(_LINE, tuple(map(str, self._places)))),
+            symbols=(*base.symbols, _NEXT, *self._symbols.values()),
+            initial=(*base.initial, Update(_NEXT, (), self._element(0))),
+            actions=(*self.open, *self.ticks, *(copy.action for copy in copies)),
+            properties=(Property("invariant", END, negation(end)),),
+        )
 
-    def _start(self, elements: Sequence[Value], used: Mapping[Sort, Symbol]) -> Structure:
-        """Return the state of the first stage, with what it says of the scenario."""
-        state, values = self._first.state, {**self._stages.nodes, **self._first.values}
-        functions: dict[Symbol, Mapping[Row, Value]] = {**state.functions}
-        functions[_NEXT] = {(): elements[0]}
-        for variable, symbol in self._symbols.items():
-            functions[symbol] = {(): values.get(variable, carrier(state, variable.sort)[0])}
-        carriers = {**state.carriers, _LINE: tuple(elements)}
-        before = {
-            symbol: frozenset((value,) for s, value in self._first.used if s == sort)
-            for sort, symbol in used.items()
-        }
-        return Structure(carriers, {**state.relations, **before}, functions)
+    def remainder(self, state: Structure) -> tuple[Model, frozenset[Symbol]]:
+        """Return the model for the native engine from a state on, and the symbols that matter.
+
+        It has one more claim for each later line: that no execution gets there.
+        """
+        first = self.line(state)
+        passed = {c.action.name for n, line in self.given.items() if n < first for c in line}
+        actions = [action for action in self.model.actions if action.name not in passed]
+        if actions:  # what no action changes is not in a state
+            updated = actions[0].changed
+            same = (Update(s, (), Apply(s, ())) for s in self._symbols.values() if s not in updated)
+            actions[0] = _with(actions[0], same)
+        later = self._places[first + 1 :]
+        unreached = (Property("invariant", f"line {n}", negation(self._at([n]))) for n in later)
+        claims = (*unreached, *self.model.properties)
+        model = replace(self.model, actions=tuple(actions), properties=claims)
+        asked = {s for claim in claims for s in symbols_of(claim.formula)}
+        takers = (t for a in actions for one in self.priority.earlier[a.name] for t in one.takers)
+        asked.update(s for t in takers for f in _asked(t) for s in symbols_of(f))
+        return model, relevant(model, asked)
+
+    # --- states -------------------------------------------------------------------------------
+
+    def start(self, state: Structure) -> Structure:
+        """Return the initial state that extends one of the base model."""
+        functions: dict[Symbol, Mapping[Row, Value]] = {**state.functions, _NEXT: {(): "0"}}
+        for v, symbol in self._symbols.items():
+            functions[symbol] = {(): v.name if v in self._preset else carrier(state, v.sort)[0]}
+        carriers = {**state.carriers, _LINE: tuple(map(str, self._places))}
+        return Structure(carriers, state.relations, functions)
+
+    def key(self, state: Structure) -> Hashable:
+        """Return a key that is unique within the instance."""
+        own = (state.functions[symbol][()] for symbol in (_NEXT, *self._symbols.values()))
+        return self._keys(state), *own
+
+    def line(self, state: Structure) -> int:
+        """Return the next line."""
+        return int(str(state.functions[_NEXT][()]))
+
+    def reached(self, state: Structure) -> int:
+        """Return the next line that is not open, or the number of lines if there is none."""
+        line = self.line(state)
+        while line < len(self.lines) and line not in self.given:
+            line += 1
+        return line
+
+    def matches(self, state: Structure) -> bool:
+        """Whether a state violates `END`, whatever further values the spec's types have."""
+        values = (state.functions[self._symbols[v]][()] for v in self._free)
+        return self.reached(state) == len(self.lines) and self._expected(state, *values) is True
+
+    def projected(self, trace: Trace) -> Trace:
+        """Return the execution of the base model that one of the derived model extends."""
+        own = {_NEXT, *self._symbols.values()}
+        states = (
+            Structure(
+                {s: values for s, values in state.carriers.items() if s != _LINE},
+                {s: rows for s, rows in state.relations.items() if s in trace.states[0].relations},
+                {s: rows for s, rows in state.functions.items() if s not in own},
+            )
+            for state in trace.states
+        )
+        steps = (Step(self._origins[step.action.name], step.arguments) for step in trace.steps)
+        return Trace(tuple(states), tuple(steps))
+
+    def has_open_inputs(self, last: int) -> bool:
+        """Whether some line up to `last` leaves an integer, list or map to the environment."""
+        computed, lines = computed_sorts(self.base), range(min(last + 1, len(self.lines)))
+        tried = [(c.origin, {*c.fixed}) for n in lines for c in self.given.get(n, ())]
+        for step in (self.lines[n] for n in lines):
+            if isinstance(step, OpenSteps):
+                roles = {node.sort.name for node in step.nodes}
+                tried += ((action, set[Var]()) for action in self.open if action.role in roles)
+        return any(not fixed.issuperset(inputs(action, computed)) for action, fixed in tried)
 
     # --- lines --------------------------------------------------------------------------------
+
+    def _starts(self) -> Iterator[GivenStep]:
+        """Yield the starts of the nodes that are not said to start later."""
+        later = {
+            step.node
+            for step in self.scenario.steps
+            if isinstance(step, GivenStep)
+            and any(isinstance(self.actions[a].trigger, Started) for a in step.actions)
+        }
+        for node in self.scenario.nodes:
+            names = tuple(action.name for action in starting(self.base, node))
+            if names and node not in later:
+                yield GivenStep(node, names, None, ())
 
     def _element(self, line: int) -> Term:
         return Element(str(line), _LINE)
@@ -173,15 +225,15 @@ class _Writing:
     def _before(self, line: int) -> list[int]:
         """Return the line, and those of the open stretches before it."""
         first = line
-        while first > self._places[0] and isinstance(self._lines[first - 1], OpenSteps):
+        while first > 0 and isinstance(self.lines[first - 1], OpenSteps):
             first -= 1
         return list(range(first, line + 1))
 
     # --- steps --------------------------------------------------------------------------------
 
-    def _open(self) -> Iterator[tuple[Action, str]]:
-        """Yield the actions of open steps, each with the name of the model's."""
-        for action in self._stages.model.actions:
+    def _open(self) -> Iterator[Action]:
+        """Yield the actions of open steps, which keep their names."""
+        for action in self.base.actions:
             if isinstance(action.trigger, Crashed):
                 continue
             ways = list(self._ways(action))
@@ -193,17 +245,17 @@ class _Writing:
                 if line != after:
                     now = ite(condition, self._element(after), now)
             moves = () if now == Apply(_NEXT, ()) else (Update(_NEXT, (), now),)
-            yield _with(replace(action, guard=guard, assertions=()), moves), action.name
+            yield _with(replace(action, guard=guard, assertions=()), moves)
 
     def _ways(self, action: Action) -> Iterator[tuple[Term, int, int]]:
         """Yield when an action can be an open step: the condition, the line, and that after it.
 
         Of open stretches that follow each other it is one of the first that has the node.
         """
-        every = [node for node in self._stages.scenario.nodes if node.sort.name == action.role]
+        every = [node for node in self.scenario.nodes if node.sort.name == action.role]
 
         def is_one(nodes: list[Var]) -> Term:
-            """Return that a node is one of these, and speak of as few as it takes."""
+            """Return that a node is one of these, with as few names as possible."""
             others = [node for node in every if node not in nodes]
             few = min(nodes, others, key=len)
             found = disjunction(equal(action.node, self._names[node]) for node in few)
@@ -211,8 +263,8 @@ class _Writing:
 
         for line in self._places:
             known: list[Var] = []
-            for after in range(line, len(self._lines)):
-                stretch = self._lines[after]
+            for after in range(line, len(self.lines)):
+                stretch = self.lines[after]
                 if not isinstance(stretch, OpenSteps):
                     break
                 nodes = [n for n in every if n in stretch.nodes and n not in known]
@@ -220,55 +272,51 @@ class _Writing:
                     known += nodes
                     yield conjunction((self._at([line]), is_one(nodes))), line, after
 
-    def _given(self) -> Iterator[tuple[Action, str]]:
-        """Yield the actions of given steps, each with the name of the model's."""
-        known = {*self._stages.nodes, *self._first.values}
-        for line in self._places[:-1]:
-            step, new = self._lines[line], set[Var]()
+    def _given(self) -> Iterator[tuple[int, list[Copy]]]:
+        """Yield each given line with its actions."""
+        known = set(self._preset)
+        for line, step in enumerate(self.lines):
             if not isinstance(step, GivenStep):
                 continue
-            for name in step.actions:
-                action = self._stages.actions[name]
-                bound, conditions = self._determined(step, action, known)
+            copies, new = list[Copy](), set[Var]()
+            for action in map(self.actions.__getitem__, step.actions):
+                bound, values = self._determined(step, action, known)
                 new.update(bound)
-                guard = conjunction(
-                    (self._at(self._before(line)), *conditions, *self._distinct(bound, known))
-                )
+                given = (*starmap(equal, values.items()), *self._distinct(bound, known))
+                guard = conjunction((self._at(self._before(line)), *given, action.guard))
                 updates = [Update(_NEXT, (), self._element(line + 1))]
                 updates += [Update(self._symbols[v], (), value) for v, value in bound.items()]
-                copy = replace(
-                    action,
-                    name=f"{name} on line {line}",
-                    guard=conjunction((guard, action.guard)),
-                    assertions=(),
-                )
-                yield _with(copy, updates), name
+                name = f"{action.name} on line {line}"
+                copy = _with(replace(action, name=name, guard=guard, assertions=()), updates)
+                fixed = {p: term for p, term in values.items() if not free_variables(term)}
+                copies.append(Copy(copy, action, fixed))
+            yield line, copies
             known |= new
 
     def _determined(
         self, step: GivenStep, action: Action, known: set[Var]
-    ) -> tuple[dict[Var, Var], list[Term]]:
-        """Return the parameters that give names their values, and what holds of the others."""
-        conditions = [equal(action.node, self._names[step.node])]
+    ) -> tuple[dict[Var, Var], dict[Var, Term]]:
+        """Return the parameters that give names their values, and the values of the others."""
+        values = {action.node: self._names[step.node]}
         if step.sender is not None:
             assert isinstance(action.trigger, Received)
-            conditions.append(equal(action.trigger.sender, self._names[step.sender]))
+            values[action.trigger.sender] = self._names[step.sender]
         bound: dict[Var, Var] = {}
         for given, parameters in zip(step.fields, event_fields(action), strict=True):
             if given.present is not None and parameters.present is not None:
-                conditions.append(equal(parameters.present, Truth(given.present)))
+                values[parameters.present] = Truth(given.present)
             for column, parameter in zip(given.columns, parameters.variables, strict=True):
                 if isinstance(column, Var) and column not in known and column not in bound:
                     bound[column] = parameter
                 elif column is not None:
-                    conditions.append(equal(parameter, self._put(column, bound)))
-        return bound, conditions
+                    values[parameter] = self._put(column, bound)
+        return bound, values
 
     def _distinct(self, bound: Mapping[Var, Var], known: set[Var]) -> Iterator[Term]:
         """Yield that names that get their values in a step stand for other ones than the rest."""
         whole = [
             columns
-            for columns in self._stages.scenario.values
+            for columns in self.scenario.values
             if all(v in known or v in bound for v in columns)
         ]
         for one, other in combinations(whole, 2):

@@ -1,28 +1,22 @@
 """The search for a scenario's execution in its derived model, by the native engine.
 
 Breadth-first search finds a shortest execution. If there are too many states, beam search takes
-turns with it, whose execution may be longer. The evaluator replays either, line by line.
+turns with it, whose execution may be longer. The evaluator replays either.
 """
 
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterable
 from contextlib import closing
 from dataclasses import dataclass, replace
 
-from msgspec import structs
-
 from accordant.deadline import Deadline
 from accordant.finite.integers import with_own_integers
-from accordant.model.system import GivenStep, OpenSteps
-from accordant.model.term import Sort, Term
-from accordant.modelcheck.explicit.breadth_first import NativeVisit
+from accordant.finite.structure import Structure
+from accordant.modelcheck.explicit.breadth_first import NativeVisit, Node
 from accordant.modelcheck.headroom import Headroom
-from accordant.modelcheck.replay import ReplayError
-from accordant.modelcheck.scenarios.model import END, scenario_model
-from accordant.modelcheck.scenarios.stages import Stage, Stages
-from accordant.modelcheck.scenarios.usage import used_sets
+from accordant.modelcheck.scenarios.model import END, ScenarioModel
+from accordant.modelcheck.scenarios.usage import used_sets, with_usage
 from accordant.native.engine import Limits, Stop
 from accordant.turns import Share, Turns, interleave
 from accordant.verdict import Trace
@@ -45,63 +39,49 @@ _MEMORY, _KEPT = 2 << 30, 1 << 20
 
 @dataclass(slots=True)
 class Sought:
-    """What a search has found out: the `last` stage of an execution of so many `steps`, if any.
+    """The result of a search: a matching execution, if it `found` one.
 
-    `whole`: whether it has looked at all states. `depth`: all executions of so many steps were
-    looked at. `furthest`: a stage with the last line that was reached, as soon as an open stretch
-    can have come to its end. `roomy`: whether it has looked at all, and each execution leaves room
-    for further ordered values. `doubtful`: whether it has looked at all, and the formula holds in
-    states where that may be due to what the instance lacks, or a step left the instance's ranges.
+    `furthest`: a state that got past the most lines. `depth`: all executions of so many steps were
+    searched. `whole`: all states were. `headroom`: each execution also has headroom. `doubtful`:
+    the search has ended, but a step left the instance's ranges, or the formula holds in states
+    where that may be due to what the instance lacks.
     """
 
-    furthest: Stage
-    last: Stage | None = None
-    steps: int = 0
+    furthest: Structure
+    found: Trace | None = None
     whole: bool = False
     depth: int = 0
-    roomy: bool = False
+    headroom: bool = False
     doubtful: bool = False
 
     @property
     def shortest(self) -> bool:
         """Whether no execution has fewer steps than the one found."""
-        return self.steps <= self.depth + 1
+        return self.found is None or len(self.found.steps) <= self.depth + 1
 
 
 def seek(
-    stages: Stages,
-    first: Stage,
-    formula: Term,
-    is_expected: Callable[[Stage], bool],
-    deadline: Deadline,
-    room: Headroom | None = None,
+    derived: ScenarioModel, first: Node, deadline: Deadline, headroom: Headroom | None = None
 ) -> Sought:
-    """Look for an execution from `first` on, at whose end the evaluator agrees to the formula.
-
-    `room`: what is asked whether executions leave some, if anything. Raises `NoCompiler`.
-    """
-    first = replace(first, state=with_own_integers(first.state))
-    return _Search(stages, first, formula, is_expected, room, deadline).run()
+    """Search for a matching execution from `first` on. Raises `NoCompiler`."""
+    return _Search(derived, first, headroom, deadline).run()
 
 
 class _Search:
     def __init__(
-        self,
-        stages: Stages,
-        first: Stage,
-        formula: Term,
-        is_expected: Callable[[Stage], bool],
-        room: Headroom | None,
-        deadline: Deadline,
+        self, derived: ScenarioModel, first: Node, headroom: Headroom | None, deadline: Deadline
     ) -> None:
-        self._stages = stages
-        self._first = first
-        self._is_expected = is_expected
-        self._room = room
-        self._deadline = deadline
-        sorts = frozenset[Sort]() if room is None else room.sorts
-        self._made = scenario_model(stages, first, formula, sorts)
-        self._sought = Sought(self._past_open(first))
+        self._derived, self._headroom, self._deadline = derived, headroom, deadline
+        model, kept = derived.remainder(first.state)
+        self._model, self._used = with_usage(model, kept, headroom.sorts if headroom else ())
+        self._kept = kept.union(self._used.values())
+        state = with_own_integers(first.state)
+        used = {
+            symbol: frozenset((value,) for s, value in first.used if s == sort)
+            for sort, symbol in self._used.items()
+        }
+        self._start = Structure(state.carriers, {**state.relations, **used}, state.functions)
+        self._sought = Sought(first.state)
 
     def run(self) -> Sought:
         """Search until there is an execution, all states are seen, or the deadline has passed."""
@@ -132,13 +112,15 @@ class _Search:
                     yield (stop := self._turn(narrow))
 
     def _visit(self, width: int) -> NativeVisit:
-        made, limits = self._made, Limits(memory=_MEMORY, width=width)
+        limits = Limits(memory=_MEMORY, width=width)
+        if self._used and not width:
+            limits = replace(limits, states=_KEPT, kept=True)
         visit = NativeVisit(
-            made.model,
-            made.start,
-            limits=replace(limits, states=_KEPT, kept=True) if made.used and not width else limits,
-            kept=made.kept,
-            priority=made.priority,
+            self._model,
+            self._start,
+            limits=limits,
+            kept=self._kept,
+            priority=self._derived.priority,
             counted=False,
         )
         visit.doubts, visit.deadline = sys.maxsize, self._deadline
@@ -152,9 +134,10 @@ class _Search:
         if END not in visit.unsure and not (progress.narrowed or progress.limited):
             sought.depth = max(sought.depth, progress.depth)
         if stop is Stop.BROKEN:
-            self._reached(found)
-            if END in found and self._is_expected(last := self._taken(found[END])):
-                sought.last, sought.steps = last, len(found[END].steps)
+            states = (sought.furthest, *(trace.states[-1] for trace in found.values()))
+            sought.furthest = max(states, key=self._derived.reached)
+            if END in found and self._derived.matches(found[END].states[-1]):
+                sought.found = found[END]
                 return stop
             if any(hit.claim == END for hit in visit.engine.hits):
                 visit.unsure[END] = 1  # there may have been more of them than are told
@@ -164,44 +147,9 @@ class _Search:
             sought.doubtful = True
         elif stop is Stop.DONE and not progress.dropped:
             sought.whole = True
-            if self._room is not None and visit.engine.limits.kept:
-                sought.roomy = all(
-                    self._deadline.remaining > 0 and self._room.left(used, self._first.state)
-                    for used in used_sets(visit.engine, self._made.used)
+            if self._headroom is not None and visit.engine.limits.kept:
+                sought.headroom = all(
+                    self._deadline.remaining > 0 and self._headroom.left(used, self._start)
+                    for used in used_sets(visit.engine, self._used)
                 )
         return stop
-
-    def _reached(self, found: dict[str, Trace]) -> None:
-        """Note how far executions have come."""
-        lines = {self._made.claims[claim]: trace for claim, trace in found.items() if claim != END}
-        if lines and max(lines) > self._sought.furthest.line:
-            self._sought.furthest = self._taken(lines[max(lines)])
-
-    def _taken(self, trace: Trace) -> Stage:
-        """Take the steps of an execution as the scenario has them. Raises `ReplayError`."""
-        stage = self._first
-        for step, state in zip(trace.steps, trace.states[1:], strict=True):
-            origin = self._made.origins[step.action.name]
-            given = origin != step.action.name
-            line = self._made.line(state) - given
-            while stage.line < line:
-                stage = stage.on_next_line()
-            match self._stages.lines[line]:
-                case GivenStep() as item:
-                    found: Iterable[Stage] = self._stages.given(
-                        stage, structs.replace(item, actions=(origin,))
-                    )
-                case OpenSteps() as item:
-                    found = self._stages.any(stage, item.nodes, (self._stages.actions[origin],))
-            after = next((after for after in found if self._made.is_at(state, after)), None)
-            if after is None:
-                raise ReplayError("an execution does not fit its scenario in the evaluator")
-            stage = after
-        return self._past_open(stage)
-
-    def _past_open(self, stage: Stage) -> Stage:
-        """Return the stage at which the open stretch that a stage is in has come to its end."""
-        lines = self._stages.lines
-        while stage.line < len(lines) and isinstance(lines[stage.line], OpenSteps):
-            stage = stage.on_next_line()
-        return stage

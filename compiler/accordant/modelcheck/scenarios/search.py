@@ -1,9 +1,9 @@
 """Scenarios: whether an execution fits what a spec says can happen.
 
 The instance is small and known: the nodes that take part, and the values that are named. The
-evaluator searches its `stages` breadth first, by the number of open steps, so the first execution
-found is a shortest one. That mostly takes milliseconds. After as much work as a compilation would
-cost, the native engine takes over (see `native`), unless the model has ticks.
+evaluator searches the derived `model` breadth first (see `stages`), so the first execution found is
+a shortest one. That mostly takes milliseconds. After as much work as a compilation would cost, the
+native engine takes over (see `native`), unless the model has ticks.
 
 A scenario is impossible only after an exhaustive search. If an execution may only lack ordered
 values (see `Headroom`), the search is repeated with more; if that stays so, it is `unknown`.
@@ -11,11 +11,9 @@ values (see `Headroom`), the search is repeated with more; if that stays so, it 
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Hashable, Iterator, Mapping, Sequence
-from contextlib import suppress
-from dataclasses import replace
-from itertools import count
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing, suppress
+from math import inf
 
 from msgspec import structs
 
@@ -29,7 +27,6 @@ from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
 from accordant.finite.timed import has_ticks
-from accordant.finite.unbounded import Unbounded
 from accordant.model.system import (
     Action,
     Forged,
@@ -44,13 +41,15 @@ from accordant.model.system import (
 from accordant.model.term import Sort, Term, conjuncts, free_variables, negation, symbols_of
 from accordant.model.text import show_condition, show_term
 from accordant.modelcheck.headroom import Headroom
-from accordant.modelcheck.initial_states import Keys, are_all, starts
+from accordant.modelcheck.initial_states import are_all, starts
 from accordant.modelcheck.instance import fixed_constants, has_all_sets, instance, owners
+from accordant.modelcheck.scenarios.model import END, ScenarioModel
 from accordant.modelcheck.scenarios.native import seek
-from accordant.modelcheck.scenarios.stages import Stage, Stages
+from accordant.modelcheck.scenarios.stages import ScenarioVisit
 from accordant.modelcheck.scope import Scope, drawn_sorts, quorum_sets
 from accordant.modelcheck.untimed import retimed, untimed
 from accordant.native.build import NoCompiler, compiler
+from accordant.native.engine import Stop
 from accordant.verdict import Impossible, Reachable, ScenarioResult, Step, Trace, Unknown
 
 _FURTHER = ((0, 0), (2, 0), (2, 2), (6, 6), (16, 16))
@@ -70,11 +69,8 @@ _NO_CALL = (
 )
 """Why one of the `CallSite.requests` is not enabled."""
 
-_AGAIN = 5_000
-"""Stages that the evaluator visits in each instance but the first."""
-
-_WAITS = 2
-"""Ticks at most in one execution before given steps that are enabled without them."""
+_AGAIN = 0.75
+"""The work of the evaluator in an instance, once a smaller one was seen whole."""
 
 _ALONE = 1.0
 """The work after which the native engine is asked, which takes about as much to compile."""
@@ -84,9 +80,6 @@ _SHARE = 0.6
 
 _FURTHER_WORK = 10.0
 """The work of the engine in an instance, once a smaller one was seen whole."""
-
-_STAGE = 5e-5
-"""The work of looking up a stage."""
 
 
 def decide(model: Model, scenario: Scenario, work: float) -> ScenarioResult:
@@ -142,23 +135,16 @@ class _Search:
         self.model = model
         self.scenario = scenario
         self.deadline = deadline
-        self.stages = Stages(model, scenario, deadline)
-        self.keys = Keys(model)
-        self.named = tuple(v for columns in scenario.values for v in columns)
-        self.furthest: Stage | None = None
-        self.opened = 0  # open steps that all executions so far have at most
+        self.formula = _expected(model, scenario)
+        self.derived = ScenarioModel(model, scenario, self.formula)
+        self.headroom: Headroom | None = None
+        self.furthest: Structure | None = None  # a state that got past the most lines
+        self.tried = 0  # the last line whose steps may have been tried
+        self.opened = 0  # no execution with so few open steps matches
         self.shortest = True  # whether it is known that none has fewer steps than the one found
         self.cramped = False  # whether one has used so many ordered values that more may help
-        self.left: int | None = None  # stages to be visited at most
+        self.left = inf  # the evaluator's work in this instance
         self.words = ""
-        formula = _expected(model, scenario)
-        self.spoken_of = tuple(
-            v for v in (*scenario.nodes, *self.named) if v in free_variables(formula)
-        )
-        self.expected = Unbounded(model, formula, self.spoken_of)
-        told = symbols_of(formula)
-        self.telling = tuple(action for action in model.actions if action.changed & told)
-        self.formula = formula
         self.ordered = bool(model.orders)
         free = any(isinstance(step, OpenSteps) for step in scenario.steps)
         self.drawn = [sort.name for sort in drawn_sorts(model) if free]  # open steps may lack these
@@ -186,18 +172,16 @@ class _Search:
             if not (self.cramped or self.drawn):
                 break
             self.left = _AGAIN
-            self.stages.room = self.stages.room or Headroom(
-                self.model, self._concerned(), self.formula
-            )
+            self.headroom = self.headroom or Headroom(self.model, self._concerned(), self.formula)
         unknown = answer or late
         assert unknown is not None
         return unknown
 
     def _late(self) -> Unknown:
         """Say how far a search has come that was not finished, and what makes it faster."""
-        reached, lines = "", self.stages.lines
+        reached, lines = "", self.derived.lines
         if self.furthest is not None:
-            line = self.furthest.line
+            line = self.derived.reached(self.furthest)
             span = self.scenario.end if line == len(lines) else lines[line].span
             reached = "" if span is None else f", and none so far gets past `{span.text}`"
         faster = "the search is faster if the scenario specifies more steps"
@@ -215,7 +199,7 @@ class _Search:
         if wrong is not None:
             return Impossible(self.scenario.span, wrong, words)
         self.furthest = None
-        self.cramped = self.ordered if self.stages.room is None else not self.stages.room.known
+        self.cramped = self.ordered if self.headroom is None else not self.headroom.known
         parameters = dict(scope.parameters)
         faulty = {b.faulty: frozenset(self._forgers(b.role)) for b in self.model.byzantine}
         owned, fixed = owners(self.model, carriers), fixed_constants(self.scenario)
@@ -223,7 +207,7 @@ class _Search:
             found = self._from(start)
             if found is not None:
                 trace = structs.replace(
-                    found.trace(), parameters=self.scenario.parameters, named=True
+                    self.derived.projected(found), parameters=self.scenario.parameters, named=True
                 )
                 name = self.scenario.name
                 least = f"no execution that matches {name} is shorter"
@@ -254,7 +238,7 @@ class _Search:
             yield "a greater link capacity"
         if has_ticks(self.model):
             yield "other amounts of time"
-        if self.stages.guessed:
+        if self.derived.has_open_inputs(self.tried):
             yield "other inputs" if collection_sorts(self.model) else "other integers"
         if not has_all_sets(self.model, carriers):
             yield "messages with larger sets"
@@ -262,7 +246,7 @@ class _Search:
     def _concerned(self) -> Iterator[Action]:
         """Yield the actions that may be taken, and those that may take an event before them."""
         given = {a for s in self.scenario.steps if isinstance(s, GivenStep) for a in s.actions}
-        given |= {handler.name for name in given for handler in self.stages.priority.earlier[name]}
+        given |= {handler.name for name in given for handler in self.derived.priority.earlier[name]}
         any_ = any(isinstance(step, OpenSteps) for step in self.scenario.steps)
         for action in self.model.actions:
             if any_ or action.name in given or isinstance(action.trigger, Started):
@@ -287,11 +271,11 @@ class _Search:
     def _forgers(self, role: Sort) -> set[Row]:
         """Return the faulty nodes: those that a given step has send what it likes."""
         return {
-            (self.stages.nodes[step.node],)
+            (step.node.name,)
             for step in self.scenario.steps
             if isinstance(step, GivenStep)
             and step.node.sort == role
-            and any(isinstance(self.stages.actions[name].trigger, Forged) for name in step.actions)
+            and any(isinstance(self.derived.actions[name].trigger, Forged) for name in step.actions)
         }
 
     @property
@@ -302,136 +286,79 @@ class _Search:
 
     # --- the search ---------------------------------------------------------------------------
 
-    def _from(self, start: Structure) -> Stage | None:
-        """Return the last stage of an execution, None if there is none. Raises `OutOfTime`.
-
-        The evaluator has soon found most. What takes longer is the engine's, if there is one.
-        """
-        first = self.stages.first(start)
-        if compiler() is not None and not has_ticks(self.model):
-            self.stages.deadline = self.deadline.after_work(_ALONE)
-            try:
-                return self._evaluated(first)
-            except OutOfTime:
+    def _from(self, start: Structure) -> Trace | None:
+        """Return a matching execution of the derived model, if there is one. Raises `OutOfTime`."""
+        with closing(ScenarioVisit(self.derived, start, self.headroom)) as visit:
+            if compiler() is not None and not has_ticks(self.model):
+                with suppress(OutOfTime):
+                    return self._evaluated(visit, _ALONE)
                 self.deadline.check()
-            finally:
-                self.stages.deadline = self.deadline
-            with suppress(NoCompiler):
-                return self._visited(first)
-        return self._evaluated(first)
+                with suppress(NoCompiler):
+                    return self._compiled(visit)
+            return self._evaluated(visit)
 
-    def _visited(self, first: Stage) -> Stage | None:
-        """Have the engine search. Raises `NoCompiler`, or `OutOfTime`."""
-        lines = self.stages.lines
-        while first.line < len(lines) and isinstance(step := lines[first.line], GivenStep):
-            after = list(self.stages.given(first, step))
-            if len(after) != 1:
-                break
-            first = after[0]
-        self.stages.guessed |= self.stages.may_guess(first)
+    def _evaluated(self, visit: ScenarioVisit, work: float = inf) -> Trace | None:
+        """Continue the evaluator's search for so much work at most. Raises `OutOfTime`."""
+        work, before = min(work, self.left), visit.work
+        visit.deadline = self.deadline.after_work(work)
+        visit.deadline.check()
+        stop, broken = visit.run(inf)
+        self.left -= visit.work - before
+        self.opened = visit.opened
+        self._note(visit.furthest)
+        if self.headroom is not None and not broken:
+            used = {node.used for node in visit.nodes}
+            self.cramped |= not all(self.headroom.left(one, visit.start) for one in used)
+        if stop is Stop.TIME:
+            raise OutOfTime
+        self.shortest = True
+        return dict(broken).get(END)
+
+    def _compiled(self, visit: ScenarioVisit) -> Trace | None:
+        """Search with the native engine. Raises `NoCompiler`, or `OutOfTime`."""
+        derived, visit.deadline = self.derived, self.deadline
+        first, self.tried = visit.prefix(), len(derived.lines)
         work = self.deadline.work_left * (_SHARE if self.ordered else 1.0)
-        if self.left is not None:
-            work = _FURTHER_WORK
-        room = None if self.cramped else self.stages.room
-        self.stages.deadline = Deadline(None)  # what is found is taken again however late it is
-        try:
-            limit = self.deadline.after_work(work)
-            sought = seek(self.stages, first, self.formula, self._as_expected, limit, room)
-        finally:
-            self.stages.deadline = self.deadline
-        given = sum(isinstance(step, GivenStep) for step in lines[first.line :])
+        limit = self.deadline.after_work(work if self.left == inf else _FURTHER_WORK)
+        sought = seek(derived, first, limit, None if self.cramped else self.headroom)
+        given = sum(line >= derived.line(first.state) for line in derived.given)
         self.opened = max(self.opened, sought.depth - given)
         self.shortest = sought.shortest
-        if self.furthest is None or sought.furthest.line > self.furthest.line:
-            self.furthest = sought.furthest
-        if sought.doubtful and sought.last is None:
-            return self._evaluated(first)  # it looks at each of these states
-        if sought.last is None:
-            self.cramped |= self.ordered and not sought.roomy
-            if not sought.whole:
-                raise OutOfTime
-        return sought.last
-
-    def _evaluated(self, first: Stage) -> Stage | None:
-        """Have the evaluator search; `opened` is how far this has come. Raises `OutOfTime`."""
-        lines, room = self.stages.lines, self.stages.room
-        level = [first]
-        seen: set[Hashable] = set()
-        for self.opened in count():
-            waiting = deque(level)
-            open_: list[tuple[Stage, OpenSteps]] = []
-            pausing: list[Stage] = []
-            while waiting:
-                self._count()
-                stage = waiting.popleft()
-                names = tuple(map(stage.values.get, self.named))
-                key = (stage.line, self.keys(stage.state), names, stage.used)
-                if key in seen:
-                    continue
-                seen.add(key)
-                if room is not None and not room.left(stage.used, stage.state):
-                    self.cramped = True
-                if self.furthest is None or stage.line > self.furthest.line:
-                    self.furthest = stage
-                if stage.line == len(lines):
-                    if self._as_expected(stage):
-                        return stage
-                    continue
-                match lines[stage.line]:
-                    case GivenStep() as step:
-                        waiting.extend(self.stages.given(stage, step))
-                        if has_ticks(self.model) and stage.waits < _WAITS:
-                            pausing.append(replace(stage, waits=stage.waits + 1))
-                    case OpenSteps() as step:
-                        waiting.append(stage.on_next_line())
-                        open_.append((stage, step))
-            if not open_ and not pausing:
-                break
-            for stage, step in open_:
-                # The last step of a shortest execution is one that the expectation speaks of.
-                if stage.line + 1 == len(lines):
-                    for after in self.stages.any(stage, step.nodes, self.telling):
-                        if self._as_expected(after):
-                            return after
-            level = [
-                after
-                for stage, step in open_
-                for after in self.stages.any(stage, step.nodes, self.model.actions)
-            ]
-            level += (after for stage in pausing for after in self.stages.ticks(stage))
+        self._note(sought.furthest)
+        if sought.found is not None:
+            before = first.trace()
+            states = (*before.states, *sought.found.states[1:])
+            return Trace(states, (*before.steps, *sought.found.steps))
+        if sought.doubtful:
+            return self._evaluated(visit)  # it has no ranges, and checks each of these states
+        self.cramped |= self.ordered and not sought.headroom
+        if not sought.whole:
+            raise OutOfTime
         return None
 
-    def _count(self) -> None:
-        """Count a stage. Raises `OutOfTime` if there were too many."""
-        self.stages.deadline.check(_STAGE)
-        if self.left is not None:
-            self.left -= 1
-            if self.left < 0:
-                raise OutOfTime
-
-    def _as_expected(self, stage: Stage) -> bool:
-        values = {**self.stages.nodes, **stage.values}
-        return self.expected(stage.state, *(values[v] for v in self.spoken_of)) is True
+    def _note(self, state: Structure) -> None:
+        """Record how far an execution has come."""
+        line = self.derived.reached(state)
+        if self.furthest is None or line > self.derived.reached(self.furthest):
+            self.furthest, self.tried = state, max(self.tried, line)
 
     # --- why there is none --------------------------------------------------------------------
 
-    def _obstacle(self, stage: Stage) -> tuple[Span | None, str]:
+    def _obstacle(self, state: Structure) -> tuple[Span | None, str]:
         """Return the place of the first line that is not possible, and what is in the way."""
-        if stage.line == len(self.stages.lines):
+        line, lines = self.derived.reached(state), self.derived.lines
+        if line == len(lines):
             return self.scenario.end, "this does not hold after the preceding steps"
-        step = self.stages.lines[stage.line]
-        assert isinstance(step, GivenStep), "open steps are always possible"
-        if any(isinstance(earlier, OpenSteps) for earlier in self.stages.lines[: stage.line]):
-            return step.span, "this step is not enabled after the preceding steps"
+        span = lines[line].span
+        if any(isinstance(earlier, OpenSteps) for earlier in lines[:line]):
+            return span, "this step is not enabled after the preceding steps"
         found: list[tuple[int, str]] = []
-        for name in step.actions:
-            action = self.stages.actions[name]
-            known, _ = self.stages.determined(stage, step, action)
-            false = false_conjuncts(machine(self.model), action, known, stage.state)
+        for copy in self.derived.given[line]:
+            false = false_conjuncts(machine(self.model), copy.origin, copy.known(state), state)
             if not false:
-                return step.span, "this step is enabled only with values other than the given ones"
-            found.append((len(false), _condition(self.model, action, false[0])))
-        return step.span, min(found, key=lambda pair: pair[0])[1]
+                return span, "this step is enabled only with values other than the given ones"
+            found.append((len(false), _condition(self.model, copy.origin, false[0])))
+        return span, min(found, key=lambda pair: pair[0])[1]
 
 
 def _condition(model: Model, action: Action, false: Term) -> str:

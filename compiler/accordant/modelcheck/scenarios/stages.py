@@ -1,206 +1,117 @@
-"""The steps of a scenario: which of them an execution can take, and how far it is then.
+"""The evaluator's search of a scenario's derived model.
 
-A *stage* is a state with what the names stand for so far and the line that is next. The lines are
-those of the scenario, behind the starts of all nodes of which it says nothing. A given step leads
-from a stage to few others, since its handler, its node and often its values are fixed.
+Given steps are free, so executions are found by their number of open steps. Values are not limited
+to the instance's ranges. Of the selected ticks (see `finite.ticks`), a given step takes the
+shortest that it needs for free; any other is an open step, and never follows another tick.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
-from itertools import chain
+from collections.abc import Hashable, Iterable, Iterator, Mapping
+from dataclasses import replace
+from itertools import chain, takewhile
 
-from accordant.deadline import Deadline, spend
-from accordant.finite.evaluate import evaluate
-from accordant.finite.integers import inputs
-from accordant.finite.priority import HandlerPriority, event_fields
-from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
-from accordant.model.system import (
-    Action,
-    Crashed,
-    GivenStep,
-    Model,
-    Received,
-    Scenario,
-    Started,
-    Ticked,
-)
-from accordant.model.term import Term, Var
-from accordant.modelcheck.headroom import NOTHING, Headroom, Used
-from accordant.modelcheck.instance import known_from_the_start, starting
-from accordant.verdict import Step, Trace
+from accordant.model.system import Action, OpenSteps, Ticked
+from accordant.model.term import Var
+from accordant.modelcheck.explicit.breadth_first import Broken, EvaluatedVisit, Node
+from accordant.modelcheck.headroom import Headroom
+from accordant.modelcheck.scenarios.model import END, ScenarioModel
 
-_GUARD, _STEP = 1.5e-5, 4e-5
-"""The work of evaluating the guard of an action, and of taking a step."""
+_WAITS = 2
+"""The most ticks in one execution before given steps that are enabled without them."""
+
+_KEY = 5e-5
+"""The work of looking up a state."""
 
 
-@dataclass(frozen=True, slots=True)
-class Stage:
-    """A point in an execution: `line` is the next one, `values` what names stand for so far."""
+class ScenarioVisit(EvaluatedVisit):
+    """A search from an initial state of the base model. With `headroom` it tracks used values.
 
-    line: int
-    state: Structure
-    values: Mapping[Var, Value]
-    before: Stage | None = None
-    step: Step | None = None
-    used: Used = NOTHING
-    waits: int = 0  # ticks before given steps that did not need them
-
-    def trace(self) -> Trace:
-        """Return the execution that leads here."""
-        steps: list[Step] = []
-        states = [self.state]
-        stage = self
-        while stage.before is not None:
-            if stage.step is not None:
-                steps.append(stage.step)
-                states.append(stage.before.state)
-            stage = stage.before
-        return Trace(tuple(states[::-1]), tuple(steps[::-1]))
-
-    def on_next_line(self) -> Stage:
-        """Return the stage at which an open stretch has come to its end."""
-        return replace(self, line=self.line + 1, before=self, step=None)
-
-
-class Stages:
-    """Leads from stage to stage. `room`: what the executions use is noted for it, if it is given.
-
-    `priority`: handlers that take an event before others. `guessed`: whether a step was tried with
-    an input of a computed sort that the scenario leaves open, and so with only some of its values.
+    `furthest`: the first state that got past the most lines. `opened`: no execution with so few
+    open steps matches.
     """
 
-    def __init__(self, model: Model, scenario: Scenario, deadline: Deadline) -> None:
-        self.model = model
-        self.scenario = scenario
-        self.deadline = deadline
-        self.room: Headroom | None = None
-        self.guessed = False
-        self.priority = HandlerPriority(model)
-        self.actions = {action.name: action for action in model.actions}
-        self.nodes: dict[Var, Value] = {node: node.name for node in scenario.nodes}
-        self.lines = (*self._starts(), *scenario.steps)
-        self._machine = machine(model)
-        self._computed = computed_sorts(model)
+    def __init__(self, derived: ScenarioModel, start: Structure, headroom: Headroom | None) -> None:
+        self._derived, self._headroom = derived, headroom
+        self._match: Node | None = None
+        self.furthest, self.opened = derived.start(start), 0
+        super().__init__(derived.model, self.furthest, ticks=_WAITS, priority=derived.priority)
 
-    def _starts(self) -> Iterator[GivenStep]:
-        """Yield the starts of the nodes that are not said to start later."""
-        later = {
-            step.node
-            for step in self.scenario.steps
-            if isinstance(step, GivenStep)
-            and any(isinstance(self.actions[a].trigger, Started) for a in step.actions)
-        }
-        for node in self.scenario.nodes:
-            names = tuple(action.name for action in starting(self.model, node))
-            if names and node not in later:
-                yield GivenStep(node, names, None, ())
+    def prefix(self) -> Node:
+        """Return the end of the steps with which every execution begins, if there are no ticks."""
+        derived, node = self._derived, self.nodes[0]
+        while derived.line(node.state) in derived.given and len(after := self._given(node)) == 1:
+            node = after[0]
+        return node
 
-    def first(self, start: Structure) -> Stage:
-        """Return the stage before all lines."""
-        values = {v: v.name for v in known_from_the_start(self.model, self.scenario)}
-        return Stage(0, start, values)
+    def _fits(self, node: Node) -> bool:
+        return True
 
-    def any(self, stage: Stage, nodes: Sequence[Var], actions: Sequence[Action]) -> Iterator[Stage]:
-        """Yield the stages after any one step of `nodes` by one of `actions`, but for crashes."""
-        self.deadline.check()
-        if any(isinstance(action.trigger, Ticked) for action in actions):
-            yield from self.ticks(stage)
-        for node in nodes:
-            for action in actions:
-                if action.role == node.sort.name and not isinstance(action.trigger, Crashed):
-                    yield from self._take(stage, action, {action.node: self.nodes[node]}, 0)
+    def _key(self, node: Node) -> Hashable:
+        self._spend(_KEY)
+        return self._derived.key(node.state), node.used
 
-    def ticks(self, stage: Stage) -> Iterator[Stage]:
-        """Yield the stages after time has passed, unless it just has."""
-        if stage.step is None or not isinstance(stage.step.action.trigger, Ticked):
-            for action in self.model.actions:
-                if isinstance(action.trigger, Ticked):
-                    yield from self._take(stage, action, {}, 0)
+    def _look(self, node: Node) -> None:
+        derived = self._derived
+        if derived.reached(node.state) > derived.reached(self.furthest):
+            self.furthest = node.state
+        if self._match is None and derived.matches(node.state):
+            self._match = node
+            self._broken.append((END, []))
 
-    def given(self, stage: Stage, step: GivenStep) -> list[Stage]:
-        """Return the stages after a given step, and after the shortest tick that it needs."""
-        found = (list(self._given(one, step)) for one in chain((stage,), self.ticks(stage)))
-        return next(filter(None, found), [])
+    def _found(self) -> tuple[Broken, ...]:
+        """Return the execution as the evaluator took it; it needs no replay."""
+        assert self._match is not None
+        return ((END, self._match.trace()),)
 
-    def _given(self, stage: Stage, step: GivenStep) -> Iterator[Stage]:
-        for name in step.actions:
-            action = self.actions[name]
-            known, open_ = self.determined(stage, step, action)
-            for after in self._take(stage, action, known, 1):
-                values = dict(stage.values)
-                assert after.step is not None
-                arguments = after.step.arguments
-                for parameter, variable in open_:
-                    values.setdefault(variable, arguments[parameter])
-                fits = all(values[variable] == arguments[p] for p, variable in open_)
-                if fits and self._distinct(values):
-                    yield replace(after, values=values)
+    def _free_children(self, node: Node) -> Iterable[Node]:
+        if self._derived.reached(node.state) not in self._derived.given:
+            return ()
+        return next(filter(None, map(self._given, chain((node,), self._ticks(node)))), ())
 
-    def may_guess(self, stage: Stage) -> bool:
-        """Whether some line from a stage on leaves an integer input open."""
-        for line in self.lines[stage.line :]:
-            given = line if isinstance(line, GivenStep) else None
-            for action in map(self.actions.__getitem__, given.actions if given else self.actions):
-                known = self.determined(stage, given, action)[0] if given else {}
-                if not known.keys() >= {*inputs(action, self._computed)}:
-                    return True
-        return False
+    def _children(self, node: Node) -> Iterator[Node]:
+        self.opened = node.depth
+        children = takewhile(lambda _: self._match is None, self._open(node))
+        return (replace(child, depth=node.depth + 1) for child in children)
 
-    def _distinct(self, values: Mapping[Var, Value]) -> bool:
-        """Whether names that are not the same stand for different values."""
-        rows = [
-            (tuple(v.sort for v in columns), tuple(values[v] for v in columns))
-            for columns in self.scenario.values
-            if all(v in values for v in columns)
-        ]
-        return len(set(rows)) == len(rows)
+    def _given(self, node: Node) -> list[Node]:
+        copies = self._derived.given[self._derived.reached(node.state)]
+        return [new for c in copies for new in self._take(node, c.action, c.known(node.state))]
 
-    def determined(
-        self, stage: Stage, step: GivenStep, action: Action
-    ) -> tuple[dict[Var, Value], list[tuple[Var, Var]]]:
-        """Return the parameters that the scenario determines, and those that names are to get."""
-        known: dict[Var, Value] = {action.node: self.nodes[step.node]}
-        open_: list[tuple[Var, Var]] = []
-        if step.sender is not None:
-            assert isinstance(action.trigger, Received)
-            known[action.trigger.sender] = self.nodes[step.sender]
-        for given, parameters in zip(step.fields, event_fields(action), strict=True):
-            if given.present is not None and parameters.present is not None:
-                known[parameters.present] = given.present
-            for column, parameter in zip(given.columns, parameters.variables, strict=True):
-                value = self._known_value(stage, column)
-                if value is not None:
-                    known[parameter] = value
-                elif isinstance(column, Var):
-                    open_.append((parameter, column))
-        return known, open_
+    def _open(self, node: Node) -> Iterator[Node]:
+        derived = self._derived
+        line = derived.line(node.state)
+        if line in derived.given:
+            if node.ticks:
+                yield from (replace(child, ticks=node.ticks - 1) for child in self._ticks(node))
+        elif line < len(derived.lines):
+            yield from self._ticks(node)
+            stretches = derived.lines[line : derived.reached(node.state)]
+            names = (
+                n for stretch in stretches if isinstance(stretch, OpenSteps) for n in stretch.nodes
+            )
+            for name in dict.fromkeys(names):
+                for action in derived.open:
+                    if action.role == name.sort.name:
+                        yield from self._take(node, action, {action.node: name.name})
 
-    def _known_value(self, stage: Stage, column: Term | None) -> Value | None:
-        match column:
-            case None:
-                return None
-            case Var():
-                return self.nodes.get(column, stage.values.get(column))
-            case _:
-                return evaluate(column, stage.state, {})
+    def _ticks(self, node: Node) -> Iterator[Node]:
+        """Yield the nodes after the ticks that the base model selects, the shortest first."""
+        if node.step is None or not isinstance(node.step.action.trigger, Ticked):
+            derived = self._derived
+            for action in derived.ticks:
+                for known in machine(derived.base).enabled(
+                    derived.actions[action.name], node.state, {}
+                ):
+                    yield from self._take(node, action, known)
 
-    def _take(
-        self, stage: Stage, action: Action, known: Mapping[Var, Value], lines: int
-    ) -> Iterator[Stage]:
-        """Yield the stages after the action, in each way in which it is enabled."""
-        self.guessed = self.guessed or any(v not in known for v in inputs(action, self._computed))
-        spend(_GUARD)
-        for arguments in self._machine.enabled(action, stage.state, known):
-            self.deadline.check(_STEP)
-            if not self.priority.take(stage.state, action, arguments):
-                parameters = tuple(arguments[parameter] for parameter in action.parameters)
-                after, changes = self._machine.updates(action).apply(stage.state, parameters)
-                step = Step(action, dict(arguments))
-                used = NOTHING
-                if self.room is not None:
-                    used = self.room.after(stage.used, arguments, changes)
-                yield Stage(stage.line + lines, after, stage.values, stage, step, used, stage.waits)
+    def _take(self, node: Node, action: Action, known: Mapping[Var, Value]) -> Iterator[Node]:
+        for step in self._enabled(node, action, known):
+            values = tuple(step.arguments[parameter] for parameter in action.parameters)
+            after, changes = machine(self.model).updates(action).apply(node.state, values)
+            used = node.used
+            if self._headroom is not None:
+                used = self._headroom.after(used, step.arguments, changes)
+            yield Node(after, node, step, node.depth, node.ticks, used)
