@@ -37,14 +37,20 @@ class StructuredInputs:
         own = set(action.parameters) - determined
         self._fields = [f for f in _fields(model, action) if own.issuperset(f.variables)]
         self._collections = [_Input((v,), Leaf(v.sort)) for v in collections if v in own]
+        self._carriers: object = None  # of `_rows`; the states of an instance share one object
+        self._rows: dict[int, ShapeRows] = {}
 
     def values(self, structure: Structure, known: Collection[Var]) -> Values:
         """Return the values of the inputs of which no column is `known`."""
+        if structure.carriers is not self._carriers:
+            self._carriers, self._rows = structure.carriers, {}
         found, taken = [], set(known)
-        for one in (*self._fields, *self._collections):
+        for number, one in enumerate((*self._fields, *self._collections)):
             if taken.isdisjoint(one.variables):
                 taken.update(one.variables)
-                found.append((one.variables, ShapeRows(one.shape, structure.carriers)))
+                if number not in self._rows:
+                    self._rows[number] = ShapeRows(one.shape, structure.carriers)
+                found.append((one.variables, self._rows[number]))
         return found
 
 
