@@ -6,7 +6,8 @@ from itertools import count
 from types import SimpleNamespace
 
 import pytest
-from accordant.deadline import allowance, meter
+from accordant.deadline import allowance, meter, spend
+from accordant.modelcheck.bmc import symbolic_search
 from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.enumeration import search_scopes
 
@@ -24,6 +25,19 @@ def test_a_layer_holds_several_steps():
     found = check(model, search(model, 4).violation("agreement", allowance(60)))
     assert len(found.trace.steps) == 7
     assert found.bound.endswith("no execution has fewer steps")
+
+
+def test_only_the_work_that_is_left_goes_to_the_fewest_steps_of_all(monkeypatch):
+    def late(*arguments, deepen=symbolic_search._deepen):
+        found = deepen(*arguments)
+        spend(60)
+        return found
+
+    monkeypatch.setattr(symbolic_search, "_deepen", late)
+    monkeypatch.setattr(symbolic_search, "_LEAST_WORK", 0.0)
+    model = model_of_file("flawed/two_phase_commit_majority.accord")
+    found = check(model, search(model, 4).violation("agreement", allowance(60)))
+    assert found.bound.endswith("layers has fewer steps")
 
 
 def test_a_step_sees_what_the_earlier_ones_of_its_layer_did():

@@ -47,7 +47,10 @@ _FIRST = 1.0
 """The work of the first random walks. Most of what walks can find is found by then."""
 
 _TURN, _LONGEST_TURN = 2.0, 8.0
-"""The work of the other engines' first turns, and of the compiled ones' later turns at most."""
+"""The work of the compiled engines' first turns, and of their later ones at most."""
+
+_SOLVER_TURN = 3.0
+"""The work of the solver's first turn. Most of what it can find is found by then."""
 
 _LEAST = 0.01
 """The work that a turn counts at least."""
@@ -181,7 +184,7 @@ class Search:
                 yield shortened(self._deep_violation(names or [*claim_needs(self.model)], turn))
 
         def solver() -> Turns[Reachable]:
-            for turn in turns(_TURN, float("inf")):
+            for turn in turns(_SOLVER_TURN, float("inf")):
                 if not (open_ := [name for name in names or [None] if name not in self._solved]):
                     return
                 for name, share in self.shares(open_):

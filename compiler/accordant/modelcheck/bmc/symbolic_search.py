@@ -41,6 +41,9 @@ _STEPS_AHEAD, _ROUNDS_AHEAD = 3, 1
 _SIMPLER_WORK: Final = 3.0
 """The work for fewer steps, and again for smaller integers, even after the deadline."""
 
+_LEAST_WORK: Final = 0.5
+"""The work for the fewest steps of all executions, after the deadline."""
+
 _COUNTED: Final = {"lists": "elements", "maps": "integer or list keys", "ranges": "integers"}
 
 
@@ -78,7 +81,7 @@ class SymbolicSearch:
             )
 
         found = _deepen(self._turns(), attempt, self._clear.setdefault(name, {}), deadline, 2)
-        return None if found is None else self._shortest(found[0], name, found[1])
+        return None if found is None else self._shortest(found[0], name, found[1], deadline)
 
     def is_complete(self, name: str | None) -> bool:
         """Whether the search for a violation has reached its bounds in every instance."""
@@ -182,16 +185,19 @@ class SymbolicSearch:
             return unrolling.rounds(depth)
         return [unrolling.layer(number) for number in range(depth)]
 
-    def _shortest(self, scope: Scope, name: str | None, depth: int) -> Reachable:
+    def _shortest(
+        self, scope: Scope, name: str | None, depth: int, deadline: Deadline
+    ) -> Reachable:
         """Minimise the execution that the solver has just found, and replay it.
 
         It gets the fewest steps for its rounds first, which is much easier than the fewest of all.
+        Those mostly cost a hard proof that there are no fewer, so that part obeys the deadline.
         """
         unrolling, clear = self._unrollings[scope], self._clear[name].get(scope, -1)
         circuit, in_rounds = unrolling.circuit, self._in_rounds
         within: str | None = None
         layers = self._steps(unrolling, depth)
-        limit = unrolling.deadline = allowance(_SIMPLER_WORK * (1 + in_rounds))
+        limit = unrolling.deadline = allowance(_SIMPLER_WORK)
         with suppress(OutOfTime):
             while (fewer := sum(one.step() is not None for one in layers) - 1) > clear:
                 steps = layers if in_rounds else [unrolling.layer(i) for i in range(fewer)]
@@ -201,6 +207,8 @@ class SymbolicSearch:
                 elif in_rounds and fewer > depth:
                     within = f"no execution of up to {depth} layers has fewer steps"
                     in_rounds = False
+                    work = min(_SIMPLER_WORK, max(_LEAST_WORK, deadline.work_left))
+                    limit = unrolling.deadline = allowance(work)
                 else:
                     break
             within = "no execution has fewer steps"
