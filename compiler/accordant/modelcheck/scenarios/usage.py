@@ -1,8 +1,8 @@
 """A model whose states know which ordered values their execution has used (see `headroom`).
 
-So the native engine can tell, once it has seen all states, whether each execution leaves room for
-one more step. A value is used by a step that speaks of it, or changes a row in which it is. Of what
-is not kept in a state no step depends, so it does not count.
+So the native engine can tell, once it has seen all states, whether each execution has headroom. A
+step uses its arguments, and the values in the rows that it changes. Symbols outside the cone of
+influence do not count, since no step depends on them.
 """
 
 from __future__ import annotations
