@@ -112,8 +112,8 @@ class Beside:
         if self._process is not None:
             return unless(self._found, run)
         turns: Turns[_Result] = (None for _ in self._turns)  # closing this leaves the search open
-        search = Share(turns, start=_HEAD_START)
-        with closing(interleave((Share(coroutine(run)), search))) as results:
+        own, search = Share[_Result](coroutine(run)), Share[_Result](turns, start=_HEAD_START)
+        with closing(interleave((own, search))) as results:
             for result in results:
                 if result is not None:
                     return result

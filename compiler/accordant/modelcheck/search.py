@@ -149,6 +149,7 @@ class Search:
         No turn has more than a quarter of the work. Apart from that, more work only extends it.
         """
         deadline, scale = allowance(work), min(1.0, work / (4 * _FIRST))
+        asked: Sequence[str | None] = names or (None,)
         looked = names is not None and len(names) == 1 and names[0] in self._met
         met = self._met.pop(names[0]) if names and looked else None
 
@@ -167,7 +168,7 @@ class Search:
 
         def walks() -> Turns[Reachable]:
             for turn in turns(_FIRST, _FIRST):
-                if not (met or self.walks.grown) and all(map(self._solved.get, names or [None])):
+                if not (met or self.walks.grown) and all(map(self._solved.get, asked)):
                     return
                 yield shortened(met or next(self.walks.violations(names, turn), None))
 
@@ -185,7 +186,7 @@ class Search:
 
         def solver() -> Turns[Reachable]:
             for turn in turns(_SOLVER_TURN, float("inf")):
-                if not (open_ := [name for name in names or [None] if name not in self._solved]):
+                if not (open_ := [name for name in asked if name not in self._solved]):
                     return
                 for name, share in self.shares(open_):
                     yield self._unroll(name, deadline.after_work(turn * share))
