@@ -292,6 +292,8 @@ def _enlarged(model: Model, scope: Scope) -> Scope:
 def _input_variables(action: Action, computed: Collection[Sort]) -> list[Var]:
     """Return the integers, lists and maps that the environment chooses."""
     found = [v for choice in action.choices if choice.kind == "ask" for v in choice.variables]
+    if isinstance(action.trigger, Ticked):
+        found += (fast for _, fast in action.trigger.fast)
     if isinstance(action.trigger, Requested | TimedOut | Forged):
         found += (v for field in action.trigger.fields for v in field.variables)
     return [v for v in found if v.sort in computed]
