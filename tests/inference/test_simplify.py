@@ -107,6 +107,7 @@ def test_a_rewritten_election_has_the_symbols_of_the_plain_one(name):
 def test_the_lemmas_are_proved_on_the_rewritten_spec(name, monkeypatch):
     monkeypatch.setattr("accordant.inference.find.Mined.is_wanted", False)
     monkeypatch.setattr("accordant.inference.find.Clauses.is_wanted", False)
+    monkeypatch.setattr("accordant.inference.find.Backward.is_wanted", False)
     assert is_proved(rewritten(ELECTION, *ELECTIONS.get(name, INTEGERS)))
 
 
@@ -149,6 +150,7 @@ def test_an_integer_that_holds_only_literals_is_an_enum():
 def test_lemmas_about_an_enum_are_proved_of_the_integer(more, monkeypatch):
     monkeypatch.setattr("accordant.inference.find.Mined.is_wanted", False)
     monkeypatch.setattr("accordant.inference.find.Clauses.is_wanted", False)
+    monkeypatch.setattr("accordant.inference.find.Backward.is_wanted", False)
     assert is_proved(rewritten(ELECTION, *MODES, *more))
 
 
@@ -339,6 +341,7 @@ def test_integers_that_are_only_tested_for_equality_are_opaque():
 def test_lemmas_about_an_opaque_integer_name_its_literals(monkeypatch):
     monkeypatch.setattr("accordant.inference.find.Mined.is_wanted", False)
     monkeypatch.setattr("accordant.inference.find.Clauses.is_wanted", False)
+    monkeypatch.setattr("accordant.inference.find.Backward.is_wanted", False)
     assert is_proved(rewritten(REGISTER))
 
 
@@ -346,6 +349,7 @@ def test_lemmas_about_an_opaque_integer_name_its_literals(monkeypatch):
 def test_a_size_that_equals_a_majority_implies_a_quorum(monkeypatch):
     monkeypatch.setattr("accordant.inference.find.Mined.is_wanted", False)
     monkeypatch.setattr("accordant.inference.find.Clauses.is_wanted", False)
+    monkeypatch.setattr("accordant.inference.find.Backward.is_wanted", False)
     assert is_proved(rewritten(ELECTION, *counted("size(votes) = total Node // 2 + 1")))
 
 

@@ -14,6 +14,8 @@ from msgspec import structs
 from accordant.deadline import Deadline, OutOfTime, time_left
 from accordant.finite.structure import Structure
 from accordant.finite.successors import machine
+from accordant.inference.backward.search import Search
+from accordant.inference.backward.walks import DeepWalks
 from accordant.inference.clauses.refinement import Refinement
 from accordant.inference.clauses.separation import Separation
 from accordant.inference.counterexample_sources import General
@@ -49,6 +51,9 @@ _SHORT = (8, 14, 22, 36)
 
 _KEPT, _MINED = 3000, 800
 """The most samples of a replicated log, and those of them on which every candidate is tested."""
+
+_DEEP = 1.0
+"""The work for the first samples of the backward search."""
 
 _ABSTRACT = 60.0
 """The most work for one search on an abstraction without arithmetic."""
@@ -171,8 +176,7 @@ class Mined(_OfLemmas):
         problem, seed, templates = self.problem, self.options.seed, Templates(self.model)
         self.selection = houdini = Houdini(self.model, self.deadline)
         problem.progress(f"looking at states with {problem.scope.describe(self.model)}, and more")
-        count = _WALKS if self.model.clocks is None else 2 * _WALKS  # leases expire in most of them
-        states = self._sampled(Walks(self.model, problem.scope, templates.literals, seed), count)
+        states = self._sampled(Walks(self.model, problem.scope, templates.literals, seed), _WALKS)
         if self._adopt(houdini, tested=True):
             samples = Samples(templates, states, seed)
             NumericSearch(houdini, samples, problem.progress, self._argument, problem.mined).run()
@@ -185,6 +189,27 @@ class Mined(_OfLemmas):
             return {}
         options, deadline = replace(self.options, name=""), self.deadline.after_work(_ABSTRACT)
         return General(Problem(model, scope, options, deadline, self.problem.progress)).argument()
+
+
+class Backward(_OfLemmas):
+    """Approximations of the pre-images of violations, which the prover then confirms."""
+
+    explains, credit = False, 0.0
+
+    def _search(self) -> str:
+        problem, model = self.problem, self.model
+        self.selection = houdini = Houdini(model, self.deadline)
+        problem.progress(f"working backwards, with states of {problem.scope.describe(model)}")
+        templates = Templates(model)
+        walks = DeepWalks(model, problem.scope, templates.literals, self.options.seed, varied=True)
+        problem.samples.add(self, walks, states := walks.batch(_DEEP))
+        if self._adopt(houdini, tested=True):
+            search = Search(templates, walks, states, self.deadline)
+            search.run((c for c in houdini.wanted if c not in houdini.false), problem.progress)
+            houdini.supports = search.argument()
+            houdini.hints = lemmas_of(houdini.supports)
+            houdini.run((), problem.progress)
+        return self._ending(houdini)
 
 
 class Clauses(_OfLemmas):

@@ -12,10 +12,11 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from dataclasses import replace
+from functools import partial
 
 from accordant.deadline import Deadline, OutOfTime, limited, meter, time_left
 from accordant.finite.integers import has_computed_values
-from accordant.inference.candidate_sources import Clauses, Mined, Replicated
+from accordant.inference.candidate_sources import Backward, Clauses, Mined, Replicated
 from accordant.inference.clauses.refinement import has_tagged_sets, sends_tagged_sets
 from accordant.inference.counterexample_sources import Bounded, General
 from accordant.inference.denial.search import compares_logs, is_applicable
@@ -33,7 +34,10 @@ _UNLIKELY = 10.0
 """The unlikely sources together get as much work as the likely ones, and at least this."""
 
 _TAGGED = 20.0
-"""The work after which the general search yields to the one for clauses; it rarely wins later."""
+"""The work after which the general search yields to the next one; it rarely wins later."""
+
+_BACKWARD = 20.0
+"""The work after which the backward search makes way for all others; it mostly wins by then."""
 
 
 def find(
@@ -93,31 +97,38 @@ def _sources(
             likely[simple.waits : simple.waits] = own
         unlikely += others if simple.is_promising else own + others
 
-    if [*map(type, likely[:2])] == [General, Clauses]:
+    if [*map(type, likely[:3])] == [General, Backward, Clauses]:
         likely[0].patience = _TAGGED
 
     def has_share() -> bool:
         return sum(s.work for s in unlikely) < max(_UNLIKELY, sum(s.work for s in likely))
 
+    def has_turn(backward: Source) -> bool:
+        others = [source for source in likely if not isinstance(source, Backward)]
+        share = max(_BACKWARD, sum(source.work for source in others) / 8)
+        return backward.work < share or not any(s.is_wanted and not s.has_ended for s in others)
+
     for source in unlikely:
         source.is_allowed = has_share
+    for source in (source for source in likely if isinstance(source, Backward)):
+        source.is_allowed = partial(has_turn, source)
     return likely + unlikely
 
 
 def _kinds(model: Model, options: Options) -> tuple[list[type[Source]], list[type[Source]]]:
     """Return the sources that are likely to prove a model, in their order, and the others."""
     if has_computed_values(model):
-        kinds: list[type[Source]] = [Clauses, Mined] if has_tagged_sets(model) else [Mined, Clauses]
-        return [Replicated] * bool(model.quorums and model.clocks is None) + kinds, []
+        first, second = (Clauses, Mined) if has_tagged_sets(model) else (Mined, Clauses)
+        if model.clocks is not None:
+            return [Backward, first, second], []
+        return [*[Replicated] * bool(model.quorums), first, second, Backward], []
     if sends_tagged_sets(model):
-        return [General, Clauses, Mined], []
+        return [General, Backward, Clauses, Mined], []
+    others: list[type[Source]] = [Clauses, Mined, Backward]
     if not (options.native and is_applicable(model)):
-        return [General], [Clauses, Mined]
+        return [General], others
     has_log = compares_logs(model) or find_log(model) is not None
-    return [Bounded, General] if has_log != options.swapped else [General, Bounded], [
-        Clauses,
-        Mined,
-    ]
+    return [Bounded, General] if has_log != options.swapped else [General, Bounded], others
 
 
 def _failure(sources: Sequence[Source]) -> Found:

@@ -144,6 +144,7 @@ class Source(ABC):
             False,
             0.0,
         )
+        self.has_ended = False
         self.is_allowed: Callable[[], bool] = lambda: True
         problem.sources.append(self)
 
@@ -162,6 +163,7 @@ class Source(ABC):
         except OutOfTime:
             if self.deadline.remaining > 0:
                 self.reason = "the states are too large"
+        self.has_ended = True
 
     @abstractmethod
     def _search(self) -> str:

@@ -2,8 +2,6 @@
 
 import pytest
 from accordant.inference.find import Options, find
-from accordant.inference.numeric.templates import Templates
-from accordant.inference.numeric.windows import Use, windows
 from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible
 from accordant.model.term import Quantified, Sort, Var, at_most
 from accordant.pipeline.claims import VerifyOptions, verify
@@ -32,22 +30,6 @@ def test_a_lease_is_proved_from_safety_alone(name):
 def test_the_bundled_lease_is_proved_without_its_invariants():
     text = (ROOT / "specs/timed_lease.accord").read_text("utf-8")
     assert_inferred(compile_text(text[: text.index("\nscenario ")]))
-
-
-def test_windows_follow_assignments():
-    model = variant("numbered").model
-    phrases, found = FormulaPrinter(model), windows(Templates(model))
-
-    def said(window):
-        names = dict.fromkeys(window.variables, "c")
-        inside = at_most(model.clocks.reading(window.node), window.end)
-        return [phrases.render(term, names) for term in (*window.source, *window.options, inside)]
-
-    claimed = [said(window) for window in found if window.use == Use.CLAIMED]
-    assert ["c.holding", "c.now <= c.asked + 4900"] in claimed
-    assert ["sent Grant(c.latest) to c", "c.waiting", "c.now <= c.asked + 4900"] in claimed
-    awaited = [said(window) for window in found if window.use == Use.AWAITED]
-    assert awaited == [["Server.now <= Server.granted + 5001"]]
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""Houdini for candidates about integers, lists and clocks: its hypotheses and solver attempts."""
+"""Houdini for candidates about integers and lists: its hypotheses and solver attempts."""
 
 from __future__ import annotations
 

@@ -11,7 +11,6 @@ from accordant.inference.numeric.frames import Samples
 from accordant.inference.numeric.houdini import Houdini
 from accordant.inference.numeric.lengths import Lengths
 from accordant.inference.numeric.mining import Miner
-from accordant.inference.numeric.timed import TimedMiner
 from accordant.inference.search.cti import Claim
 from accordant.model.forms import rebuild
 from accordant.model.system import Assertion, Model
@@ -54,15 +53,12 @@ class NumericSearch:
 
     def run(self) -> None:
         """Prove as many claims as the candidates allow. Raises `OutOfTime`."""
-        samples, model = self._samples, self._model
-        miner, about_time = Miner(samples, self._deadline), list[Candidate]()
-        timed = None if model.clocks is None else TimedMiner(samples, self._deadline)
+        miner = Miner(self._samples, self._deadline)
         for level in (PLAIN, GUARDED):
             miner.mine(level)
-            about_time += () if timed is None else timed.mine(level)
-            self._candidates = [c for c in (*miner.candidates, *about_time) if c.level <= level]
-            # Without arithmetic, little can be said of lengths and nothing of time.
-            wait = level == PLAIN and (self._templates.collections or about_time)
+            self._candidates = [c for c in miner.candidates if c.level <= level]
+            # Without arithmetic, little can be said of lengths.
+            wait = level == PLAIN and self._templates.collections
             if self._suffice() or (not wait and self._add_hints() and self._suffice()):
                 return
         self._mined += (candidate.lemma for candidate in self._candidates)

@@ -1,0 +1,258 @@
+"""Pre-images by weakest preconditions, in negation normal form, and their ground instances.
+
+In this normal form a universal formula is a literal, `not exists …`. That an option has some
+content is an atom, called a *presence*.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import islice, product
+from typing import TypeGuard
+
+from accordant.model.forms import instantiate, lift_conditionals, rebuild, transform
+from accordant.model.system import Action, Model, Ticked, Update
+from accordant.model.term import (
+    BOOL,
+    FALSE,
+    TRUE,
+    And,
+    Apply,
+    AtMost,
+    Equal,
+    Iff,
+    Implies,
+    Ite,
+    Not,
+    Or,
+    Quantified,
+    Sort,
+    Term,
+    Var,
+    conjunction,
+    conjuncts,
+    disjunction,
+    exists,
+    free_among,
+    implication,
+    negation,
+)
+
+_INSTANCES = 100
+"""The most instances of one universal formula."""
+
+
+def atom_of(literal: Term) -> Term:
+    """Return a literal without its negation."""
+    return literal.operand if type(literal) is Not else literal
+
+
+def is_row(term: Term) -> TypeGuard[Apply]:
+    """Whether a formula says that a relation of the state, or a set, has some row."""
+    if type(term) is not Apply or term.sort != BOOL:
+        return False
+    return term.symbol.mutable or term.symbol.kind == "member"
+
+
+def is_equation(term: Term) -> bool:
+    """Whether a literal says that two values are the same."""
+    return type(term) is Equal or type(term) is Iff
+
+
+def is_inequality(literal: Term) -> bool:
+    """Whether a literal compares two integers, or two ordered values, by their order."""
+    atom = atom_of(literal)
+    return type(atom) is AtMost or (type(atom) is Apply and atom.symbol.kind == "less")
+
+
+def presence(row: Apply) -> Term:
+    """Return that the option of which this is a row has some content."""
+    keys = row.arguments[: -row.symbol.unique]
+    content = [Var(f"content {i}", x.sort) for i, x in enumerate(row.arguments[len(keys) :])]
+    return exists(content, Apply(row.symbol, (*keys, *content)))
+
+
+def present(term: Term) -> Apply | None:
+    """Return the row in a presence; None for any other formula."""
+    if type(term) is Quantified and type(row := term.body) is Apply and row.symbol.unique:
+        return row if row.arguments[-row.symbol.unique :] == term.variables else None
+    return None
+
+
+def denied(literal: Term) -> Quantified | None:
+    """Return the existential formula that a universal literal denies."""
+    inner = literal.operand if type(literal) is Not else None
+    return inner if type(inner) is Quantified and present(inner) is None else None
+
+
+def leaves(formula: Term) -> Iterator[Term]:
+    """Yield the literals of a formula in normal form."""
+    if type(formula) is And or type(formula) is Or:
+        for operand in formula.operands:
+            yield from leaves(operand)
+    else:
+        yield formula
+
+
+def definitions(literal: Term) -> Iterator[tuple[Var, Term]]:
+    """Yield each variable to which a literal gives a value, with that value."""
+    match literal:
+        case Var():
+            yield literal, TRUE
+        case Not(operand=Var() as variable):
+            yield variable, FALSE
+        case Equal(left=left, right=right) | Iff(left=left, right=right):
+            for one, other in ((left, right), (right, left)):
+                if type(one) is Var and not free_among((one,), other):
+                    yield one, other
+        case _:
+            pass
+
+
+def negated(formula: Term) -> Term:
+    """Return the negation of a formula in normal form."""
+    if type(formula) is And or type(formula) is Or:
+        join = disjunction if type(formula) is And else conjunction
+        return join(map(negated, formula.operands))
+    return negation(formula)
+
+
+def skolemized(formula: Term, fresh: Callable[[Var], Var]) -> Term:
+    """Replace the outer existential variables of a formula in normal form by `fresh` ones."""
+    if type(formula) is And or type(formula) is Or:
+        return rebuild(formula, lambda operand: skolemized(operand, fresh))
+    if type(formula) is Quantified and present(formula) is None:
+        names: dict[Var, Term] = {variable: fresh(variable) for variable in formula.variables}
+        return skolemized(instantiate(formula.body, names), fresh)
+    return formula
+
+
+def _miniscoped(variables: Sequence[Var], body: Term) -> Term:
+    """Return `exists variables: body` with the quantifier pushed in, and the one-point rule."""
+    used = free_among(variables, body)
+    if not (variables := [variable for variable in variables if variable in used]):
+        return body
+    if type(body) is Or:
+        return disjunction(_miniscoped(variables, operand) for operand in body.operands)
+    parts = conjuncts(body)
+    for variable, value in (pair for part in parts for pair in definitions(part)):
+        if variable in used:
+            return _miniscoped(variables, instantiate(body, {variable: value}))
+    if outside := [part for part in parts if not free_among(variables, part)]:
+        inside = conjunction(part for part in parts if part not in outside)
+        return conjunction((*outside, _miniscoped(variables, inside)))
+    found = Quantified("exists", tuple(variables), body)
+    return found if (row := present(found)) is None else presence(row)
+
+
+def instances(
+    variables: Sequence[Var],
+    body: Term,
+    rows: Iterable[Apply],
+    terms: Mapping[Sort, Iterable[Term]],
+) -> Iterator[dict[Var, Term]]:
+    """Yield values for the variables of a denied `body`, by matching its rows with ground ones.
+
+    A variable that no row binds takes all `terms` of its sort.
+    """
+
+    def matches(patterns: Sequence[Apply], known: dict[Var, Term]) -> Iterator[dict[Var, Term]]:
+        if not patterns:
+            rest = [variable for variable in variables if variable not in known]
+            for values in product(*(terms.get(variable.sort, ()) for variable in rest)):
+                yield known | dict(zip(rest, values, strict=True))
+            return
+        first = patterns[0]
+        whole = first.arguments[-1:] if first.symbol.kind == "member" else ()
+        for row in (row for row in rows if row.symbol == first.symbol):
+            if all(one in variables or one == row.arguments[-1] for one in whole):
+                pairs = zip(first.arguments, row.arguments, strict=True)
+                new = {x: value for x, value in pairs if type(x) is Var and x in variables}
+                yield from matches(patterns[1:], new | known)
+
+    atoms = map(atom_of, leaves(body))
+    plans = [[atom] for atom in atoms if is_row(atom) and {*variables} <= {*atom.arguments}]
+    for plan in plans or [[*filter(is_row, conjuncts(body))]]:
+        yield from islice(matches(plan, {}), _INSTANCES)
+
+
+class Preimages:
+    """The states of a model from which a step, or the start, leads to a violation."""
+
+    def __init__(self, model: Model) -> None:
+        self._initial = model.initial
+        self._singles = {sort: Apply(the, ()) for sort, the in model.singles.items()}
+        self._guards: dict[str, Term] = {}
+
+    def normal(self, formula: Term, positive: bool = True) -> Term:
+        """Return the normal form of a formula, or of its negation."""
+        return self._normal(lift_conditionals(formula), positive)
+
+    def _normal(self, term: Term, positive: bool) -> Term:
+        match term:
+            case Not(operand=operand):
+                return self._normal(operand, not positive)
+            case And(operands=operands) | Or(operands=operands):
+                join = conjunction if isinstance(term, And) == positive else disjunction
+                return join(self._normal(operand, positive) for operand in operands)
+            case Implies(left=left, right=right):
+                return self._normal(Or((Not(left), right)), positive)
+            case Iff(left=left, right=right) if {type(left), type(right)} != {Var}:
+                return self._normal(Ite(left, right, Not(right)), positive)
+            case Ite(condition=condition, then=then, otherwise=otherwise):
+                test = self._normal(condition, True)
+                cases = (test, then), (negated(test), otherwise)
+                return disjunction(conjunction((c, self._normal(x, positive))) for c, x in cases)
+            case Quantified(kind=kind, variables=variables, body=body):
+                alone = {v: self._singles[v.sort] for v in variables if v.sort in self._singles}
+                body = self._normal(instantiate(body, alone) if alone else body, kind == "exists")
+                found = _miniscoped(variables, body)
+                return found if (kind == "exists") == positive else negated(found)
+            case _:
+                return term if positive else negation(term)
+
+    def parameters(self, action: Action) -> dict[Var, Term]:
+        """Return what stands for the parameters in a pre-image; definitions are unfolded."""
+        found: dict[Var, Term] = {
+            p: self._singles.get(p.sort, _named(p)) for p in action.parameters
+        }
+        for variable, value in action.definitions.items():
+            found[variable] = instantiate(value, found)
+        return found
+
+    def amount(self, action: Action) -> Var | None:
+        """Return what stands for the time that passes, if an action is a tick."""
+        return _named(action.trigger.amount) if isinstance(action.trigger, Ticked) else None
+
+    def initially(self, claim: Term) -> Term:
+        """Return that an initial state violates a claim."""
+        return self.normal(_before(claim, self._initial, {}), False)
+
+    def of(self, claim: Term, action: Action, *, asserted: bool = False) -> Term:
+        """Return that an action is enabled, and violates a claim: afterwards, unless `asserted`."""
+        parameters = self.parameters(action)
+        if action.name not in self._guards:
+            contents = (c for c in action.contents if c.value is None)
+            given = (implication(exists(c.variables, c.formula), c.formula) for c in contents)
+            guard = conjunction((action.enabling, *given))
+            self._guards[action.name] = self.normal(instantiate(guard, parameters))
+        held = instantiate(claim, parameters) if asserted else claim
+        held = held if asserted else _before(claim, action.updates, parameters)
+        return conjunction((self.normal(held, False), self._guards[action.name]))
+
+
+def _named(parameter: Var) -> Var:
+    return Var(f"the {parameter.name}", parameter.sort)  # no bound variable has such a name
+
+
+def _before(formula: Term, updates: Iterable[Update], parameters: Mapping[Var, Term]) -> Term:
+    """Return the weakest precondition of a formula."""
+    by_symbol = {update.symbol: update for update in updates}
+
+    def updated(term: Apply) -> Term:
+        if (update := by_symbol.get(term.symbol)) is None:
+            return term
+        row = zip(update.formals, term.arguments, strict=True)
+        return instantiate(update.value, {**parameters, **dict(row)})
+
+    return transform(formula, updated)
