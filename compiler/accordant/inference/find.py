@@ -118,10 +118,13 @@ def _sources(
 def _kinds(model: Model, options: Options) -> tuple[list[type[Source]], list[type[Source]]]:
     """Return the sources that are likely to prove a model, in their order, and the others."""
     if has_computed_values(model):
-        first, second = (Clauses, Mined) if has_tagged_sets(model) else (Mined, Clauses)
         if model.clocks is not None:
-            return [Backward, first, second], []
-        return [*[Replicated] * bool(model.quorums), first, second, Backward], []
+            return [Backward, Mined, Clauses], []
+        tagged = has_tagged_sets(model)
+        kinds: list[type[Source]] = (
+            [Clauses, Backward, Mined] if tagged else [Mined, Clauses, Backward]
+        )
+        return [Replicated] * bool(model.quorums) + kinds, []
     if sends_tagged_sets(model):
         return [General, Backward, Clauses, Mined], []
     others: list[type[Source]] = [Clauses, Mined, Backward]

@@ -10,7 +10,18 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import islice, product
 from typing import TypeGuard
 
-from accordant.model.forms import instantiate, lift_conditionals, rebuild, transform
+from accordant.finite.ranges import collection_sorts
+from accordant.model.forms import (
+    instantiate,
+    lift_conditionals,
+    numbered,
+    rebuild,
+    rename,
+    transform,
+)
+from accordant.model.layout import leaves as columns
+from accordant.model.operations import contains, get
+from accordant.model.sorts import MapSort
 from accordant.model.system import Action, Model, Ticked, Update
 from accordant.model.term import (
     BOOL,
@@ -24,19 +35,24 @@ from accordant.model.term import (
     Implies,
     Ite,
     Not,
+    Operation,
     Or,
     Quantified,
     Sort,
     Term,
     Var,
+    children,
     conjunction,
     conjuncts,
     disjunction,
+    equal,
     exists,
+    forall,
     free_among,
     implication,
     negation,
 )
+from accordant.prove.collection_rewriting import Rewriter
 
 _INSTANCES = 100
 """The most instances of one universal formula."""
@@ -145,10 +161,19 @@ def _miniscoped(variables: Sequence[Var], body: Term) -> Term:
     return found if (row := present(found)) is None else presence(row)
 
 
+def elements(literal: Term) -> tuple[Term, ...]:
+    """Return the columns of which a literal says that they are in a relation, set or list."""
+    if type(literal) is Operation and literal.operator == "contains":
+        return literal.arguments[1:]
+    if is_row(literal):
+        return literal.arguments[:-1] if literal.symbol.kind == "member" else literal.arguments
+    return ()
+
+
 def instances(
     variables: Sequence[Var],
     body: Term,
-    rows: Iterable[Apply],
+    rows: Iterable[Term],
     terms: Mapping[Sort, Iterable[Term]],
 ) -> Iterator[dict[Var, Term]]:
     """Yield values for the variables of a denied `body`, by matching its rows with ground ones.
@@ -156,23 +181,28 @@ def instances(
     A variable that no row binds takes all `terms` of its sort.
     """
 
-    def matches(patterns: Sequence[Apply], known: dict[Var, Term]) -> Iterator[dict[Var, Term]]:
+    def fits(pattern: Term, row: Term) -> bool:
+        if not (type(pattern) is Apply and type(row) is Apply):
+            return type(pattern) is type(row) and children(pattern)[0].sort == children(row)[0].sort
+        whole = pattern.arguments[-1:] if pattern.symbol.kind == "member" else ()
+        return pattern.symbol == row.symbol and all(
+            x in (*variables, row.arguments[-1]) for x in whole
+        )
+
+    def matches(patterns: Sequence[Term], known: dict[Var, Term]) -> Iterator[dict[Var, Term]]:
         if not patterns:
             rest = [variable for variable in variables if variable not in known]
             for values in product(*(terms.get(variable.sort, ()) for variable in rest)):
                 yield known | dict(zip(rest, values, strict=True))
             return
-        first = patterns[0]
-        whole = first.arguments[-1:] if first.symbol.kind == "member" else ()
-        for row in (row for row in rows if row.symbol == first.symbol):
-            if all(one in variables or one == row.arguments[-1] for one in whole):
-                pairs = zip(first.arguments, row.arguments, strict=True)
-                new = {x: value for x, value in pairs if type(x) is Var and x in variables}
-                yield from matches(patterns[1:], new | known)
+        for row in (row for row in rows if fits(patterns[0], row)):
+            pairs = zip(children(patterns[0]), children(row), strict=True)
+            new = {x: value for x, value in pairs if type(x) is Var and x in variables}
+            yield from matches(patterns[1:], new | known)
 
-    atoms = map(atom_of, leaves(body))
-    plans = [[atom] for atom in atoms if is_row(atom) and {*variables} <= {*atom.arguments}]
-    for plan in plans or [[*filter(is_row, conjuncts(body))]]:
+    atoms = filter(elements, map(atom_of, leaves(body)))
+    plans = [[atom] for atom in atoms if {*variables} <= {*children(atom)}]
+    for plan in plans or [[*filter(elements, conjuncts(body))]]:
         yield from islice(matches(plan, {}), _INSTANCES)
 
 
@@ -180,12 +210,14 @@ class Preimages:
     """The states of a model from which a step, or the start, leads to a violation."""
 
     def __init__(self, model: Model) -> None:
-        self._initial = model.initial
+        self._initial, self._collections = model.initial, collection_sorts(model)
         self._singles = {sort: Apply(the, ()) for sort, the in model.singles.items()}
         self._guards: dict[str, Term] = {}
 
     def normal(self, formula: Term, positive: bool = True) -> Term:
         """Return the normal form of a formula, or of its negation."""
+        if self._collections:
+            formula = Rewriter(self._collections)(rename(formula, numbered("apart "), {}))
         return self._normal(lift_conditionals(formula), positive)
 
     def _normal(self, term: Term, positive: bool) -> Term:
@@ -199,6 +231,15 @@ class Preimages:
                 return self._normal(Or((Not(left), right)), positive)
             case Iff(left=left, right=right) if {type(left), type(right)} != {Var}:
                 return self._normal(Ite(left, right, Not(right)), positive)
+            case Equal(left=left, right=right) if {type(left), type(right)} != {Var} and (
+                isinstance(of := self._collections.get(left.sort), MapSort)
+            ):
+                key = [Var(f"key {i}", sort) for i, sort in enumerate(columns(of.key))]
+                same = [] if of.value else [equal(contains(left, key), contains(right, key))]
+                same += (
+                    equal(get(left, key, *x), get(right, key, *x)) for x in enumerate(of.default)
+                )
+                return self.normal(forall(key, conjunction(same)), positive)
             case Ite(condition=condition, then=then, otherwise=otherwise):
                 test = self._normal(condition, True)
                 cases = (test, then), (negated(test), otherwise)
@@ -220,9 +261,10 @@ class Preimages:
             found[variable] = instantiate(value, found)
         return found
 
-    def amount(self, action: Action) -> Var | None:
+    def amount(self, action: Action | None) -> Var | None:
         """Return what stands for the time that passes, if an action is a tick."""
-        return _named(action.trigger.amount) if isinstance(action.trigger, Ticked) else None
+        trigger = action and action.trigger
+        return _named(trigger.amount) if isinstance(trigger, Ticked) else None
 
     def initially(self, claim: Term) -> Term:
         """Return that an initial state violates a claim."""

@@ -7,6 +7,7 @@ MaxSAT solver proposes some, and each sample that satisfies them shows a larger 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from functools import cache, partial
 from itertools import count
 from typing import Any, TypeAlias
 
@@ -20,8 +21,9 @@ from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
 from accordant.inference.atoms.atom import occurrences
-from accordant.inference.backward.formulas import definitions, is_row, present
+from accordant.inference.backward.formulas import definitions, elements, is_row, present
 from accordant.inference.numeric.frames import row_rank
+from accordant.inference.sampling.query import Query
 from accordant.model.sorts import QuorumSort, SetSort
 from accordant.model.system import Model
 from accordant.model.term import (
@@ -116,7 +118,13 @@ class Samples:
         """The sorts whose variables must get their values from a row or an equation."""
         self._sorted: dict[object, _Table] = {}
         self._ranks: dict[Value, int] = {}
-        self._globals: dict[str, Any] = {"carrier": carrier, "rank": self._ranks, "spend": spend}
+        self._globals: dict[str, Any] = {
+            "carrier": carrier,
+            "rank": self._ranks,
+            "spend": spend,
+            "row_rank": row_rank,
+        }
+        self._query = cache(partial(Query, model))
         self._names: dict[Term, str] = {}
         self._texts: dict[Term, str] = {}
 
@@ -192,6 +200,10 @@ class Samples:
             new = [x for x in row.arguments if not is_known(x)]
             return all(type(x) is Var for x in new)
 
+        def is_member(literal: Term) -> bool:
+            whole = children(literal)[0] if elements(literal) and not is_row(literal) else None
+            return whole is not None and is_known(whole)
+
         while waiting:
             named = ((v, x) for one in waiting for v, x in definitions(one) if v not in bound)
             rows = (row for row in waiting if is_row(row) and binds(row))
@@ -214,6 +226,14 @@ class Samples:
                     {*new}
                 ):  # else the row is tested, with each variable's last value
                     del waiting[row]
+            elif inside := next((x for x in waiting if is_member(x)), None):
+                given = [v for v in variables_of([inside]) if v in bound]
+                new = [v for v in variables_of([inside]) if v not in bound]
+                query = self._constant(self._query((*new,), inside, (*given,)))
+                found = f"sorted({query}(s[0], *{self._row(given)}), key=row_rank)"
+                yield f"for {self._row(new)} in scan.read({found})"
+                bound += new
+                del waiting[inside]
             else:
                 free = (v for v in variables_of(waiting) if v not in bound)
                 bound.append(variable := min(free, key=lambda v: v.sort in self.guarded))
@@ -249,8 +269,7 @@ class Samples:
         found = {v: list[Term]() for v in variables_of(literals) if v.sort in self.guarded}
         for one in literals:
             bound: list[Term] = [v for v, x in definitions(one) if not free_among(found, x)]
-            if is_row(one):
-                bound += one.arguments[:-1] if one.symbol.kind == "member" else one.arguments
+            bound += elements(one)
             for variable in (v for v in found if v in bound):
                 found[variable].append(one)
         return found
@@ -284,7 +303,7 @@ class Samples:
                     return
 
     def _growing(self, literals: Sequence[Term]) -> Callable[[dict[Var, Value]], Sequence[bool]]:
-        """Return a function that greedily completes values in the first state, for more literals."""
+        """Return a function that greedily completes values in the first state."""
         variables = variables_of(literals)
         names = ", ".join(map(self._name, variables))
         truths = eval(f"lambda s, {names}: {self._row(literals)}", self._globals)

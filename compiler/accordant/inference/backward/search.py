@@ -21,6 +21,7 @@ from accordant.inference.backward.formulas import Preimages
 from accordant.inference.backward.samples import Samples
 from accordant.inference.backward.solver import Cti, Solver
 from accordant.inference.backward.walks import DeepWalks
+from accordant.inference.clauses.refinement import has_universal_premise
 from accordant.inference.ledger import reached
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.search import cti
@@ -29,7 +30,9 @@ from accordant.model.term import Term, symbols_of
 
 Claim: TypeAlias = Property | Assertion | Cube
 _Step: TypeAlias = tuple[Claim, int]
-"""An obligation: a claim and the number of an action, or -1 for the initial states."""
+"""An obligation: a claim, and the number of an action or one of these."""
+
+_INITIALLY, _COROLLARY = -1, -2
 
 _WITNESSES = 12
 """The samples in a pre-image from which the step is tried."""
@@ -95,7 +98,7 @@ class Search:
             found = self._check(step, [c for c in self._goals if c not in self._dropped])
             if isinstance(found, list):
                 self._cores[step] = found
-            elif found is None or step[1] < 0 or not self._block(*step, found):
+            elif found is None or step[1] == _INITIALLY or not self._block(*step, found):
                 self._give_up(step[0])
 
     def _add(self, claim: Claim) -> None:
@@ -112,23 +115,30 @@ class Search:
             return
         self._solver.assume(claim, claim.formula)
         symbols = symbols_of(claim.formula)
-        self._goals[claim] = dict.fromkeys((-1, *(n for n, a in actions if a.changed & symbols)))
+        steps = (_INITIALLY, *(n for n, action in actions if action.changed & symbols))
+        self._goals[claim] = dict.fromkeys(steps)
+        if isinstance(claim, Property) and has_universal_premise(claim.formula):
+            self._goals[claim] = {_COROLLARY: self._preimages.normal(claim.formula, False)}
 
     def _check(self, step: _Step, given: Iterable[Claim]) -> list[Claim] | Cti | None:
         claim, number = step
-        if number < 0:
+        if number == _INITIALLY:
             return self._solver.check(self._preimages.initially(claim.formula), ())
         if (goal := self._goals[claim][number]) is None:
             goal = self._preimages.of(claim.formula, self._model.actions[number])
             self._goals[claim][number] = goal
-        return self._solver.check(goal, [one for one in given if not isinstance(one, Assertion)])
+        kinds = Cube if number == _COROLLARY else (Cube, Property)
+        usable = (c for c in given if isinstance(c, kinds) and _COROLLARY not in self._goals[c])
+        return self._solver.check(goal, [*usable])
 
     def _block(self, claim: Claim, number: int, found: Cti) -> bool:
         """Exclude a CTI by a new cube, or refute its claim; return whether either is possible."""
-        action = self._model.actions[number]
+        action = None if number == _COROLLARY else self._model.actions[number]
         costs = self._approximations.literals(found, self._preimages.amount(action))
         if (cube := self._approximations.of(costs, self._goals)) is None:
-            return isinstance(claim, Cube) and self._refute(claim, action, [*costs])
+            return bool(
+                action and isinstance(claim, Cube) and self._refute(claim, action, [*costs])
+            )
         self._parents[cube] = claim
         self._add(cube)
         return True

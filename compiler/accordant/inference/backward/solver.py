@@ -22,6 +22,7 @@ from accordant.inference.atoms.atom import canonicalize
 from accordant.inference.backward.formulas import (
     Preimages,
     denied,
+    elements,
     instances,
     is_equation,
     is_inequality,
@@ -65,6 +66,7 @@ from accordant.model.term import (
     conjuncts,
     free_variables,
     negation,
+    symbols_of,
 )
 
 _Claim = TypeVar("_Claim", bound=Hashable)
@@ -206,7 +208,7 @@ class _Terms:
         self.all: dict[Term, None] = {TRUE: None, FALSE: None}
         for literal in literals:
             self._note(literal)
-        self.rows = [*filter(is_row, self.all)]
+        self.rows = [*filter(elements, self.all)]
         self.by_sort = defaultdict[Sort, list[Term]](list)
         for term in self.all:
             is_value = type(term) in (Apply, Element) and term.sort not in (BOOL, INT)
@@ -247,8 +249,10 @@ class _Query:
         """Yield the instances of the universal ones among some literals."""
         for inner in filter(None, map(denied, literals)):
             denial = _Denial(inner.variables, inner.body, self._encode(Not(inner)))
-            for values in instances(inner.variables, inner.body, terms.rows, terms.by_sort):
-                yield self.instance(denial, values)
+            found = [*instances(inner.variables, inner.body, terms.rows, terms.by_sort)]
+            if not found and all(symbol.mutable for symbol in symbols_of(inner)):
+                found += instances(inner.variables, TRUE, (), terms.by_sort)
+            yield from (self.instance(denial, values) for values in found)
 
 
 def _implicant(formulas: Iterable[Term], holds: Callable[[Term], bool]) -> Iterator[Term]:
@@ -376,8 +380,8 @@ class Solver(Generic[_Claim]):
         self, denials: Iterable[_Denial], literals: Sequence[Term], holds: Callable[[Term], bool]
     ) -> Iterator[Term]:
         """Yield what lemmas conclude by unit propagation, and whether options have contents."""
-        terms, rows = _Terms(literals).by_sort, [*filter(is_row, literals)]
-        symbols = {row.symbol for row in rows}
+        terms, rows = _Terms(literals).by_sort, [*filter(elements, literals)]
+        symbols = {row.symbol for row in rows if is_row(row)}
         for sort, _ in self._model.role_sorts():  # else the terms for nodes would nest ever deeper
             terms[sort] = [node for node in terms[sort] if type(node) is Var]
         for denial in (denial for denial in denials if not denial.has_witness):

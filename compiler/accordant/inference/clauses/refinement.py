@@ -78,7 +78,7 @@ class Refinement(Houdini):
         self.mined: Sequence[Lemma] = ()
         self._model, self._separation, self._log = self._session.model, separation, log
         self._instances = [_Instance(self._model, scope, deadline) for scope in _scopes(model)]
-        self._corollaries = {p for p in model.properties if _has_universal_premise(p.formula)}
+        self._corollaries = {p for p in model.properties if has_universal_premise(p.formula)}
         self._compiled: dict[Lemma, Callable[[Structure], object]] = {}
 
     def _discharge(self, claim: Claim, task: Task, needed: Sequence[Claim]) -> bool:
@@ -159,7 +159,7 @@ class Refinement(Houdini):
                 yield lemma
 
 
-def _has_universal_premise(formula: Term) -> bool:
+def has_universal_premise(formula: Term) -> bool:
     """Whether a property speaks only of some states, such as those where two replicas agree.
 
     It says nothing of the state before the step that makes them agree, so the lemmas must imply it.
