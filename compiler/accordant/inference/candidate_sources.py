@@ -194,7 +194,7 @@ class Mined(_OfLemmas):
 class Backward(_OfLemmas):
     """Approximations of the pre-images of violations, which the prover then confirms."""
 
-    explains, credit = False, 0.0
+    explains, credit = False, 8.0
 
     def _search(self) -> str:
         problem, model = self.problem, self.model

@@ -34,7 +34,7 @@ _UNLIKELY = 10.0
 """The unlikely sources together get as much work as the likely ones, and at least this."""
 
 _TAGGED = 20.0
-"""The work after which the general search yields to the next one; it rarely wins later."""
+"""The work after which the general search yields to the one for clauses; it rarely wins later."""
 
 _BACKWARD = 20.0
 """The work after which the backward search makes way for all others; it mostly wins by then."""
@@ -97,8 +97,8 @@ def _sources(
             likely[simple.waits : simple.waits] = own
         unlikely += others if simple.is_promising else own + others
 
-    if [*map(type, likely[:3])] == [General, Backward, Clauses]:
-        likely[0].patience = _TAGGED
+    if [*map(type, likely[:3])] == [Backward, General, Clauses]:
+        likely[1].patience = _TAGGED
 
     def has_share() -> bool:
         return sum(s.work for s in unlikely) < max(_UNLIKELY, sum(s.work for s in likely))
@@ -126,7 +126,7 @@ def _kinds(model: Model, options: Options) -> tuple[list[type[Source]], list[typ
         )
         return [Replicated] * bool(model.quorums) + kinds, []
     if sends_tagged_sets(model):
-        return [General, Backward, Clauses, Mined], []
+        return [Backward, General, Clauses, Mined], []
     others: list[type[Source]] = [Clauses, Mined, Backward]
     if not (options.native and is_applicable(model)):
         return [General], others
