@@ -205,7 +205,8 @@ class Backward(_OfLemmas):
         problem.samples.add(self, walks, states := walks.batch(_DEEP))
         if self._adopt(houdini, tested=True):
             search = Search(templates, walks, states, self.deadline)
-            search.run((c for c in houdini.wanted if c not in houdini.false), problem.progress)
+            own = (claim for claim in houdini.wanted if isinstance(claim, Property | Assertion))
+            search.run((claim for claim in own if claim not in houdini.false), problem.progress)
             houdini.supports = search.argument()
             houdini.hints = lemmas_of(houdini.supports)
             houdini.run((), problem.progress)

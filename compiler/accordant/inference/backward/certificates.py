@@ -51,17 +51,15 @@ def certificates(model: Model, preimages: Preimages) -> Iterator[list[list[Term]
                 continue
             cell = Apply(update.symbol, (names[action.node], *update.formals[1:]))
             value = instantiate(update.value, names | {update.formals[0]: names[action.node]})
-            if member.arguments[0] != sender.sort or member not in symbols_of(value) | symbols_of(
-                guard
-            ):
+            read = symbols_of(value) | symbols_of(guard)
+            if member.arguments[0] != sender.sort or member not in read:
                 continue
             for condition, new in branches(value, guard):
                 keys = {v: x for one in conjuncts(condition) for v, x in definitions(one)}
                 own = instantiate(cell, {v: keys[v] for v in update.formals if v in keys})
                 if new != cell and isinstance(sender, Var):
-                    old = initial[update.symbol]
-                    given = Equal(own, new) if isinstance(new, Element) else Not(Equal(own, old))
-                    given = own if own.sort == BOOL else given
+                    changed = own if own.sort == BOOL else Not(Equal(own, initial[update.symbol]))
+                    given: Term = Equal(own, new) if isinstance(new, Element) else changed
                     rows = islice(_rows(message, sender, own, new, keys), _MOST)
                     yield [[given, Not(_of_quorum(member, sender, row, own))] for row in rows]
 

@@ -181,8 +181,8 @@ class Approximations:
     def _expressible(self, literal: Term) -> list[Term]:
         """Return a literal as the language can say it of a node that is up, or of a union."""
         match literal:
-            case Equal(left=Apply(symbol=Symbol(kind="phase")) as phase, right=Element("Up") as up):
-                return [Not(Equal(phase, other)) for other in self._others(up)]
+            case Equal(left=Apply(symbol=Symbol(kind="phase")), right=Element(name="Up") as up):
+                return [Not(Equal(literal.left, other)) for other in self._others(up)]
             case Not(operand=Equal(left=tag, right=Element() as case)) if case.sort in self._tags:
                 others = self._others(case)
                 return [Equal(tag, others[0]) if len(others) == 1 else literal]
@@ -259,7 +259,7 @@ class Approximations:
         literals = _substituted(cube.literals, lambda _, value: not _is_owner(value))
         found = []
         for case in self._cases(literals):
-            *given, last = sorted(case, key=_as_conclusion)
+            *given, last = sorted(case or [TRUE], key=_as_conclusion)
             found.append(Candidate(tuple(given), negation(last), PLAIN).lemma)
         return found if all(map(self._templates.can_state, found)) else []
 

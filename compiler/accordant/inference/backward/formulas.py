@@ -49,6 +49,7 @@ from accordant.model.term import (
     exists,
     forall,
     free_among,
+    free_variables,
     implication,
     negation,
 )
@@ -90,7 +91,7 @@ def presence(row: Apply) -> Term:
 
 def present(term: Term) -> Apply | None:
     """Return the row in a presence; None for any other formula."""
-    if type(term) is Quantified and type(row := term.body) is Apply and row.symbol.unique:
+    if type(term) is Quantified and isinstance(row := term.body, Apply) and row.symbol.unique:
         return row if row.arguments[-row.symbol.unique :] == term.variables else None
     return None
 
@@ -212,12 +213,14 @@ class Preimages:
     def __init__(self, model: Model) -> None:
         self._initial, self._collections = model.initial, collection_sorts(model)
         self._singles = {sort: Apply(the, ()) for sort, the in model.singles.items()}
+        self._rewriter = Rewriter(self._collections)
         self._guards: dict[str, Term] = {}
 
     def normal(self, formula: Term, positive: bool = True) -> Term:
         """Return the normal form of a formula, or of its negation."""
         if self._collections:
-            formula = Rewriter(self._collections)(rename(formula, numbered("apart "), {}))
+            fresh = numbered("apart ", {variable.name for variable in free_variables(formula)})
+            formula = self._rewriter(rename(formula, fresh, {}))
         return self._normal(lift_conditionals(formula), positive)
 
     def _normal(self, term: Term, positive: bool) -> Term:

@@ -50,7 +50,7 @@ from accordant.model.term import (
 State: TypeAlias = tuple[Any, ...]
 """A structure, then a table for each symbol, then the keys of each option that have a content."""
 
-_INFIX = {And: "and", Or: "or", Equal: "==", Iff: "==", AtMost: "<="}
+_INFIX: Mapping[type, str] = {And: "and", Or: "or", Equal: "==", Iff: "==", AtMost: "<="}
 
 _ROWS = 1_000
 """The most rows that a query reads in one state."""
@@ -222,9 +222,7 @@ class Samples:
                 table, key = f"s[{self._columns[row.symbol]}]", self._row(known.values())
                 yield f"for {names} in scan.find({table}, {(*known,)}, {key})"
                 bound += dict.fromkeys(new)
-                if len(new) == len(
-                    {*new}
-                ):  # else the row is tested, with each variable's last value
+                if len(new) == len({*new}):  # else a test of the row follows
                     del waiting[row]
             elif inside := next((x for x in waiting if is_member(x)), None):
                 given = [v for v in variables_of([inside]) if v in bound]

@@ -127,9 +127,9 @@ class Search:
         if (goal := self._goals[claim][number]) is None:
             goal = self._preimages.of(claim.formula, self._model.actions[number])
             self._goals[claim][number] = goal
-        kinds = Cube if number == _COROLLARY else (Cube, Property)
-        usable = (c for c in given if isinstance(c, kinds) and _COROLLARY not in self._goals[c])
-        return self._solver.check(goal, [*usable])
+        usable = (c for c in given if not isinstance(c, Assertion))
+        usable = (c for c in usable if isinstance(c, Cube) or number != _COROLLARY)
+        return self._solver.check(goal, [c for c in usable if _COROLLARY not in self._goals[c]])
 
     def _block(self, claim: Claim, number: int, found: Cti) -> bool:
         """Exclude a CTI by a new cube, or refute its claim; return whether either is possible."""

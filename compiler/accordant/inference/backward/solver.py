@@ -63,7 +63,9 @@ from accordant.model.term import (
     Truth,
     Var,
     children,
+    conjunction,
     conjuncts,
+    equal,
     free_variables,
     negation,
     symbols_of,
@@ -81,20 +83,10 @@ _DEPTH = 5
 """The generations of instances, such as a lemma's quorum, an intersection, and its member."""
 
 _OPERATORS: dict[object, Callable[..., Any]] = {
-    "+": operator.add,
-    "-": operator.sub,
-    "*": operator.mul,
-    "//": operator.truediv,
-    "%": operator.mod,
-    Equal: operator.eq,
-    Iff: operator.eq,
-    AtMost: operator.le,
-    Not: z3.Not,
-    And: z3.And,
-    Or: z3.Or,
-    Implies: z3.Implies,
-    Ite: z3.If,
-}
+    "+": operator.add, "-": operator.sub, "*": operator.mul, "//": operator.truediv,
+    "%": operator.mod, Equal: operator.eq, Iff: operator.eq, AtMost: operator.le,
+    Not: z3.Not, And: z3.And, Or: z3.Or, Implies: z3.Implies, Ite: z3.If,
+}  # fmt: skip
 
 
 @dataclass(frozen=True, slots=True)
@@ -295,13 +287,13 @@ class Solver(Generic[_Claim]):
             yield (denial := _Denial((*variables,), body, switch, any(map(denied, leaves(body)))))
             if denial.has_witness:
                 continue
-            parts, triggers, bound = [encode(body)], [], set[Term]()
+            parts, triggers, bound = [encode(body)], list[Any](), set[Term]()
             for row in filter(is_row, conjuncts(body)):
                 flat = [
                     x if type(x) is Var or not free_variables(x) else Var(repr(x), x.sort)
                     for x in row.arguments
                 ]
-                parts += (encode(Equal(x, y)) for x, y in zip(flat, row.arguments) if x != y)  # noqa: B905
+                parts += map(encode, conjuncts(conjunction(map(equal, flat, row.arguments))))
                 if not bound.issuperset(new := [x for x in flat if type(x) is Var]):
                     variables += (x for x in dict.fromkeys(new) if x not in variables)
                     triggers.append(encode(Apply(row.symbol, tuple(flat))))

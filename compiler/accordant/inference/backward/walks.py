@@ -64,7 +64,7 @@ class DeepWalks(Walks):
     def _run(self, start: Structure, lengths: Sequence[int]) -> Iterator[Structure]:
         rng, model = self._rng, self.model
         self._least = model.orders.keys() - model.counters if rng.random() < 0.9 else ()
-        rarity = {Crashed: rng.choice((5, 30, 300)), Ticked: 3}
+        rarity: dict[type, int] = {Crashed: rng.choice((5, 30, 300)), Ticked: 3}
         weights = [
             (0.1 + rng.random()) ** 2 / rarity.get(type(a.trigger), 1) for a in model.actions
         ]
