@@ -1,6 +1,6 @@
-/* What the steps of an instance are made of: the words of a state, how they are read and written,
-   and what a worker knows. Before this text stand the sizes of the instance, after it its actions
-   (see actions.py), in as many files as are compiled at the same time. */
+/* The support code of generated actions: access to the bits of a state, and a worker thread's data.
+   In each compiled file, the instance's sizes precede this text and its actions (see actions.py)
+   follow it. W is the number of words in a state. */
 #define _GNU_SOURCE
 #include <pthread.h>
 #include <setjmp.h>
@@ -89,7 +89,8 @@ typedef struct Worker {
     struct Case *cases;                         /* see zones.h */
     u32 action, head, tail;
     u64 generated, found, all;                  /* all: with those that differ in names alone */
-    u64 ticks, begun, least, again;             /* see `look_at_clock` */
+    u64 ticks, quota, begun, least, again;      /* see `look_at_clock` */
+    u64 effort;                                 /* in sixteenths of a tick; not yet in `ticks` */
     Pool pool;
     jmp_buf late;
     Waiting waiting[WAITING];

@@ -8,6 +8,12 @@ Facts that are not proved are not used. A property is proved if its obligations 
 every property that they depend on, as the unsat cores say. The properties that remain when all
 others and their dependents are removed are inductive by themselves. A core need not be minimal, so
 a proof that depends on an unproved claim is first tried again without it.
+
+The searches have limits on their work (see `deadline`), so their results do not depend on the
+machine's load. Shares of the time limit only end a stage that would leave none for the later ones.
+
+A spec with payloads is first proved with opaque ones; see `lower.payloads`. If that fails, the
+obligations that it leaves open are decided on the spec's own model.
 """
 
 from __future__ import annotations
@@ -21,13 +27,13 @@ from typing import TYPE_CHECKING, TypeVar
 
 from msgspec import structs
 
-from accordant.deadline import Deadline, time_left
+from accordant.deadline import Deadline, allowance, budget, meter, time_left
 from accordant.errors import UsageError
-from accordant.finite.integers import has_computed_values, has_integers
+from accordant.finite.integers import has_integers
 from accordant.model.claims import assertions_of, has_claims, selects_all
 from accordant.model.claims import names_of as names_of
-from accordant.model.system import Eventuality, Model, Property
-from accordant.model.term import subterms
+from accordant.model.system import Action, Eventuality, Model, Property
+from accordant.model.term import Apply, Sort, Var, conjuncts, subterms
 from accordant.modelcheck import MORE_TIME
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
@@ -72,30 +78,33 @@ if TYPE_CHECKING:
 _Found = dict[int, Verdict]
 _Checked = TypeVar("_Checked", PossibilityResult, EventualityResult)
 
-_TRIAL_SECONDS = 10.0
-"""How long larger sizes are tried before they are advised."""
+_TRIAL = 10.0
+"""The work of trying larger sizes before they are advised."""
 
 _POSSIBLE_SHARE = 2.0
-"""Visiting all states takes longer than a search: so many times as long is allowed."""
+"""Visiting all states takes more work than a search: so many times as much is allowed."""
 
-_BESIDE_SECONDS = 1.5
-"""Once one claim is refuted the others that fail are looked at for so long in all: there is
-a bug to fix, after which they may be proved. Mere dependents of a failed claim get no time."""
+_AFTER_REFUTATION = 1.5
+"""Once one claim is refuted, the others that fail share so much work: there is
+a bug to fix, after which they may be proved. Mere dependents of a failed claim get none."""
 
 _SCENARIO_SHARE = 1 / 3
 """Of the time that is left, so much may go into one scenario while a claim is not proved, and
 into all liveness checks before inference."""
 
-FIRST_SCENARIO_SECONDS = 10.0
-"""And at most so long if this is only the quick search before inference."""
+FIRST_CHECK = 10.0
+"""The most work for a scenario or a liveness claim before inference."""
 
 _FIRST_LOOK = 2.0
-"""Seconds for a counterexample to what the first attempt leaves open, before the solver gets more.
+"""The work for a counterexample to what the first attempt leaves open, before the solver gets more.
 Where one is not found the others wait until after that, since there may be proofs."""
 
 _LONGER, _AFTER_FAILURE = 6, 30.0
-"""The smallest of many hard obligations gets so many times as long for a counterexample. Once one
-has any, the proof has failed, and the others share so many seconds."""
+"""The smallest of many hard obligations gets so many times the work for a counterexample. Once one
+has any, the proof has failed, and the others share so much work."""
+
+_ABSTRACT_SHARE = 0.5
+"""Of the time that is left, so much may go into the proof with opaque payloads."""
 
 _REPROOF_SHARE = 0.2
 """Of the time that is left, so much may go into proofs that do without what is not proved: where
@@ -107,10 +116,12 @@ def verify(
     options: VerifyOptions | None = None,
     progress: Progress = lambda done, total, text: None,
     on_verdict: Callable[[Result], None] = lambda result: None,
+    abstract: Model | None = None,
 ) -> Report:
     """Return the verdict on everything that `model` claims.
 
     `on_verdict` is called with each verdict as soon as it is known, in the order of the report.
+    `abstract` is what `frontend.abstracted` makes of the model; it is not used for `objects`.
     Raises `ReplayError` if a solver's refutation does not hold in the evaluator, which is an
     error of this program.
     """
@@ -121,13 +132,15 @@ def verify(
     answered: dict[tuple[str, str, str | None], ObligationResult] = {}
 
     def work(progress: Progress, on_verdict: Callable[[Result], None]) -> Report:
-        return _Verification(model, chosen, progress, on_verdict, answered).report()
+        return _Verification(model, chosen, progress, on_verdict, answered).report(abstract)
 
     report = report_in_time(model, chosen.timeout, chosen.only, progress, on_verdict, work)
     return structs.replace(report, obligations=report.obligations or tuple(answered.values()))
 
 
 class _Verification:
+    after_failure = _AFTER_FAILURE
+
     def __init__(
         self,
         model: Model,
@@ -149,8 +162,11 @@ class _Verification:
         progress(0, 1, "generating proof obligations")
         self.work = work_of(model, self.axioms, counted=True)
         self.corollaries = Corollaries(self.work, self._solve)
-        self.beside = _BESIDE_SECONDS
-        self.failed_at = float("inf")
+        self.after_refutation = _AFTER_REFUTATION
+        self.patience = Deadline(options.timeout)
+        """The limit for obligations that the first attempt leaves open."""
+        self.abstraction: _Abstraction | None = None  # if it proves everything
+        self.proofs: dict[tuple[str, str, str | None], Answer] = {}  # or else, what it does prove
 
     # A proof that comes from the cache needs neither of these, and is spared loading them.
 
@@ -180,14 +196,14 @@ class _Verification:
         for scenario in self.model.scenarios:
             if not only or scenario.name in only or scenario.expectation in only:
                 self.progress(0, 1, f"checking scenario {scenario.name}")
-                seconds = min(self.options.search_seconds, self.left)
+                work, share = self.options.search_seconds, 1.0
                 if unproved:  # searches and inference come later, and need time too
-                    seconds = min(seconds, self.left * _SCENARIO_SHARE)
-                    if self.options.before_inference:
-                        seconds = min(seconds, FIRST_SCENARIO_SECONDS)
+                    share = _SCENARIO_SHARE
+                    work = min(work, FIRST_CHECK) if self.options.before_inference else work
                 elif scenario is not self.model.scenarios[-1]:
-                    seconds = min(seconds, self.left / 2)
-                found.append(decide(self.model, scenario, seconds))
+                    share = 0.5
+                with budget(self.left * share):
+                    found.append(decide(self.model, scenario, work))
                 confirmed(self.model, found[-1].verdict)
         return tuple(found)
 
@@ -202,17 +218,17 @@ class _Verification:
         """The seconds that are left."""
         return max(0.0, self.options.timeout - (time.monotonic() - self.start))
 
-    @property
-    def patience(self) -> float:
-        """The seconds that are left for obligations that the first attempt leaves open."""
-        return min(self.left, self.failed_at + _AFTER_FAILURE - time.monotonic())
+    def _limit(self, outer: Deadline, work: float, share: float) -> Deadline:
+        """Return a limit for the prover. The work of other processes can only be timed."""
+        alone = self.options.jobs == 1 and self.options.pool is None
+        return outer.after_work(work).within(min(share * self.left, self.left if alone else work))
 
-    def report(self) -> Report:
+    def report(self, abstract: Model | None = None) -> Report:
         """Decide everything."""
         facts = tuple(fact for fact in self.facts if self._is_reported(fact))
         for fact in facts:
             self.on_verdict(fact)
-        answers, results = self._answers()
+        answers, results = self._answers() if abstract is None else self._answers_with(abstract)
         results = [
             structs.replace(result, uses=answer.depends_on, corollary=answer.corollary)
             for answer, result in zip(answers, results, strict=True)
@@ -228,7 +244,7 @@ class _Verification:
         findings = self._findings(results, covered)
         proved = all(isinstance(result.verdict, Proved) for result in results)
         instances = self.options.instances and (self.options.search or proved)
-        most = self._liveness_seconds(properties)
+        most = self._liveness_limits(properties)
         refuted = [result.property.name for result in properties if result.status == "refuted"]
         safe, missing = proved and covered is None, refuted or sorted(_unproved(results))
         possibilities = tuple(self._possibilities(most)) if instances else ()
@@ -247,7 +263,7 @@ class _Verification:
                 raise ReplayError(f"{result.scenario.name} violates {expectation}, which is proved")
         untouched = (
             ObligationResult(obligation, Proved("untouched"), 0.0)
-            for obligation in self.work.untouched
+            for obligation in (self.abstraction or self).work.untouched
             if covered is None or obligation.name in covered
         )
         return Report(
@@ -263,6 +279,7 @@ class _Verification:
             eventualities=eventualities,
             scenarios=scenarios,
             given=() if covered is None else self._given(answers, covered),
+            abstracted=self.abstraction is not None,
         )
 
     def _findings(
@@ -282,21 +299,32 @@ class _Verification:
                 return ()  # only models without errors are remembered
             return vacuity_of_part(self.work, self.search, covered, self.left)
         if findings is None:
-            findings = vacuity_of_whole(
-                self.work,
-                self.search,
-                self.finder,
-                self.options.cache,
-                proved,
-                self.left,
-                self._shown(),
-                notes=self.options.search,
-            )
+            findings = self._vacuity(self.abstraction or self, proved)
         if has_claims(self.model):
             return findings
         message = f"{self.model.name} has no claims to check"
         message += ", except on demand" * bool(self.model.on_demand)
         return (*findings, Finding("note", "nothing_claimed", self.model.name, message, None))
+
+    def _vacuity(self, of: _Verification, proved: bool) -> tuple[Finding, ...]:
+        """Return the findings on the whole model, or `of` its abstraction together with it.
+
+        What is dead or redundant there is so here. The converse fails, so the model is checked too:
+        for an initial state, and for dead actions among those whose guards test a payload.
+        """
+        cache, notes, shown = self.options.cache, self.options.search, self._shown()
+        found = vacuity_of_whole(
+            of.work, of.search, of.finder, cache, proved, self.left, shown, notes=notes
+        )
+        if of is self:
+            return found
+        payloads = {d.sort for d in of.model.sorts} - {d.sort for d in self.model.sorts}
+        testing = {action.name for action in of.model.actions if _tests(action, payloads)}
+        actions = tuple(action for action in self.work.model.actions if action.name in testing)
+        work = replace(self.work, model=structs.replace(self.work.model, actions=actions))
+        own = vacuity_of_part(work, self.search, {*names_of(self.model)}, self.left)
+        names, kinds = {one.name for one in own}, ("dead_action", "unseen_action", "redundant")
+        return (*own, *(one for one in found if one.kind in kinds and one.name not in names))
 
     def _is_reported(self, fact: FactResult) -> bool:
         """Whether a fact is in the report. All proofs depend on what is claimed of each quorum."""
@@ -307,6 +335,17 @@ class _Verification:
         return not isinstance(fact.verdict, FactProved)
 
     # --- what is selected ---------------------------------------------------------------------
+
+    def _answers_with(self, abstract: Model) -> tuple[list[Answer], list[ObligationResult]]:
+        """Return the answers for the abstraction if they are all proofs, and else the model's."""
+        options = replace(self.options, timeout=_ABSTRACT_SHARE * self.left)
+        other = _Abstraction(abstract, options, self.progress, self.on_verdict, {})
+        answers, results = other._answers()
+        if _unproved(results):
+            self.proofs = other.reusable(answers)
+            return self._answers()
+        self.abstraction = other
+        return answers, results
 
     def _answers(self) -> tuple[list[Answer], list[ObligationResult]]:
         """Prove what is selected, and all that the proofs of selected properties depend on."""
@@ -336,7 +375,8 @@ class _Verification:
         if (advisor := self.options.advisor) and lacks_hints(self.model):
             model = structs.replace(self.model, axioms=(*self.model.axioms, *self.axioms))
             advise = partial(advised, model=model, advisor=advisor, seconds=self.left / 2)
-        solved = self.corollaries.beforehand(tasks, advise)
+        solved = {t: replace(self.proofs[_key(t)], task=t) for t in tasks if _key(t) in self.proofs}
+        solved |= self.corollaries.beforehand([t for t in tasks if t not in solved], advise)
         work = replace(self.work, tasks=tuple(task for task in tasks if task not in solved))
         if advise is not None:
             solved |= {one.task: one for one in self._solve(work, "triage", noted=True)}
@@ -392,7 +432,7 @@ class _Verification:
     def _solve(
         self, work: Obligations, effort: Effort = "quick", *, noted: bool = False
     ) -> list[Answer]:
-        done = 0
+        done, limit = 0, Deadline(self.left) if effort == "quick" else self.patience
 
         def count(answer: Answer) -> None:
             nonlocal done
@@ -404,12 +444,13 @@ class _Verification:
         return solve(
             work,
             seed=self.options.seed,
-            timeout=max(0.1, self.left if effort == "quick" else self.patience),
+            timeout=max(0.1, limit.seconds_left),
             jobs=self.options.jobs,
             pool=self.options.pool,
             cache=self.options.cache,
             on_result=count,
             effort=effort,
+            most=max(0.1, limit.work_left),
         )
 
     def _results(self, answers: list[Answer]) -> list[ObligationResult]:
@@ -421,14 +462,14 @@ class _Verification:
         """
         found: dict[int, Verdict] = {}
         self._derive(answers, found, "quick")
-        seconds = self.options.counterexample_seconds
-        self._refute(answers, found, min(_FIRST_LOOK, seconds), None)
+        work = self.options.counterexample_seconds
+        self._refute(answers, found, min(_FIRST_LOOK, work), None)
         self._derive(answers, found, "short")
         hard = sorted({*range(len(answers))} - {*found}, key=lambda i: (_size(answers[i]), i))
         for group, longer in [(hard[:1], _LONGER), (hard[1:], 1)] if hard[3:] else [(hard, 1)]:
             self._try(answers, found, "short only", group)
             self._derive(answers, found, "short")
-            self._refute(answers, found, seconds * longer, group)
+            self._refute(answers, found, work * longer, group)
         self._try(answers, found, "long only", hard)
         for i, answer in enumerate(answers):
             if i not in found:
@@ -442,11 +483,11 @@ class _Verification:
             self.corollaries.derive(answers, refuted, effort)
 
     def _refute(
-        self, answers: list[Answer], found: _Found, seconds: float, among: list[int] | None
+        self, answers: list[Answer], found: _Found, work: float, among: list[int] | None
     ) -> None:
         """Settle what is proved, and what has a small counterexample.
 
-        `seconds`: for each `among` them; else for all, up to the first that has none by then.
+        `work`: for each `among` them; else for all, up to the first that has none by then.
         """
         for i, answer in enumerate(answers):
             if isinstance(answer.outcome, Proved):
@@ -457,9 +498,10 @@ class _Verification:
             if not self._of_the_spec(answer.obligation):
                 continue
             self.progress(i, len(answers), f"a counterexample to {answer.obligation.name}")
-            refuted = self._counterexample(answer, seconds)
+            refuted = self._counterexample(answer, work)
             if refuted is not None:
-                found[i], self.failed_at = refuted, min(self.failed_at, time.monotonic())
+                found[i] = refuted
+                self.patience = self._limit(self.patience, self.after_failure, 0.5)
                 self._note(answer.task, refuted, answer.seconds)
             elif among is None:
                 return
@@ -469,7 +511,7 @@ class _Verification:
         hard = sorted(
             i for i in among if not (i in found or isinstance(answers[i].outcome, Proved))
         )
-        if hard and self.patience > 0:
+        if hard and self.patience.remaining > 0:
             tasks = tuple(answers[i].task for i in hard)
             again = self._solve(replace(self.work, tasks=tasks), effort, noted=True)
             for i, answer in zip(hard, again, strict=True):
@@ -483,7 +525,7 @@ class _Verification:
             if result.obligation.kind == "assertion" and not isinstance(result.verdict, Proved)
         }
         again = [i for i, answer in enumerate(answers) if failed.intersection(answer.task.given)]
-        if not again or self.patience <= 0:  # they stay unproved
+        if not again or self.patience.remaining <= 0:  # they stay unproved
             return
         tasks = tuple(self.without_lemmas[_key(answers[i].task)] for i in again)
         found = self._solve(replace(self.work, tasks=tasks))
@@ -499,8 +541,8 @@ class _Verification:
         2001). An answer that is not replaced still says what it depends on.
         """
         out = _unproved(results)
-        until = self.left - min(_REPROOF_SHARE * self.left, 2 * _AFTER_FAILURE)
-        while self.left > until:
+        until = self._limit(Deadline(None), 2 * _AFTER_FAILURE, _REPROOF_SHARE)
+        while until.remaining > 0:
             again = [
                 i
                 for i, answer in enumerate(answers)
@@ -525,12 +567,13 @@ class _Verification:
             found = solve(
                 work,
                 seed=self.options.seed,
-                timeout=self.left - until,
+                timeout=until.seconds_left,
                 jobs=self.options.jobs,
                 pool=self.options.pool,
                 cache=self.options.cache,
                 effort="quick",
                 fails_once=True,
+                most=until.work_left,
             )
             for i, answer in zip(again, found, strict=True):
                 if isinstance(answer.outcome, Proved):
@@ -538,28 +581,20 @@ class _Verification:
                 elif answer.outcome is not NOT_ASKED:
                     out.add(answer.obligation.name)
 
-    def _counterexample(self, answer: Answer, seconds: float) -> Refuted | None:
-        if (seconds := min(seconds, self.patience)) <= 0:
+    def _counterexample(self, answer: Answer, work: float) -> Refuted | None:
+        if work <= 0 or self.patience.remaining <= 0:
             return None
-        found = self.finder.find(answer.obligation, seconds)
+        found = self.finder.find(answer.obligation, min(work, self.patience.work_left))
         return None if found is None else Refuted(found)
 
     def _larger_counterexample(self, answer: Answer) -> Refuted | None:
-        """Ask Z3 for a state in which an obligation fails that no small structure refutes."""
-        seconds = min(self.options.counterexample_seconds, self.patience)
+        """Try further sizes for an obligation that no small structure refutes."""
+        seconds = min(self.options.counterexample_seconds, self.patience.work_left)
         obligation = answer.obligation
         if isinstance(answer.outcome, Proved) or seconds <= 0 or not self._of_the_spec(obligation):
             return None
-        if has_computed_values(self.model):  # `finder` has asked Z3 already
-            return None
-        from accordant.prove.finite_models import find_structure, from_encoded, minimise  # loads Z3
-
-        state = find_structure(self.work, answer.task, seconds=seconds, seed=self.options.seed)
-        if state is None:
-            return None
-        context = self.finder.context
-        found = from_encoded(context, obligation, state.structure, state.arguments)
-        return None if found is None else Refuted(minimise(context, obligation, found))
+        found = self.finder.find_uneven(obligation, seconds)
+        return None if found is None else Refuted(found)
 
     def _of_the_spec(self, obligation: Obligation) -> bool:
         """Whether the obligation is about something in the spec.
@@ -619,16 +654,16 @@ class _Verification:
             self.on_verdict(result)
         return tuple(found)
 
-    def _liveness_seconds(self, properties: Sequence[PropertyResult]) -> float:
-        """Return the most time for one liveness check: only a first look if inference follows."""
+    def _liveness_limits(self, properties: Sequence[PropertyResult]) -> tuple[float, float]:
+        """Return the work and seconds for one liveness check: less if inference follows."""
         most = _POSSIBLE_SHARE * self.options.search_seconds
         statuses = {result.status for result in properties} - {"proved"}
         count = len(self.model.possibilities) + len(self.model.eventualities)
         if self.options.before_inference and statuses == {"unknown"} and count:
-            return min(most, FIRST_SCENARIO_SECONDS, self.left * _SCENARIO_SHARE / count)
-        return most
+            return min(most, FIRST_CHECK), self.left * _SCENARIO_SHARE / count
+        return most, self.left
 
-    def _possibilities(self, most: float) -> Iterator[PossibilityResult]:
+    def _possibilities(self, most: tuple[float, float]) -> Iterator[PossibilityResult]:
         """Yield the verdict on what is to stay possible."""
         from accordant.modelcheck.liveness.possible import decide
 
@@ -636,15 +671,14 @@ class _Verification:
             if self.options.only and possibility.name not in self.options.only:
                 continue
             self.progress(0, 1, f"checking that {possibility.name} stays reachable")
-            seconds = min(most, self.left)
-            result = self._checked(partial(decide, self.model, possibility), seconds)
+            result = self._checked(partial(decide, self.model, possibility), *most)
             confirmed(self.model, result.verdict)
             confirmed(self.model, result.with_loss)
             self.on_verdict(result)
             yield result
 
     def _eventualities(
-        self, most: float, safe: bool, missing: Sequence[str], postponed: bool
+        self, most: tuple[float, float], safe: bool, missing: Sequence[str], postponed: bool
     ) -> Iterator[EventualityResult]:
         """Yield the verdicts on liveness. Its proofs may use the other claims if these are `safe`.
 
@@ -670,8 +704,7 @@ class _Verification:
                 waiting = Unknown(reason, ("--only", eventuality.name))
                 result = structs.replace(result, verdict=waiting)
             elif result.status != "proved" or self.options.sizes:
-                seconds = min(most, self.left)
-                checked = self._checked(partial(decide, self.model, eventuality), seconds)
+                checked = self._checked(partial(decide, self.model, eventuality), *most)
                 result = structs.replace(checked, proof=proof)
                 confirmed(self.model, result.verdict)
             if result.status == "proved" and isinstance(result.verdict, Reachable):
@@ -680,17 +713,22 @@ class _Verification:
             self.on_verdict(result)
             yield result
 
-    def _checked(self, decide: Callable[..., _Checked], seconds: float) -> _Checked:
+    def _checked(self, decide: Callable[..., _Checked], work: float, seconds: float) -> _Checked:
         """Model check a claim. Larger sizes are not advised if a short trial leaves it open too."""
         from accordant.pipeline.sizes import instance_sizes
 
-        end, limits = Deadline(seconds), (self.options.cache, self.options.liveness_states)
-        result = decide(seconds, *limits, dict(self.options.sizes))
+        end = Deadline(seconds).after_work(work)
+
+        def check(most: float, sizes: Mapping[str, int]) -> _Checked:
+            with budget(end.seconds_left):
+                return decide(most, self.options.cache, self.options.liveness_states, sizes)
+
+        result = check(work, dict(self.options.sizes))
         match result.verdict:
             case Unknown(reason=reason, options=("--size", larger)):
                 with suppress(UsageError):  # they are beyond what the option allows
                     sizes = instance_sizes(larger, self.model, liveness=True)
-                    again = decide(min(_TRIAL_SECONDS, end.remaining), *limits, sizes).verdict
+                    again = check(min(_TRIAL, end.work_left), sizes).verdict
                     if not isinstance(again, Unknown) or MORE_TIME[0] in again.options:
                         return result
                 futile = Unknown(f"{reason}; `--size {larger}` does not decide it either")
@@ -710,10 +748,18 @@ class _Verification:
             more = f" and {len(others)} more are" if others else " is"
             return LivenessProof(reason=f"`{first}`{more} not proved", waits_for=names)
 
-        def limit() -> Deadline:
-            return Deadline(min(self.options.search_seconds, self.left))
+        limit = partial(allowance, self.options.search_seconds)
+        if (other := self.abstraction) is None:
+            return prove(self.model, claim, self.axioms, self._solve, limit)
+        found = prove(self.model, claim, other.axioms, self._solve, limit, other.model)
+        if found.obligations:
+            return found
+        return prove(self.model, claim, self.axioms, self._solve, limit, unproved=self._helpers)
 
-        return prove(self.model, claim, self.axioms, self._solve, limit)
+    @property
+    def _helpers(self) -> set[str]:
+        """The names of the invariants that the encoding adds."""
+        return {p.name for p in self.work.properties} - {p.name for p in self.model.properties}
 
     @cached_property
     def _led_to(self) -> dict[str, Reachable]:
@@ -730,25 +776,58 @@ class _Verification:
         names = [name for name in names if name not in self._led_to] if len(names) > 1 else []
         if len(names) > 1:
             self.progress(0, 1, f"searching for counterexamples to {names[0]} and others")
-            seconds = min(self.options.search_seconds, self.options.claim_search_seconds, self.left)
-            self.search.look(names, seconds / 4 * len(names))
+            work = min(self.options.search_seconds, self.options.claim_search_seconds)
+            self.search.look(names, work / 4 * len(names))
 
     def _execution(self, property_: Property, fails: bool, refuted: bool) -> Reachable | NotReached:
         if property_.name in self._led_to:
             return self._led_to[property_.name]
         self.progress(0, 1, f"searching for a counterexample to {property_.name}")
-        # What the user wants and a step breaks is worth more time than what the induction
+        # What the user wants and a step breaks is worth more work than what the induction
         # needs, and than what is only left unproved since it depends on something else.
         share = 1.0 if fails and property_.kind != "invariant" else 0.25
-        seconds = min(
-            self.options.search_seconds * share, self.options.claim_search_seconds, self.left
-        )
+        work = min(self.options.search_seconds * share, self.options.claim_search_seconds)
         if not refuted:
-            return self.search.find_violation(property_.name, seconds)
-        begun, left = time.monotonic(), max(0.0, self.beside) if fails else 0.0
-        found = self.search.find_violation(property_.name, min(seconds, left))
-        self.beside -= time.monotonic() - begun
+            return self.search.find_violation(property_.name, work)
+        begun, left = meter().done, max(0.0, self.after_refutation) if fails else 0.0
+        found = self.search.find_violation(property_.name, min(work, left))
+        self.after_refutation -= meter().done - begun
         return found
+
+
+class _Abstraction(_Verification):
+    """The obligations with opaque payloads. A counterexample to one only ends the attempt."""
+
+    after_failure = 0.0
+
+    def reusable(self, answers: Sequence[Answer]) -> dict[tuple[str, str, str | None], Answer]:
+        """Return the proofs that can stand beside those of the spec's own model.
+
+        Both models have the same reachable states, so one induction can take each step from either.
+        The encoding's invariants differ, so a proof also depends on what theirs depend on here. A
+        corollary could be circular together with one of the other model.
+        """
+        helpers = self._helpers
+        depends = dependencies([one for one in answers if one.obligation.name in helpers])
+        failed = helpers & {a.obligation.name for a in answers if not isinstance(a.outcome, Proved)}
+        return {
+            _key(one.task): replace(one, core=tuple(sorted(core)))
+            for one in answers
+            if isinstance(one.outcome, Proved) and not one.corollary
+            if one.obligation.name not in helpers
+            and failed.isdisjoint(core := closure(one.depends_on, depends))
+        }
+
+
+def _tests(action: Action, sorts: Set[Sort]) -> bool:
+    """Whether a guard says more about values of some sorts than that a message has them."""
+    parts = (
+        part
+        for part in conjuncts(action.guard)
+        if not (isinstance(part, Apply) and part.symbol.is_history)
+        or not all(isinstance(argument, Var) for argument in part.arguments)
+    )
+    return any(one.sort in sorts for part in action.unfolded(*parts) for one in subterms(part))
 
 
 def _no_numbers(model: Model) -> Finding:

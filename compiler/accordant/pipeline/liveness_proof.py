@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 
 from msgspec.structs import replace
 
@@ -27,7 +27,7 @@ from accordant.verdict import (
     Unknown,
 )
 
-_COUNTEREXAMPLE_SECONDS = 10.0
+_COUNTEREXAMPLE_WORK = 10.0
 
 
 def prove(
@@ -36,14 +36,19 @@ def prove(
     facts: Sequence[Axiom],
     solve: Callable[[Obligations, Effort], list[Answer]],
     limit: Callable[[], Deadline],
+    abstract: Model | None = None,
+    unproved: Collection[str] = (),
 ) -> LivenessProof:
     """Check the proof of a claim. All properties and assertions of the model must be proved.
 
     `limit` gives each search its own deadline, so that a slow proof does not use up their time.
+    The obligations are those of the `abstract` model if there is one, which `facts` are then about.
+    They include those of the encoding's own invariants that are still `unproved`.
     """
-    problem = reduced(model, claim)
-    own = {p.name for p in problem.properties[len(model.properties) :]}
-    work = work_of(problem, facts, only=own)
+    base = abstract or model
+    problem = reduced(base, next(one for one in base.eventualities if one.name == claim.name))
+    own = {p.name for p in problem.properties[len(base.properties) :]}
+    work = work_of(problem, facts, only={*own, *unproved})
     answers = solve(work, "quick")
     results = []
     for answer in answers:
@@ -63,7 +68,8 @@ def prove(
         late = " in time" * (deadline.remaining <= 0)
         return LivenessProof(reason=f"no execution was found{late} in which the goal is still due")
     used = frozenset[str]().union(*(result.uses for result in results))
-    return LivenessProof(tuple(results), tuple(dict.fromkeys(assumptions(problem, used))))
+    places = tuple(dict.fromkeys(assumptions(problem, used)))
+    return LivenessProof(tuple(results), places, abstracted=abstract is not None)
 
 
 def _counterexample(
@@ -75,7 +81,7 @@ def _counterexample(
         return None
     alone = replace(problem, actions=() if obligation.action is None else (obligation.action,))
     finder = CounterexampleFinder(Context(alone, alone.properties, tuple(facts)))
-    found = finder.find(obligation, min(_COUNTEREXAMPLE_SECONDS, deadline.remaining))
+    found = finder.find(obligation, min(_COUNTEREXAMPLE_WORK, deadline.work_left))
     return None if found is None else Refuted(found)
 
 
@@ -99,4 +105,4 @@ def _occurs(model: Model, claim: Eventuality, formula: Term, deadline: Deadline)
         properties=(Property("safety", claim.name, forall(claim.variables, negation(formula))),),
         linearizabilities=(),
     )
-    return isinstance(Search(timed).find_violation(claim.name, deadline.remaining), Reachable)
+    return isinstance(Search(timed).find_violation(claim.name, deadline.work_left), Reachable)

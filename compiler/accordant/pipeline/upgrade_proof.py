@@ -4,6 +4,7 @@ The cheap ways come first: the new version's invariants, or for a full stop thos
 search for a violation; all candidate lemmas; and inference, beside a longer search. Every proof is
 Houdini on all actions of the composed model, so no lemma and no other proof is trusted.
 Linearizability is proved by its linearization points in the same way, or else model checked.
+If the composition has payloads, all but inference is first tried with opaque ones.
 """
 
 from __future__ import annotations
@@ -16,13 +17,13 @@ from typing import TypeAlias
 
 from msgspec import structs
 
-from accordant.deadline import Deadline, OutOfTime, limited, time_left
+from accordant.deadline import OutOfTime, limited, time_left
 from accordant.describe.infer import unfinished_notes
 from accordant.diagnostics import SpecError
 from accordant.inference.declaration import Declaration, text_of
 from accordant.model.system import Linearizability, Model, Requested
 from accordant.model.term import Symbol
-from accordant.modelcheck.background import Beside
+from accordant.modelcheck.background import Beside, Question
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.linearizability import check as linearizability
 from accordant.modelcheck.search import Search
@@ -34,7 +35,7 @@ from accordant.prove.vacuity import Evidence, findings
 from accordant.report.text.plurals import plural
 from accordant.upgrade import Composed, Lemma
 from accordant.upgrade.losses import exact, forgetting, lossy, needed, observed
-from accordant.upgrade.phases import phases
+from accordant.upgrade.phases import Part, phases
 from accordant.upgrade.quorums import inclusions, of_all_nodes
 from accordant.verdict import FactProved, Induction, Obligation, Reachable, Unknown
 
@@ -42,10 +43,10 @@ _Lost: TypeAlias = frozenset[Symbol]
 """The histories of messages that a full stop empties."""
 
 _FIRST_SEARCH = 3.0
-"""Seconds of search for a violation before the slower ways of proving."""
+"""The work of the search for a violation before the slower ways of proving."""
 
 _OBJECT_SHARE = 4.0
-"""Model checking of linearizability may take so many times the time of a search."""
+"""Model checking of linearizability may take so many times the work of a search."""
 
 _BRIDGE = (
     "Keep the name and type, or convert the old value in `on upgrade:` with `old(…)`.",
@@ -104,6 +105,7 @@ class _Proof:
         self._notes: list[str] = []
         self._vacuous = ""
         self._induction: Induction | None = None
+        self._opaque = False  # whether payloads are abstracted
 
     def unknown(self, reason: str) -> Attempt:
         """Return the verdict without a proof or a counterexample."""
@@ -116,11 +118,15 @@ class _Proof:
             return self.unknown(self._vacuous)
         composed = self._composed
         claims = composed.model.linearizabilities if self._options.objects else ()
-        if any(claim.marks for claim in claims) and self._marks_hold():
-            found = self._proved("by the invariants and the linearization points")
-            claims = tuple(claim for claim in claims if claim.marks is None)
-        else:
-            found = self._safety(seconds)
+        marked, found = any(claim.marks for claim in claims), None
+        self._opaque = composed.abstracted(composed.model) is not None
+        while found is None:
+            if marked and self._marks_hold():
+                found = self._proved("by the invariants and the linearization points")
+                claims = tuple(claim for claim in claims if claim.marks is None)
+            elif not (marked and self._opaque):
+                found = self._safety(seconds)
+            self._opaque = False
         for claim in claims:
             if found.execution is None:
                 found = self._model_checked(claim, found)
@@ -142,9 +148,9 @@ class _Proof:
             exact(self._composed.model, self._stops, self._newly_reliable),
         )
         self._progress(0, 1, f"checking linearizability of {claim.name}")
-        seconds = min(_OBJECT_SHARE * options.search_seconds, time_left())
+        work = _OBJECT_SHARE * options.search_seconds
         found = linearizability.decide(
-            model, claim, seconds, options.liveness_states, options.cache, None, dict(options.sizes)
+            model, claim, work, options.liveness_states, options.cache, None, dict(options.sizes)
         )
         if isinstance(found, Reachable):
             return self._refuted(found)
@@ -162,8 +168,8 @@ class _Proof:
         how = f"{rest.how}; {claim.name} is only model checked"
         return replace(rest, how=how, bounds=(*rest.bounds, bound))
 
-    def _safety(self, seconds: float) -> Attempt:
-        """Try everything in turn on the safety properties and assertions."""
+    def _safety(self, seconds: float) -> Attempt | None:
+        """Try everything in turn on the safety claims; None if opaque payloads do not do."""
         composed, options = self._composed, self._options
         plain = [lemma for lemma in composed.lemmas if not lemma.restricted]
         own = [lemma for lemma in plain if lemma.origin != "old"]
@@ -186,6 +192,8 @@ class _Proof:
             starts[lost] = self._filter(composed.lemmas, lost, finish=True)
             if not starts[lost].failed:
                 return self._proved("by the invariants of both versions")
+        if self._opaque:
+            return None
         self._notes += _failures("With the invariants of both versions", starts[losses[0]].failed)
         if dropped := sorted(self._written - starts[losses[0]].kept):
             self._notes.append(f"Not inductive, so not used: {', '.join(dropped)}.")
@@ -196,8 +204,7 @@ class _Proof:
 
     def _short_search(self, model: Model) -> Reachable | None:
         self._progress(0, 1, "searching for a counterexample")
-        seconds = min(_FIRST_SEARCH, self._options.search_seconds, time_left())
-        found = Search(model).find_violation(None, seconds)
+        found = Search(model).find_violation(None, min(_FIRST_SEARCH, self._options.search_seconds))
         return found if isinstance(found, Reachable) else None
 
     def _find_facts(self) -> None:
@@ -226,16 +233,18 @@ class _Proof:
         every = lossy(model) - observed(model)
         return list(dict.fromkeys((every - needed(p.formula for p in model.properties), every)))
 
-    def _extended(
-        self,
-        lemmas: Sequence[Lemma],
-        lost: _Lost,
-        more: Sequence[Declaration] = (),
-        marks: bool = False,
-    ) -> Composed:
-        one = self._composed.extended((*self._facts, *lemmas), self._added + text_of(more))
-        model = one.model.with_marks if marks else one.model
-        return replace(one, model=forgetting(model, self._stops, lost - observed(model)))
+    def _extended(self, lemmas: Sequence[Lemma], more: Sequence[Declaration] = ()) -> Composed:
+        return self._composed.extended((*self._facts, *lemmas), self._added + text_of(more))
+
+    def _forgetting(self, model: Model, lost: _Lost) -> Model:
+        names = {symbol.name for symbol in lost}
+        own = {symbol for symbol in lossy(model) - observed(model) if symbol.name in names}
+        return forgetting(model, self._stops, own)
+
+    def _phases(self, model: Model, claims: Set[str]) -> tuple[Model, list[Part]]:
+        model = _only(model, claims)
+        model = structs.replace(model, axioms=(*model.axioms, *of_all_nodes(self._composed, model)))
+        return phases(self._composed, model)
 
     def _filter(
         self,
@@ -246,13 +255,14 @@ class _Proof:
         finish: bool = False,
         marks: bool = False,
     ) -> Filtered:
-        model = self._extended(lemmas, lost, more, marks).model
+        one = self._extended(lemmas, more)
+        real = one.model.with_marks if marks else one.model
+        abstract = one.abstracted(real) if self._opaque else None
+        model = self._forgetting(abstract or real, lost)
         required = self._required | {c.name for c in model.linearizabilities if marks and c.marks}
         first = {p.formula: p.name for p in reversed(model.properties)}
         candidates = {*first.values(), *self._written} - required
-        model = _only(model, required | candidates)
-        model = structs.replace(model, axioms=(*model.axioms, *of_all_nodes(self._composed, model)))
-        first_phase, others = phases(self._composed, model)
+        first_phase, others = self._phases(model, required | candidates)
         houdini = Houdini(first_phase, candidates, self._options, self._progress)
         filtered = houdini.run(others, finish=finish)
         if not filtered.failed:
@@ -263,7 +273,11 @@ class _Proof:
                 marks,
                 frozenset((*required, *filtered.kept)),
                 filtered.proofs,
+                abstract is not None,
             )
+            if abstract is not None and self._stops:  # vacuity does not carry over
+                first_phase, _ = self._phases(self._forgetting(real, lost), self._induction.kept)
+                houdini = Houdini(first_phase, set(), self._options, self._progress)
         if not filtered.failed and houdini.excludes(self._stops):
             self._vacuous = "the assumptions of `on upgrade` never hold, so the proof is vacuous"
         return filtered
@@ -273,16 +287,16 @@ class _Proof:
         suspects = [obligation.name for start in starts.values() for obligation in start.failed]
         claims = [*self._required, *(c.name for a in real.actions for c in a.assertions)]
         names = [name for name in dict.fromkeys((*suspects, *sorted(claims))) if name in claims]
-        until = Deadline(min(time_left(), self._options.search_seconds))
-        with Beside(real, names, until.remaining) as search:
+        work, jobs = self._options.search_seconds, self._options.jobs
+        with Beside(Question(real, tuple(names), work, jobs=jobs)) as search:
             for lost, start in starts.items():
                 if seconds >= 1 and not search.has_found:
                     found = self._completed(start, lost, search, seconds / len(starts))
                     if found is not None:
                         return self._proved(_with(found))
             self._progress(0, 1, "searching for a counterexample")
-            while not search.has_found and until.remaining > 0 and not search.has_ended:
-                search.wait(min(0.2, until.remaining))
+            while time_left() > 0 and not search.has_ended:
+                search.wait(0.2)
             for answer in search.answers.values():
                 if isinstance(answer, Reachable):
                     return self._refuted(confirmed(real, answer))
@@ -296,8 +310,9 @@ class _Proof:
     ) -> Sequence[Declaration] | None:
         """Return inferred invariants that complete the proof, if there are any."""
         lemmas = [one for one in self._composed.lemmas if one.property.name in start.kept]
-        one = self._extended(lemmas, lost)
-        one = replace(one, model=_only(one.model, self._required | start.kept))
+        one = self._extended(lemmas)
+        model = _only(self._forgetting(one.model, lost), self._required | start.kept)
+        one = replace(one, model=model)
         found = inferred.find_beside(one, self._options, search, self._progress, seconds)
         if found is None:
             return None
@@ -311,7 +326,7 @@ class _Proof:
         model = self._composed.model
         if not self._vacuous and any(a.origin == "assumption" for a in model.axioms):
             every = Evidence(looked="nothing")
-            for finding in findings(model, Search(model), every, min(20.0, time_left())):
+            for finding in findings(model, Search(model), every, 20.0):
                 if finding.severity == "error" or finding.undecided:
                     self._vacuous = f"the versions' assumptions do not fit: {finding.message}"
         if self._vacuous:

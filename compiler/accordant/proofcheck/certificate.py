@@ -42,7 +42,13 @@ class Shift(_Part, frozen=True, tag="shift"):
     sum: str
 
 
-SumLaw: TypeAlias = Comparison | Regrouping | Shift
+class Fold(_Part, frozen=True, tag="fold"):
+    """Asks for `laws.of_fold` of a sum or comprehension over a list."""
+
+    binder: str
+
+
+SumLaw: TypeAlias = Comparison | Regrouping | Shift | Fold
 
 
 class Evidence(_Part, frozen=True):
@@ -101,6 +107,7 @@ class Certificate(_Part, frozen=True):
     """The `proof` of a spec, and those of its `upgrades` from `previous` versions, oldest first.
 
     `eventualities` has the evidence for liveness proofs, by the names of their claims.
+    The evidence of the `abstracted` parts, by their labels, is for the model with opaque payloads.
     """
 
     format: str
@@ -110,6 +117,7 @@ class Certificate(_Part, frozen=True):
     previous: tuple[Version, ...] = ()
     upgrades: tuple[Upgrade, ...] = ()
     eventualities: dict[str, dict[str, Evidence]] = {}
+    abstracted: tuple[str, ...] = ()
 
     def text(self) -> str:
         """Return the content of its file."""

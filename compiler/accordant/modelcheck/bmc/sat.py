@@ -11,6 +11,9 @@ This module knows nothing of models and terms.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from itertools import chain, pairwise
 from typing import TypeAlias
 
 from pysat.solvers import Solver as PysatSolver
@@ -35,7 +38,6 @@ class Circuit:
         self.count = 1
         self._operands: dict[int, tuple[int, ...]] = {}  # gate -> sorted operands, two or more
         self._gates: dict[tuple[int, ...], int] = {}
-        self._inputs: dict[int, frozenset[int]] = {}
 
     def variable(self) -> Literal:
         """Return a new free variable."""
@@ -87,11 +89,15 @@ class Circuit:
             )
         )
 
-    def implies(self, left: Literal, right: Literal) -> bool:
-        """Whether `left` implies `right` by the form of one gate: `x` implies `x or y`."""
-        if left == right:
-            return True
-        return right in self._operands.get(left, ()) or -left in self._operands.get(-right, ())
+    def more_than(self, count: int, literals: Iterable[Literal]) -> Literal:
+        """Return a literal that is true exactly if more than `count` of `literals` are."""
+        reached = [TRUE_LITERAL, *[FALSE_LITERAL] * (count + 1)]  # at least 0, 1, … so far
+        for literal in literals:
+            reached[1:] = [
+                self.disjunction((already, self.conjunction((almost, literal))))
+                for almost, already in pairwise(reached)
+            ]
+        return reached[-1]
 
     def definitions(self, roots: Iterable[Literal], defined: set[int]) -> list[Clause]:
         """Return the clauses that define all gates below `roots` that are not in `defined`.
@@ -132,24 +138,6 @@ class Circuit:
             return known[literal]
 
         return frozenset().union(*map(why, roots))
-
-    def inputs(self, literal: Literal) -> frozenset[Literal]:
-        """Return the free variables below `literal`, each signed as it occurs.
-
-        If `x` is in the result and `-x` is not, making `x` true never makes `literal` false.
-        """
-        gate = abs(literal)
-        found = self._inputs.get(gate)
-        if found is None:
-            operands = self._operands.get(gate)
-            if gate == TRUE_LITERAL:
-                found = frozenset()
-            elif operands is None:
-                found = frozenset((gate,))
-            else:
-                found = frozenset().union(*(self.inputs(operand) for operand in operands))
-            self._inputs[gate] = found
-        return found if literal > 0 else frozenset(-item for item in found)
 
 
 class Solver:
@@ -211,3 +199,67 @@ class Solver:
     def close(self) -> None:
         """Free the solver's memory."""
         self._solver.delete()
+
+
+@dataclass(frozen=True, slots=True)
+class Assignment:
+    """A solution: the variables that are `true`, and the values of integer nodes (see `smt`)."""
+
+    true: frozenset[Literal]
+    integers: dict[int, int] = field(default_factory=dict)
+
+    def __getitem__(self, node: int) -> int:
+        return self.integers.get(node, 0)
+
+
+class SolvedCircuit(Circuit):
+    """A growing circuit with its own solver. `assignment` is the last solution found."""
+
+    gate_work = 1.5e-5
+    """The work of grounding, per gate that it makes."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.assignment = Assignment(frozenset())
+        self._defined: set[int] = set()
+        self._counted = 0
+
+    @cached_property
+    def sat(self) -> Solver:
+        """The SAT solver."""
+        solver = Solver()
+        solver.add([[TRUE_LITERAL]])
+        return solver
+
+    def count_work(self) -> None:
+        """Spend the work of making the gates that are new since the last call."""
+        new, self._counted = self.count - self._counted, self.count
+        spend(self.gate_work * new)
+
+    def require(self, clauses: Iterable[Sequence[Literal]]) -> None:
+        """Add clauses."""
+        given = [[*clause] for clause in clauses]
+        self.sat.add([*self.definitions(chain.from_iterable(given), self._defined), *given])
+
+    def solve(self, assumptions: Sequence[Literal], deadline: Deadline) -> bool:
+        """Return whether there is a solution in which `assumptions` hold. Raises `OutOfTime`."""
+        self.count_work()
+        self.sat.add(self.definitions(assumptions, self._defined))
+        if found := self.sat.solve(assumptions, deadline):
+            self.assignment = Assignment(self.sat.model)
+        return found
+
+    def prefer(self, kept: list[Literal], wishes: Sequence[Literal], deadline: Deadline) -> None:
+        """Add to `kept`, of which `assignment` is a solution, each wish that leaves one, in order.
+
+        `assignment` stays a solution of `kept`, even if this raises `OutOfTime`.
+        """
+        waiting = [[wish for wish in wishes if abs(wish) != TRUE_LITERAL]]
+        while waiting:
+            some, true = waiting.pop(), self.assignment.true
+            # A solution may give any value to a gate that no question has needed.
+            met = all(wish in true and abs(wish) not in self._operands for wish in some)
+            if met or self.solve([*kept, *some], deadline):
+                kept += some
+            elif half := len(some) // 2:
+                waiting += [some[half:], some[:half]]

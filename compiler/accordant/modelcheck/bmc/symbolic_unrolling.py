@@ -1,13 +1,18 @@
-"""Steps of a model with integers, one after another in one circuit (see `symbolic`).
+"""The unrolling of a model's steps in one circuit (see `symbolic`).
 
 A step has a literal for each action, of which one at most is true. Parameters are free values that
 the actions share, so an integer input is one unknown of the solver and can have any size.
+
+A *round* is a sequence of optional steps, one for each action, so that long executions need few
+rounds (serial steps, in Dubrovin, Junttila and Heljanko: Exploiting Step Semantics for Efficient
+Bounded Model Checking of Asynchronous Systems, 2012). Each step is taken in the state after the one
+before it, so every solution is an execution; and an execution of n steps fits in n rounds.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from itertools import combinations
 
@@ -16,23 +21,13 @@ from msgspec import structs
 from accordant.deadline import Deadline
 from accordant.model.sorts import IntegerSort
 from accordant.model.substitute import substitute
-from accordant.model.system import (
-    Action,
-    Forged,
-    Model,
-    Quantity,
-    Received,
-    Requested,
-    Ticked,
-    TimedOut,
-    Update,
-    quantities,
-)
+from accordant.model.system import Action, Model, Quantity, Ticked, Update, quantities
 from accordant.model.term import Apply, Sort, Symbol, Term, Var, exists
-from accordant.modelcheck.bmc.sat import Literal
+from accordant.modelcheck.bmc.sat import TRUE_LITERAL, Literal
 from accordant.modelcheck.bmc.smt import Node
 from accordant.modelcheck.bmc.symbolic import Cell, SymbolicGrounder, plain
 from accordant.modelcheck.bmc.symbolic_domains import has_spans
+from accordant.modelcheck.bmc.transition import absent_fields
 from accordant.modelcheck.scope import Scope
 from accordant.verdict import Step
 
@@ -77,7 +72,10 @@ class Layer:
                 shared[key] = ground.new_cell(parameter.sort)
             arguments[parameter] = shared[key]
             name(parameter, shared[key])
-        required = list(self._absent(action, arguments))
+        required = [  # the columns of a field that is none have their first values
+            [plain(arguments[present]), ground.same(v.sort, arguments[v], ground.blank(v.sort))]
+            for present, v in absent_fields(action)
+        ]
         for content in action.contents:
             if content.value is not None:
                 name(content.variables[0], ground.value(substitute(content.value, names)))
@@ -89,17 +87,6 @@ class Layer:
         for assertion in action.assertions:
             self._assertions[action.name, assertion.name] = substitute(assertion.formula, names)
         return [structs.replace(u, value=substitute(u.value, names)) for u in action.updates]
-
-    def _absent(self, action: Action, arguments: Mapping[Var, Cell]) -> Iterator[list[Literal]]:
-        """Yield that the columns of a field that is none have their first values."""
-        ground, trigger = self._ground, action.trigger
-        if not isinstance(trigger, Received | Requested | TimedOut | Forged):
-            return
-        for field in trigger.fields:
-            if field.present is not None and field.present in arguments:
-                for v in filter(arguments.__contains__, field.variables):
-                    blank = ground.same(v.sort, arguments[v], ground.blank(v.sort))
-                    yield [plain(arguments[field.present]), blank]
 
     def fails(self, name: str | None) -> Literal:
         """Return the literal that the step breaks an assertion of that name (None: any)."""
@@ -126,6 +113,12 @@ class Layer:
             return None
         return plain(self._arguments[step.action.name][step.action.trigger.amount])
 
+    def first_elements(self) -> list[Literal]:
+        """Return the values of the finite parameters of the last solution's step, least first."""
+        step = self.step()
+        cells = {} if step is None else self._arguments[step.action.name]
+        return [x for cell in cells.values() if not isinstance(cell, int) for _, x in cell]
+
     def unknowns(self) -> list[Node]:
         """Return the integers in the parameters of the step of the last solution."""
         step = self.step()
@@ -146,32 +139,43 @@ class SymbolicUnrolling:
         self.circuit = rigid.circuit
         self.first = rigid.initial() if from_initial else rigid.arbitrary()
         self._layers: list[Layer] = []
+        self._rounds: list[Layer] = []
 
     def layer(self, number: int) -> Layer:
         """Return a step, counted from 0. It is taken only if the one before it is."""
         while len(self._layers) <= number:
-            layer = Layer(self.state(len(self._layers)))
+            layer = Layer(self.after(self._layers))
             self.circuit.require([-layer.active, last.active] for last in self._layers[-1:])
             self._layers.append(layer)
         return self._layers[number]
+
+    def rounds(self, number: int) -> list[Layer]:
+        """Return the steps of so many rounds from the first state, apart from those of `layer`."""
+        actions, steps = self.rigid.model.actions, self._rounds
+        while len(steps) < number * len(actions):
+            steps.append(Layer(self.after(steps), [actions[len(steps) % len(actions)]]))
+        return steps[: number * len(actions)]
+
+    def after(self, layers: Sequence[Layer]) -> SymbolicGrounder:
+        """Return the state after some steps from the first one."""
+        return layers[-1].after if layers else self.first
 
     def follow(self, actions: Iterable[Action]) -> list[Layer]:
         """Append a layer for each action, in which it is taken or nothing happens."""
         first = len(self._layers)
         for action in actions:
-            self._layers.append(Layer(self.state(len(self._layers)), (action,)))
+            self._layers.append(Layer(self.after(self._layers), (action,)))
         return self._layers[first:]
-
-    def state(self, steps: int) -> SymbolicGrounder:
-        """Return the state after so many layers."""
-        return self.layer(steps - 1).after if steps else self.first
 
 
 def broken(unrolling: SymbolicUnrolling, layers: Sequence[Layer], name: str | None) -> Literal:
-    """Return that `name` is violated after the layers, or in the step of the last one."""
-    state = unrolling.state(len(layers))
+    """Return that `name` is violated after the layers, or in the last step that they take."""
+    circuit, state, is_last = unrolling.circuit, unrolling.after(layers), TRUE_LITERAL
     cases = [-state.closed(p.formula) for p in state.model.properties if name in (None, p.name)]
-    return unrolling.circuit.disjunction([*cases, *(layer.fails(name) for layer in layers[-1:])])
+    for layer in reversed(layers):
+        cases.append(circuit.conjunction((layer.fails(name), is_last)))
+        is_last = circuit.conjunction((is_last, -layer.active))
+    return circuit.disjunction(cases)
 
 
 def with_free_parameters(model: Model, scope: Scope) -> Scope:

@@ -20,6 +20,9 @@ from accordant.native.graph import NativeGraph
 from accordant.native.layout import Layout
 from accordant.native.source import Labels
 
+EXPANSION, NODE, VISIT = 5e-4, 1e-5, 2e-7
+"""The work per state: of evaluating its steps in Python, and of reading its edges there or in C."""
+
 _WORK = 256
 """A limit of n states also ends the search after n times as many words of successors."""
 
@@ -57,7 +60,7 @@ class StateGraph:
 
     def __init__(self, layout: Layout, labels: Labels) -> None:
         self._layout, self._labels = layout, labels
-        self._rivals = HandlerPriority(layout.model)
+        self._priority = HandlerPriority(layout.model)
         self._actions = {action.name: n for n, action in enumerate(layout.model.actions)}
         group = range(labels.first, labels.first + labels.events)
         self._can = [symbol for symbol, cells in layout.cells.items() if cells.start in group]
@@ -83,7 +86,7 @@ class StateGraph:
         can = here = formulas = 0
         steps = []
         for action, arguments, after in machine(self._layout.model).successors(state):
-            if self._rivals.take(state, action, arguments):
+            if self._priority.take(state, action, arguments):
                 continue
             if not self._layout.fits(after):  # as `left_range` in graph.h
                 enabled = {symbol: after.relations[symbol] for symbol in self._can}
@@ -102,7 +105,7 @@ class StateGraph:
     def expand(self, limit: int, deadline: Deadline) -> None:
         """Continue until `limit` states are expanded, or all. Raises `OutOfTime`."""
         while not self.complete and (source := len(self._marks)) < limit:
-            deadline.check()
+            deadline.check(EXPANSION)
             mark, steps = self.evaluate(self._states[source])
             targets, by = [], []
             for bits, kind in dict.fromkeys(steps):
@@ -182,7 +185,7 @@ class StateGraph:
         return Cycles(bool(due), comes, fair, missing)
 
     def spread(self, good: bytearray, states: Iterable[int]) -> None:
-        """Mark `states` as good, and all that lead to one by lasting steps without an event."""
+        """Mark `states` as good, and all that reach one by lasting steps without an event."""
         waiting = list(states)
         while waiting:
             if not good[state := waiting.pop()]:
@@ -206,7 +209,7 @@ class CompiledGraph(StateGraph):
             deadline.check()
             expanded = native.count("ends")
             edges = min(most, native.count("by") + (1 << 22) // words)
-            native.expand(min(limit, most), edges, deadline.remaining)
+            native.expand(min(limit, most), edges, deadline.seconds_left)
             deadline.check()
         ends, marked = native.numbers("ends"), native.numbers("marked")
         ends.insert(0, 0)
