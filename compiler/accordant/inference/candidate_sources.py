@@ -202,7 +202,8 @@ class Backward(_OfLemmas):
         problem.progress(f"working backwards, with states of {problem.scope.describe(model)}")
         templates = Templates(model)
         walks = DeepWalks(model, problem.scope, templates.literals, self.options.seed, varied=True)
-        problem.samples.add(self, walks, states := walks.batch(_DEEP))
+        states = walks.batch(_DEEP)
+        problem.samples.add(self, walks, states[::10])  # they are large, and neighbours are alike
         if self._adopt(houdini, tested=True):
             search = Search(templates, walks, states, self.deadline)
             own = (claim for claim in houdini.wanted if isinstance(claim, Property | Assertion))

@@ -112,7 +112,9 @@ def _sources(
         source.is_allowed = has_share
     for source in (source for source in likely if isinstance(source, Backward)):
         source.is_allowed = partial(has_turn, source)
-    return likely + unlikely
+    # Where it is not the first for its model, it takes no work from the sources of another.
+    late = [s for s in likely + unlikely if isinstance(s, Backward) and s.problem.sources[0] != s]
+    return sorted(likely + unlikely, key=late.__contains__)
 
 
 def _kinds(model: Model, options: Options) -> tuple[list[type[Source]], list[type[Source]]]:
@@ -120,11 +122,8 @@ def _kinds(model: Model, options: Options) -> tuple[list[type[Source]], list[typ
     if has_computed_values(model):
         if model.clocks is not None:
             return [Backward, Mined, Clauses], []
-        tagged = has_tagged_sets(model)
-        kinds: list[type[Source]] = (
-            [Clauses, Backward, Mined] if tagged else [Mined, Clauses, Backward]
-        )
-        return [Replicated] * bool(model.quorums) + kinds, []
+        kinds: list[type[Source]] = [Clauses, Mined] if has_tagged_sets(model) else [Mined, Clauses]
+        return [Replicated] * bool(model.quorums) + [*kinds, Backward], []
     if sends_tagged_sets(model):
         return [Backward, General, Clauses, Mined], []
     others: list[type[Source]] = [Clauses, Mined, Backward]
