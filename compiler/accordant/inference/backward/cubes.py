@@ -22,7 +22,6 @@ from accordant.inference.backward.formulas import (
     is_inequality,
     is_row,
     negated,
-    present,
 )
 from accordant.inference.backward.samples import Samples, variables_of
 from accordant.inference.backward.solver import Cti
@@ -60,6 +59,7 @@ from accordant.model.term import (
     negation,
     subterms,
 )
+from accordant.prove.ematching import present
 
 _SIZE = 60
 """The most subterms of a literal."""

@@ -1,7 +1,7 @@
 """Pre-images by weakest preconditions, in negation normal form, and their ground instances.
 
 In this normal form a universal formula is a literal, `not exists …`. That an option has some
-content is an atom, called a *presence*.
+content is an atom; see `presence`.
 """
 
 from __future__ import annotations
@@ -54,6 +54,7 @@ from accordant.model.term import (
     negation,
 )
 from accordant.prove.collection_rewriting import Rewriter
+from accordant.prove.ematching import presence, present
 
 _INSTANCES = 100
 """The most instances of one universal formula."""
@@ -80,20 +81,6 @@ def is_inequality(literal: Term) -> bool:
     """Whether a literal compares two integers, or two ordered values, by their order."""
     atom = atom_of(literal)
     return type(atom) is AtMost or (type(atom) is Apply and atom.symbol.kind == "less")
-
-
-def presence(row: Apply) -> Term:
-    """Return that the option of which this is a row has some content."""
-    keys = row.arguments[: -row.symbol.unique]
-    content = [Var(f"content {i}", x.sort) for i, x in enumerate(row.arguments[len(keys) :])]
-    return exists(content, Apply(row.symbol, (*keys, *content)))
-
-
-def present(term: Term) -> Apply | None:
-    """Return the row in a presence; None for any other formula."""
-    if type(term) is Quantified and isinstance(row := term.body, Apply) and row.symbol.unique:
-        return row if row.arguments[-row.symbol.unique :] == term.variables else None
-    return None
 
 
 def denied(literal: Term) -> Quantified | None:

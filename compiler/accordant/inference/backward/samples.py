@@ -21,7 +21,7 @@ from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
 from accordant.inference.atoms.atom import occurrences
-from accordant.inference.backward.formulas import definitions, elements, is_row, present
+from accordant.inference.backward.formulas import definitions, elements, is_row
 from accordant.inference.numeric.frames import row_rank
 from accordant.inference.sampling.query import Query
 from accordant.model.sorts import QuorumSort, SetSort
@@ -46,6 +46,7 @@ from accordant.model.term import (
     free_among,
     free_variables,
 )
+from accordant.prove.ematching import present
 
 State: TypeAlias = tuple[Any, ...]
 """A structure, then a table for each symbol, then the keys of each option that have a content."""
