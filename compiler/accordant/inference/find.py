@@ -97,16 +97,16 @@ def _sources(
             likely[simple.waits : simple.waits] = own
         unlikely += others if simple.is_promising else own + others
 
-    if [*map(type, likely[:3])] == [Backward, General, Clauses]:
-        likely[1].patience = _TAGGED
+    forward = [source for source in likely if not isinstance(source, Backward)]
+    if [*map(type, forward[:2])] == [General, Clauses]:
+        forward[0].patience = _TAGGED
 
     def has_share() -> bool:
         return sum(s.work for s in unlikely) < max(_UNLIKELY, sum(s.work for s in likely))
 
     def has_turn(backward: Source) -> bool:
-        others = [source for source in likely if not isinstance(source, Backward)]
-        share = max(_BACKWARD, sum(source.work for source in others) / 8)
-        return backward.work < share or not any(s.is_wanted and not s.has_ended for s in others)
+        share = max(_BACKWARD, sum(source.work for source in forward) / 8)
+        return backward.work < share or not any(s.is_wanted and not s.has_ended for s in forward)
 
     for source in unlikely:
         source.is_allowed = has_share
