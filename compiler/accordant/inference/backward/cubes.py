@@ -18,6 +18,7 @@ from accordant.inference.backward.formulas import (
     atom_of,
     definitions,
     denied,
+    elements,
     is_equation,
     is_inequality,
     is_row,
@@ -83,7 +84,7 @@ class Cube(Struct, frozen=True, cache_hash=True, dict=True):
     def of(literals: Sequence[Term]) -> Cube:
         """Return a cube in a form that depends little on names and order."""
         columns = _columns(literals)
-        literals = _substituted(literals, lambda variable, _: variable not in columns)
+        literals = _substituted(literals, lambda v, value: v not in columns or type(value) is Var)
         literals = [transform(literal, _simplified) for literal in literals]
         shapes = sorted(literals, key=lambda x: repr(canonicalize(free_variables(x), x)[1]))
         return Cube(conjuncts(canonicalize(variables_of(shapes), conjunction(shapes))[1]))
@@ -102,7 +103,7 @@ def _simplified(term: Apply) -> Term:
 def _columns(literals: Collection[Term]) -> set[Term]:
     """Return the columns of rows, and the nodes whose variables are read."""
     read = (x for one in literals for x in subterms(one) if type(x) is Apply and x.symbol.holder)
-    rows = (x for row in literals if is_row(row) for x in row.arguments)
+    rows = (x for row in literals for x in (row.arguments if is_row(row) else elements(row)))
     return {*rows, *(term.arguments[0] for term in read)}
 
 
@@ -130,7 +131,7 @@ class Approximations:
         Before a tick of some `amount` there are no further ones, so that no tick breaks the cube.
         """
         if amount is not None:
-            cti = Cti(self._bounds.before_tick(cti.literals, amount), ())
+            cti = Cti(self._bounds.before_tick(cti.literals, amount), (), cti.holds)
         given = self._flattened(dict.fromkeys(cti.literals, 0) | dict.fromkeys(cti.implied, 1))
         hidden = self._samples.unguarded(given)
         extra = {literal: cost for literal, cost in given.items() if not is_inequality(literal)}
@@ -222,7 +223,8 @@ class Approximations:
             tags = [
                 x for x in costs if self._is_tag(x) and free_among(used, x) and x not in literals
             ]
-            for cube in map(Cube.of, (self._weakened(literals), literals, literals + tags)):
+            choices = (literals, literals + tags) if tags else (literals,)
+            for cube in (Cube.of(x) for some in choices for x in (self._weakened(some), some)):
                 if cube not in banned and self.lemmas(cube):
                     return cube
         return None
@@ -248,7 +250,8 @@ class Approximations:
                 for place, x in enumerate(literal.arguments):
                     row = [*children(literals[number])]
                     row[place] = fresh(Var("", x.sort))
-                    if x in variables_of((*row, *literals[:number], *literals[number + 1 :])):
+                    others = (*row, *literals[:number], *literals[number + 1 :])
+                    if x.sort not in self._tags and x in variables_of(others):
                         attempt(number, Apply(literal.symbol, tuple(row)))
         return literals
 

@@ -10,7 +10,10 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import islice, product
 from typing import TypeGuard
 
+from msgspec import structs
+
 from accordant.finite.ranges import collection_sorts
+from accordant.inference.numeric.inner import in_range
 from accordant.model.forms import (
     instantiate,
     lift_conditionals,
@@ -20,13 +23,15 @@ from accordant.model.forms import (
     transform,
 )
 from accordant.model.layout import leaves as columns
-from accordant.model.operations import contains, get
-from accordant.model.sorts import MapSort
+from accordant.model.operations import at, contains, get, length
+from accordant.model.sorts import ListSort, MapSort
 from accordant.model.system import Action, Model, Ticked, Update
 from accordant.model.term import (
     BOOL,
     FALSE,
+    ONE,
     TRUE,
+    ZERO,
     And,
     Apply,
     AtMost,
@@ -41,6 +46,8 @@ from accordant.model.term import (
     Sort,
     Term,
     Var,
+    arithmetic,
+    at_most,
     children,
     conjunction,
     conjuncts,
@@ -51,9 +58,11 @@ from accordant.model.term import (
     free_among,
     free_variables,
     implication,
+    ite,
     negation,
+    subterms,
 )
-from accordant.prove.collection_rewriting import Rewriter
+from accordant.prove.collection_rewriting import Rewriter, all_equal
 from accordant.prove.ematching import presence, present
 
 _INSTANCES = 100
@@ -96,6 +105,11 @@ def leaves(formula: Term) -> Iterator[Term]:
             yield from leaves(operand)
     else:
         yield formula
+
+
+def cases(formula: Term) -> Sequence[Term]:
+    """Return the operands of a disjunction, or any other formula alone."""
+    return formula.operands if type(formula) is Or else (formula,)
 
 
 def definitions(literal: Term) -> Iterator[tuple[Var, Term]]:
@@ -145,6 +159,11 @@ def _miniscoped(variables: Sequence[Var], body: Term) -> Term:
     if outside := [part for part in parts if not free_among(variables, part)]:
         inside = conjunction(part for part in parts if part not in outside)
         return conjunction((*outside, _miniscoped(variables, inside)))
+    for part in (part for part in parts if any(map(is_row, cases(part)))):  # an old row or a new one
+        named = (v for case in cases(part) for x in conjuncts(case) for v, _ in definitions(x))
+        if not {*variables}.isdisjoint(named):
+            others = [other for other in parts if other != part]
+            return disjunction(_miniscoped(variables, conjunction((x, *others))) for x in cases(part))
     found = Quantified("exists", tuple(variables), body)
     return found if (row := present(found)) is None else presence(row)
 
@@ -190,7 +209,8 @@ def instances(
 
     atoms = filter(elements, map(atom_of, leaves(body)))
     plans = [[atom] for atom in atoms if {*variables} <= {*children(atom)}]
-    for plan in plans or [[*filter(elements, conjuncts(body))]]:
+    guards = [*filter(elements, conjuncts(body))]
+    for plan in plans if plans and guards else [*plans, guards]:
         yield from islice(matches(plan, {}), _INSTANCES)
 
 
@@ -207,8 +227,36 @@ class Preimages:
         """Return the normal form of a formula, or of its negation."""
         if self._collections:
             fresh = numbered("apart ", {variable.name for variable in free_variables(formula)})
-            formula = self._rewriter(rename(formula, fresh, {}))
+            formula = self._rewriter(self._unfolded(rename(formula, fresh, {})))
         return self._normal(lift_conditionals(formula), positive)
+
+    def _unfolded(self, term: Term) -> Term:
+        """Apply the length, an index or a test for an element to the parts of a list."""
+        term = rebuild(term, self._unfolded)
+        if not (type(term) is Operation and term.operator in ("length", "at", "contains")):
+            return term
+        (whole, *rest), name = term.arguments, term.operator
+
+        def of(*arguments: Term) -> Term:
+            return self._unfolded(structs.replace(term, arguments=arguments))
+
+        match whole if isinstance(self._collections[whole.sort], ListSort) else None:
+            case Ite(condition=condition, then=then, otherwise=otherwise):
+                return ite(condition, of(then, *rest), of(otherwise, *rest))
+            case Operation(operator="+", arguments=(first, second)) if name == "at":
+                later = arithmetic("-", rest[0], size := self._unfolded(length(first)))
+                return ite(at_most(size, rest[0]), of(second, later), of(first, *rest))
+            case Operation(operator="+", arguments=parts):
+                both = [of(part, *rest) for part in parts]
+                return disjunction(both) if rest else arithmetic("+", *both)
+            case Operation(operator="unit", arguments=row) if name == "at":
+                return row[term.position]
+            case Operation(operator="unit", arguments=row):
+                return all_equal(rest, row) if rest else ONE
+            case Operation(operator="empty") if name != "at":
+                return FALSE if rest else ZERO
+            case _:
+                return term
 
     def _normal(self, term: Term, positive: bool) -> Term:
         match term:
@@ -221,7 +269,7 @@ class Preimages:
                 return self._normal(Or((Not(left), right)), positive)
             case Iff(left=left, right=right) if {type(left), type(right)} != {Var}:
                 return self._normal(Ite(left, right, Not(right)), positive)
-            case Equal(left=left, right=right) if {type(left), type(right)} != {Var} and (
+            case Equal(left=left, right=right) if not all(map(_is_opaque, (left, right))) and (
                 isinstance(of := self._collections.get(left.sort), MapSort)
             ):
                 key = [Var(f"key {i}", sort) for i, sort in enumerate(columns(of.key))]
@@ -268,9 +316,31 @@ class Preimages:
             given = (implication(exists(c.variables, c.formula), c.formula) for c in contents)
             guard = conjunction((action.enabling, *given))
             self._guards[action.name] = self.normal(instantiate(guard, parameters))
-        held = instantiate(claim, parameters) if asserted else claim
-        held = held if asserted else _before(claim, action.updates, parameters)
-        return conjunction((self.normal(held, False), self._guards[action.name]))
+        if asserted:
+            held = instantiate(claim, parameters)
+        else:
+            held = _before(claim, action.updates, parameters)
+            if not self.amount(action) and type(claim) is Quantified and claim.kind == "forall":
+                # That the same values did not violate it before tells what the step has changed.
+                after = _before(claim.body, action.updates, parameters)
+                held = forall(claim.variables, implication(claim.body, after))
+        goal = conjunction((self.normal(held, False), self._guards[action.name]))
+        return conjunction((goal, *self._elements(goal)))
+
+    def _elements(self, goal: Term) -> Iterator[Term]:
+        """Yield that what a formula reads from a list is an element of it, or out of range."""
+        read = (x for x in subterms(goal) if type(x) is Operation and x.operator == "at")
+        free = free_variables(goal)
+        for whole, index in dict.fromkeys(x.arguments for x in read if free_variables(x) <= free):
+            assert isinstance(of := self._collections[whole.sort], ListSort)
+            row = [Var(f"element {i}", sort) for i, sort in enumerate(columns(of.element))]
+            same = (equal(x, at(whole, index, i, x.sort)) for i, x in enumerate(row))
+            inside = exists(row, conjunction((contains(whole, row), *same)))
+            yield disjunction((negated(in_range(whole, index)), inside))
+
+
+def _is_opaque(term: Term) -> bool:
+    return type(term) is Var or (type(term) is Operation and term.operator == "at")
 
 
 def _named(parameter: Var) -> Var:

@@ -17,7 +17,8 @@ from accordant.deadline import Deadline, meter
 from accordant.finite.structure import Structure
 from accordant.inference.backward.certificates import certificates
 from accordant.inference.backward.cubes import Approximations, Cube
-from accordant.inference.backward.formulas import Preimages
+from accordant.inference.backward.formulas import Preimages, denied
+from accordant.inference.backward.guesses import Guesses
 from accordant.inference.backward.samples import Samples
 from accordant.inference.backward.solver import Cti, Solver
 from accordant.inference.backward.walks import DeepWalks
@@ -49,6 +50,9 @@ _MOST_CUBES = 600
 _MOST_STATES = 30_000
 """The number of samples beyond which there are no new walks from initial states."""
 
+_LONG = 6
+"""The literals of a cube that is worth replacing by one with guesses."""
+
 _FAILURES = 3
 """A claim is given up after so many of its cubes were, although no state refutes them."""
 
@@ -68,6 +72,7 @@ class Search:
         self._solver = Solver[Claim](model, self._preimages, deadline)
         self._samples = Samples(model, deadline)
         self._approximations = Approximations(templates, self._samples)
+        self._guesses = Guesses(model, self._preimages)
         self._roots: list[Claim] = []
         self._goals: dict[Claim, dict[int, Term | None]] = {}
         self._cores: dict[_Step, list[Claim]] = {}
@@ -134,11 +139,16 @@ class Search:
     def _block(self, claim: Claim, number: int, found: Cti) -> bool:
         """Exclude a CTI by a new cube, or refute its claim; return whether either is possible."""
         action = None if number == _COROLLARY else self._model.actions[number]
-        costs = self._approximations.literals(found, self._preimages.amount(action))
-        if (cube := self._approximations.of(costs, self._goals)) is None:
-            return bool(
-                action and isinstance(claim, Cube) and self._refute(claim, action, [*costs])
-            )
+        amount, approximations = self._preimages.amount(action), self._approximations
+        cube = approximations.of(costs := approximations.literals(found, amount), self._goals)
+        if not cube and action and isinstance(claim, Cube) and self._refute(claim, action, [*costs]):
+            return True
+        is_simple = cube and len(cube.literals) < _LONG and not any(map(denied, cube.literals))
+        if not (is_simple or amount):
+            costs = approximations.literals(self._guesses.refined(found), None)
+            cube = approximations.of(costs, self._goals) or cube
+        if cube is None:
+            return False
         self._parents[cube] = claim
         self._add(cube)
         return True

@@ -17,6 +17,7 @@ from accordant.deadline import Deadline, spend
 from accordant.inference.atoms.atom import canonicalize
 from accordant.inference.backward.formulas import (
     Preimages,
+    cases,
     denied,
     elements,
     instances,
@@ -70,6 +71,8 @@ class Cti:
 
     literals: Sequence[Term]
     implied: Sequence[Term]
+    holds: Callable[[Term], bool]
+    """The truth of any ground formula in the solver's model."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -169,8 +172,7 @@ class Solver(Generic[_Claim]):
 
     def _denials(self, formula: Term, switch: Term) -> Iterator[_Denial]:
         """Yield the clauses of a formula; Z3 gets those without witnesses."""
-        whole = self._preimages.normal(formula, False)
-        for case in whole.operands if isinstance(whole, Or) else (whole,):
+        for case in cases(self._preimages.normal(formula, False)):
             body = skolemized(case, numbered("bound "))
             has_witness = any(map(denied, leaves(body)))
             yield _Denial((*sorted(free_variables(body), key=repr),), body, switch, has_witness)
@@ -182,7 +184,7 @@ class Solver(Generic[_Claim]):
         query, switches = _Query(goal), [self._claims[claim][0] for claim in given]
         denials = [*self._facts, *(one for claim in given for one in self._claims[claim][1])]
         with self._solver.scope():
-            for _ in range(_ROUNDS):
+            for left in reversed(range(_ROUNDS)):
                 terms = _Terms(leaf for _, one in query.new for leaf in leaves(one))
                 self._solver.require(query.new, chain(*terms.by_sort.values()))
                 query.new.clear()
@@ -200,10 +202,14 @@ class Solver(Generic[_Claim]):
                     if query.new or not more:
                         break
                     literals |= dict.fromkeys(_implicant(more, holds))
+                if query.new and left:
+                    continue
+                implied = dict.fromkeys(self._implied(denials, [*literals], holds))
+                more = [*query.instances(literals, _Terms((*literals, *filter(is_row, implied))))]
                 if not query.new:
+                    implied |= dict.fromkeys(_implicant(more, holds))
                     break
-            implied = dict.fromkeys(self._implied(denials, [*literals], holds))
-            return Cti([*literals], [literal for literal in implied if literal not in literals])
+            return Cti([*literals], [x for x in implied if x not in literals], holds)
 
     def _unwitnessed(
         self, denials: Iterable[_Denial], terms: _Terms, holds: Callable[[Term], bool]

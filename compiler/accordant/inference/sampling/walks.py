@@ -108,7 +108,7 @@ class Walks(Walker):
     ) -> None:
         self._sent_sets = {action.name: [*_sent_sets(model, action)] for action in model.actions}
         self.broken: set[str] = set()
-        hidden = ghosts(model)
+        hidden = {s for s in ghosts(model) if s.is_history or not varied}
         actions = tuple(_with_effect(action, hidden) for action in model.actions)
         if any(self._sent_sets.values()):
             actions = tuple(_with_any_sets(model, action) for action in actions)
