@@ -94,6 +94,24 @@ def test_a_variable_that_is_only_compared_needs_no_guard(formula: str, truth: bo
     assert (EvaluatedVisit(found, start).run(30)[0] != Stop.BROKEN) == truth
 
 
+@pytest.mark.parametrize("atom", ["f(v) = v", "exists k: Key: h(k) = v", "v in g", "fixed(v)"])
+def test_a_constant_function_may_take_every_value(atom: str) -> None:
+    text = """protocol P
+opaque Key
+const f(k: int): int
+const h(k: Key): int
+ghost g: set int
+history fixed(v: int): f(v) = v
+role R single:
+    durable x: int
+    on start: g := {{v: int where f(v) = v}}
+safety p: exists v: int: not ({}) and R.x = 0
+"""
+    assert model_of(text.format("v = f(R.x)")).properties
+    with pytest.raises(SpecError, match="ranges over all integers"):
+        model_of(text.format(atom))
+
+
 @pytest.mark.parametrize("visit", [EvaluatedVisit, NativeVisit])
 def test_an_entry_that_has_changed_guards_its_key(visit: type[EvaluatedVisit]) -> None:
     code = "\n        m[2] := A\n        send M({A}) to self"

@@ -13,6 +13,8 @@ If `G(v)` is false then `F(v)` is `F'`, and there is such a `v`, since the type 
     forall v: F(v)   iff   F' and forall v: G(v) implies F(v)
 
 and dually for `exists`. Lowering applies this, so a type that has become opaque is left alone.
+`G` must be finite for every value of the constants, and `f(v) = v` may hold of all `v`: so guards
+come from the strict analysis.
 """
 
 from __future__ import annotations
@@ -37,7 +39,7 @@ def with_guards(protocol: checked.Protocol) -> checked.Protocol:
     """
     if not protocol.integers:
         return protocol
-    analysis = Analysis.of(protocol)
+    analysis, strict = Analysis.of(protocol), Analysis.of(protocol, strict=True)
     claims = [claim for claim in protocol.properties if claim.kind == "eventually"]
     claims += protocol.facts
     roots = [claim.body for claim in claims] + [s.body for claim in claims for s in claim.proof]
@@ -53,13 +55,13 @@ def with_guards(protocol: checked.Protocol) -> checked.Protocol:
         )
 
     def rule(node: Any) -> object:
-        return _guarded(node, analysis) or node if lacks_guard(node) else node
+        return _guarded(node, analysis, strict) or node if lacks_guard(node) else node
 
     needed = any(map(lacks_guard, checked.walk(protocol)))
     return walk.mapped(protocol, rule) if needed else protocol
 
 
-def _guarded(node: checked.Quantified, analysis: Analysis) -> Expression | None:
+def _guarded(node: checked.Quantified, analysis: Analysis, strict: Analysis) -> Expression | None:
     """Return the quantifier with guards for all its variables; None if one can have none."""
     lacking, body, span = analysis.unguarded(node), node.body, node.span
     if not lacking:
@@ -67,12 +69,13 @@ def _guarded(node: checked.Quantified, analysis: Analysis) -> Expression | None:
     is_all = node.kind == "forall"
     joined: Literal["and", "or"] = "and" if is_all else "or"
     if isinstance(body, checked.Logical) and body.operator == joined:
-        left, right = (_guarded(replace(node, body=x), analysis) for x in (body.left, body.right))
+        halves = (replace(node, body=part) for part in (body.left, body.right))
+        left, right = (_guarded(half, analysis, strict) for half in halves)
         return left and right and replace(body, left=left, right=right)
     variable = lacking[-1]
     if not any(isinstance(part, IntType | ListType) for part in components(variable.type)):
         return None  # it may have finitely many values
-    collapse = _Collapse(variable, analysis)
+    collapse = _Collapse(variable, strict)
     try:
         body = collapse.usual(body, ())
     except _Unrestricted:
@@ -84,7 +87,7 @@ def _guarded(node: checked.Quantified, analysis: Analysis) -> Expression | None:
         within = checked.Logical("implies" if is_all else "and", guard, node.body, span)
         body = checked.Logical(joined, body, replace(node, bindings=(variable,), body=within), span)
     others = tuple(binding for binding in node.bindings if binding != variable)
-    return _guarded(replace(node, bindings=others, body=body), analysis) if others else body
+    return _guarded(replace(node, bindings=others, body=body), analysis, strict) if others else body
 
 
 class _Unrestricted(Exception):

@@ -206,16 +206,20 @@ class Analysis:
 
     `free` is always the set of variables that are not known to have finitely many values; a method
     returns those that still are not. Other variables count as fixed.
+
+    A constant function is taken to have finitely many values, unless the analysis is `strict`.
     """
 
-    def __init__(self, diagnostics: Diagnostics) -> None:
-        self.diagnostics = diagnostics
+    def __init__(self, diagnostics: Diagnostics, strict: bool) -> None:
+        self.diagnostics, self.strict = diagnostics, strict
         self.infinite: set[checked.Variable] = set()
 
     @staticmethod
-    def of(protocol: checked.Protocol, diagnostics: Diagnostics | None = None) -> Analysis:
+    def of(
+        protocol: checked.Protocol, diagnostics: Diagnostics | None = None, *, strict: bool = False
+    ) -> Analysis:
         """Return the analysis that knows which ghosts of a protocol may be infinite."""
-        analysis = Analysis(Diagnostics() if diagnostics is None else diagnostics)
+        analysis = Analysis(Diagnostics() if diagnostics is None else diagnostics, strict)
         handlers = (h for role in (*protocol.roles, *protocol.objects) for h in role.handlers)
         statements = (s for handler in handlers for s in walk.all_statements(handler.body))
         ghosts = [s for s in statements if isinstance(s, checked.Assign) and s.ghost]
@@ -476,10 +480,10 @@ class Analysis:
         parameters = call.definition.parameters
         own = _numbers(p for p in parameters if _is_unbounded(p.type))
         loose = self._given(call.definition.body, True, own)
+        if not self.strict:  # `check_history` has restricted these
+            loose -= _numbers(p for p in parameters if _needs_guard(p.type))
         given = zip(parameters, call.arguments, strict=True)
-        return free.difference(
-            *(self._named(a) for p, a in given if _needs_guard(p.type) or p.number not in loose)
-        )
+        return free.difference(*(self._named(a) for p, a in given if p.number not in loose))
 
     def _atom(self, node: checked.Expression, free: _Names) -> _Names:
         """Return what stays free if a condition without connectives is true."""
@@ -619,7 +623,9 @@ class Analysis:
             return self._has_few_values(node.value, free)
         if isinstance(node, checked.Read | checked.Deadline):
             return True
-        if isinstance(node, checked.Lookup | checked.Element):
+        function = variable_of(node) if self.strict else None
+        is_applied = function is not None and function.kind == "const"
+        if isinstance(node, checked.Lookup | checked.Element) and not is_applied:
             return self._has_few_values(walk.parts(node)[0], free)
         if isinstance(node, _BUILDERS):  # nested calls can bind the same variable again
             return not self._mentions(node, free - _bound_in(node))
