@@ -5,6 +5,7 @@ import time
 
 import accordant
 import pytest
+from accordant.cache import Cache
 from accordant.certify.writing import certify
 from accordant.frontend import abstracted
 from accordant.lower.payloads import abstract
@@ -13,6 +14,7 @@ from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.proofcheck.certificate import Refused, parse
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import check_certificate
+from accordant.prove.vacuity import remembered
 from msgspec.structs import replace
 
 from tests.compiling import compile_text
@@ -195,6 +197,12 @@ def test_a_proof_from_the_abstraction_depends_on_what_it_used():
     ("added", "status"),
     [
         ("    on request Both(v) when v = Low and v = High: pass\n", "unreachable handler"),
+        (
+            "    on request Both(v):\n        if v != Low and v != High: broadcast Odd(v) to N\n"
+            "    on Odd(_): pass\nmessage Odd(v: Bit)\n"
+            "invariant odd: forall v: Bit: sent Odd(v) implies v != Low and v != High\n",
+            "unreachable handler",
+        ),
         ("    on request Both(v) when v = Low: pass\n", "proved"),
         (
             "    on request Both(v): pass\nconst a: Bit\nconst b: Bit\nconst c: Bit\n"
@@ -202,12 +210,19 @@ def test_a_proof_from_the_abstraction_depends_on_what_it_used():
             "vacuous",
         ),
     ],
-    ids=["dead", "alive", "no state"],
+    ids=["dead", "never sent", "alive", "no state"],
 )
 def test_vacuity_is_decided_with_the_real_payload(added, status):
     text = relay("Bit").replace("safety", f"{added}request Both(v: Bit)\nsafety")
     _, report = verified(text)
     assert (report.status, report.abstracted) == (status, True)
+
+
+def test_the_findings_on_vacuity_are_remembered(tmp_path):
+    cache = Cache(tmp_path)
+    one, report = verified(relay("Bit"), cache=cache)
+    assert report.abstracted
+    assert remembered(one.model, cache) == report.findings
 
 
 LIVE = """protocol P

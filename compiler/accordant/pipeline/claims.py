@@ -32,8 +32,8 @@ from accordant.errors import UsageError
 from accordant.finite.integers import has_integers
 from accordant.model.claims import assertions_of, has_claims, selects_all
 from accordant.model.claims import names_of as names_of
-from accordant.model.system import Action, Eventuality, Model, Property
-from accordant.model.term import Apply, Sort, Var, conjuncts, subterms
+from accordant.model.system import Eventuality, Model, Property
+from accordant.model.term import subterms
 from accordant.modelcheck import MORE_TIME
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
@@ -47,7 +47,7 @@ from accordant.prove.obligations import Obligations, Task, uses_sums
 from accordant.prove.options import Progress as Progress
 from accordant.prove.options import VerifyOptions as VerifyOptions
 from accordant.prove.solve import NOT_ASKED, Answer, Failed, closure, dependencies, solve
-from accordant.prove.vacuity import remembered, vacuity_of_part, vacuity_of_whole
+from accordant.prove.vacuity import remember, remembered, vacuity_of_part, vacuity_of_whole
 from accordant.verdict import (
     EventualityResult,
     FactProved,
@@ -309,8 +309,8 @@ class _Verification:
     def _vacuity(self, of: _Verification, proved: bool) -> tuple[Finding, ...]:
         """Return the findings on the whole model, or `of` its abstraction together with it.
 
-        What is dead or redundant there is so here. The converse fails, so the model is checked too:
-        for an initial state, and for dead actions among those whose guards test a payload.
+        What is dead or redundant there is so here. The converse fails, so the model is checked too,
+        for an initial state and dead actions. Its long search for executions only yields notes.
         """
         cache, notes, shown = self.options.cache, self.options.search, self._shown()
         found = vacuity_of_whole(
@@ -318,13 +318,12 @@ class _Verification:
         )
         if of is self:
             return found
-        payloads = {d.sort for d in of.model.sorts} - {d.sort for d in self.model.sorts}
-        testing = {action.name for action in of.model.actions if _tests(action, payloads)}
-        actions = tuple(action for action in self.work.model.actions if action.name in testing)
-        work = replace(self.work, model=structs.replace(self.work.model, actions=actions))
-        own = vacuity_of_part(work, self.search, {*names_of(self.model)}, self.left)
+        own = vacuity_of_part(self.work, self.search, {*names_of(self.model)}, self.left)
         names, kinds = {one.name for one in own}, ("dead_action", "unseen_action", "redundant")
-        return (*own, *(one for one in found if one.kind in kinds and one.name not in names))
+        found = (*own, *(one for one in found if one.kind in kinds and one.name not in names))
+        if notes and self.left > 0:
+            remember(self.model, cache, found)
+        return found
 
     def _is_reported(self, fact: FactResult) -> bool:
         """Whether a fact is in the report. All proofs depend on what is claimed of each quorum."""
@@ -817,17 +816,6 @@ class _Abstraction(_Verification):
             if one.obligation.name not in helpers
             and failed.isdisjoint(core := closure(one.depends_on, depends))
         }
-
-
-def _tests(action: Action, sorts: Set[Sort]) -> bool:
-    """Whether a guard says more about values of some sorts than that a message has them."""
-    parts = (
-        part
-        for part in conjuncts(action.guard)
-        if not (isinstance(part, Apply) and part.symbol.is_history)
-        or not all(isinstance(argument, Var) for argument in part.arguments)
-    )
-    return any(one.sort in sorts for part in action.unfolded(*parts) for one in subterms(part))
 
 
 def _no_numbers(model: Model) -> Finding:

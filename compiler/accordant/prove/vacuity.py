@@ -10,7 +10,7 @@ redundant properties. Reading it loads no solver.
 
 from __future__ import annotations
 
-from collections.abc import Set
+from collections.abc import Sequence, Set
 from dataclasses import dataclass, replace
 from math import inf
 from typing import TYPE_CHECKING
@@ -178,6 +178,12 @@ def remembered(model: Model, cache: Cache | None) -> tuple[Finding, ...] | None:
     return None if known is None else _redundant(model, known)
 
 
+def remember(model: Model, cache: Cache | None, found: Sequence[Finding]) -> None:
+    """Store the findings on a proved model for `remembered`, if they only concern redundancy."""
+    if cache is not None and all(finding.kind == "redundant" for finding in found):
+        cache.store(_digest(model), frozenset(finding.name for finding in found))
+
+
 def vacuity_of_whole(
     work: Obligations,
     search: Search,
@@ -210,8 +216,8 @@ def vacuity_of_whole(
             redundant=_followers(work, finder) if proved and notes else frozenset(),
         )
         found = findings(model, search, evidence, inf)
-    if proved and notes and cache is not None and all(f.kind == "redundant" for f in found):
-        cache.store(_digest(model), evidence.redundant)
+    if proved and notes:
+        remember(model, cache, found)
     return found
 
 
