@@ -36,7 +36,7 @@ from accordant.verdict import Proved, Reachable
 
 from tests.fuzz.cases import FAMILY, Crash, case, family
 from tests.fuzz.lockstep import Disagreement, Lockstep
-from tests.fuzz.proofs import Quick, QuickUpgrade, hasty, key_of
+from tests.fuzz.proofs import Quick, QuickUpgrade, hasty, key_of, opaque_model
 from tests.fuzz.walks import Evaluated, Key, evaluated, walks
 
 _SOLVER = installed()
@@ -106,6 +106,8 @@ class Comparison:
         with self.timed("evaluator"):
             # The family's executions are in the instance that its near misses were seen in.
             seen = evaluated(model, walks(model, self.seed // FAMILY, 4))
+        with self.timed("opaque payloads"), hasty(self.seed, seen.refuted):
+            opaquely = self._opaquely(spec, seen)
         with self.timed("prover"), hasty(self.seed, seen.refuted):
             proof = Quick(model, cache, seen.refuted)
             report = proof.report()
@@ -126,7 +128,7 @@ class Comparison:
         with self.timed("interpreter"):
             machine = self.executions(spec, seen)
             kinds = {p.property.kind for p in report.properties if p.status != "proved"}
-            self._search(machine, proved, "assertion" not in kinds)
+            self._search(machine, proved | opaquely, "assertion" not in kinds)
         with self.timed("checker"):
             if proved or proof.axioms:
                 self._tally(certify(spec, report, _options())[1].having)
@@ -134,6 +136,19 @@ class Comparison:
             for key in list(seen.refuted)[:1]:
                 self._against_checker(proof, seen, key)
         return proof
+
+    def _opaquely(self, spec: Compiled, seen: Evaluated) -> set[str]:
+        """Return the claims that are proved with opaque payloads; the executions are real."""
+        model = opaque_model(spec)
+        if model is None:
+            return set()
+        proof = Quick(model, None, seen.refuted)
+        proved = {p.property.name for p in proof.report().properties if p.status == "proved"}
+        self.counts["abstractions"] += 1
+        self.counts["claims proved with opaque payloads"] += len(proved)
+        self.counts["claims violated with opaque payloads"] += bool(seen.refuted)
+        self._against_obligations(proof, proved, spec.model, seen)
+        return proved
 
     def _search(self, machine: Machine, claims: set[str] | None, assertions: bool) -> None:
         work = _WORK if claims is not None else 5 * _WORK
@@ -184,7 +199,9 @@ class Comparison:
                 break
         return machine
 
-    def _against_evaluator(self, proof: Quick, proved: set[str], seen: Evaluated) -> None:
+    def _against_obligations(
+        self, proof: Quick, proved: set[str], real: Model, seen: Evaluated
+    ) -> None:
         leaning = {key_of(obligation): frozenset[str]() for obligation in proof.work.untouched}
         for answer in proof.answers:
             if isinstance(answer.outcome, Proved):
@@ -192,8 +209,11 @@ class Comparison:
         for key, excuses in seen.refuted.items():
             self.counts["obligations with a counterexample"] += 1
             wrong = key[0] in proved or (key in leaning and not leaning[key] & excuses)
-            if wrong and seen.is_real(proof.model, key):
+            if wrong and seen.is_real(real, key):
                 self.find(f"false proof: the evaluator violates {key}")
+
+    def _against_evaluator(self, proof: Quick, proved: set[str], seen: Evaluated) -> None:
+        self._against_obligations(proof, proved, proof.model, seen)
         for fact in proof.axioms:
             if not all(evaluate(fact.formula, trace.states[0], {}) for trace in seen.traces):
                 self.find(f"false proof: the evaluator violates the fact {fact.name}")
@@ -253,7 +273,7 @@ class Comparison:
         with self.timed("checker"):
             told = found.lemmas, found.declarations, found.lost
             entry = certificate.Upgrade(mode, certificate.Proof({}), (), *told)
-            subject, _ = of_upgrade([old], new, entry)
+            subject, _ = of_upgrade([old], new, entry, found.abstracted)
             draft, options = of_induction(found, subject.model), _options()
             finder = Finder(subject.model, draft, None, options.solver[0])
             verdicts = check(Task(subject, draft.omitted, (), finder, options))

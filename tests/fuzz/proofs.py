@@ -14,6 +14,8 @@ from typing import Any
 from unittest.mock import patch
 
 from accordant.cache import Cache
+from accordant.frontend import Compiled, abstracted
+from accordant.lower.payloads import _PAYLOADS, _Inference
 from accordant.model.system import Model
 from accordant.pipeline.claims import VerifyOptions, _settled, _Verification
 from accordant.pipeline.upgrade_proof import Attempt, _Proof
@@ -76,6 +78,25 @@ def hasty(seed: int, refuted: Collection[Key] = ()) -> Iterator[None]:
         patch.object(Houdini, "_failures", failures),
     ):
         yield
+
+
+def opaque_model(spec: Compiled) -> Model | None:
+    """Return the abstraction, or else one that also hides what claims take apart.
+
+    Random claims take nearly everything apart, and any choice of payloads has to be sound.
+    """
+
+    def most(inference: _Inference, protocol: Any) -> list[Any]:
+        kept = {use.root for use in inference._concrete}
+        kept |= {use.root for use in inference._opened} & {use.root for use in inference._computed}
+        fields = (field for request in protocol.requests for field in request.fields)
+        uses = dict.fromkeys(part.root for field in fields for part in field.type.components())
+        return [use for use in uses if isinstance(use.type, _PAYLOADS) and use not in kept]
+
+    if (found := abstracted(spec.protocol, spec.model)) is not None:
+        return found
+    with patch.object(_Inference, "payloads", most):
+        return abstracted(spec.protocol, spec.model)
 
 
 class Quick(_Verification):

@@ -14,8 +14,8 @@ from tests.fuzz.run import main, totals
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize(("first", "count"), [(0, 15), (5800, 75), (6175, 75)])
-@pytest.mark.slow_cases("6175-75", "5800-75")
+@pytest.mark.parametrize(("first", "count"), [(0, 15), (5800, 75), (6175, 10), (6185, 65)])
+@pytest.mark.slow_cases("6185-65", "5800-75")
 def test_the_engines_agree(first, count):
     outcomes = [examine(seed) for seed in range(first, first + count)]
     for outcome in outcomes:
@@ -23,6 +23,7 @@ def test_the_engines_agree(first, count):
     counts = totals(outcomes)
     for name in ("claims proved by induction", "claims violated", "steps compared"):
         assert counts[name] >= count // 10, name
+    assert counts["abstractions"] or first == 0
 
 
 def test_a_run_resumes(tmp_path, capsys):
@@ -73,6 +74,13 @@ def test_a_wrong_model_is_noticed():
     found = findings(lambda comparison: comparison.spec(replace(spec, model=other.model)))
     assert "disagreement" in found
     assert "false proof: the interpreter violates" in found
+
+
+def test_a_wrong_abstraction_is_noticed():
+    text = COUNTING.replace("+=", ":=").replace(">= 0", "= 0")
+    spec, other = compiled(text.format("p")), compiled(text.format("0"))
+    found = findings(lambda comparison: comparison.spec(replace(spec, protocol=other.protocol)))
+    assert "false proof: the evaluator violates" in found
 
 
 @pytest.mark.ci
