@@ -43,8 +43,8 @@ _DETOUR = 0.05
 _BATCH, _SEARCHING = 0.75, 1.0
 """The work for new walks from initial states, and that of the search until the next ones."""
 
-_MOST_CUBES = 600
-"""The number of cubes at which the search is taken to diverge."""
+_MOST_WORK, _DEPTH = 60.0, 25
+"""The work after which the search is taken to diverge, and the length of such a chain of cubes."""
 
 _MOST_STATES = 30_000
 """The number of samples beyond which there are no new walks from initial states."""
@@ -85,8 +85,8 @@ class Search:
             cubes = (Cube.of(one) for one in candidates if self._samples.witness(one) is None)
             for cube in islice(filter(self._approximations.lemmas, cubes), 1):
                 self._add(cube)
-        sampled = meter().done
-        while len(self._goals) < _MOST_CUBES:
+        sampled = start = meter().done
+        while meter().done < start + _MOST_WORK:
             if meter().done > sampled + _SEARCHING and len(self._samples.states) < _MOST_STATES:
                 self._learn(self._walks.batch(_BATCH))
                 sampled = meter().done
@@ -100,6 +100,7 @@ class Search:
                 self._cores[step] = found
             elif found is None or step[1] == _INITIALLY or not self._block(*step, found):
                 self._give_up(step[0])
+        self._roots.clear()
 
     def _add(self, claim: Claim) -> None:
         actions = [*enumerate(self._model.actions)]
@@ -141,6 +142,9 @@ class Search:
             )
         self._parents[cube] = claim
         self._add(cube)
+        chain = reached([claim], lambda one: [self._parents[one]] if one in self._parents else [])
+        if len(chain) > _DEPTH:  # as when it counts down from a large number
+            self._dropped.update((cube, *chain))
         return True
 
     def _refute(self, cube: Cube, action: Action, preimage: Sequence[Term]) -> bool:
