@@ -105,13 +105,14 @@ def test_names_of_tla_are_avoided() -> None:
     [
         ("clocks drift 0", "x: int", "if now > i: x := 1", "`clocks`, since a guard or property"),
         ("", "x: map int to int", "x[i] := 1", "the map `x`, whose keys are integers"),
+        ("", "x: int\n    y: map list int to int", "x := y[[i]]", "`y`, whose keys are lists"),
         ("", "x: int", "x := 4000000000", "since TLC's integers have 32 bits"),
     ],
 )
 def test_what_has_no_translation_is_refused_by_name(
     declaration: str, variable: str, statement: str, reason: str
 ) -> None:
-    value = "n.x[0]" if "map" in variable else "n.x"
+    value = "n.x[0]" if "x: map" in variable else "n.x"
     Path("x.accord").write_text(
         f"protocol X\n{declaration}\nrequest Go(i: int)\nrole N:\n    {variable}\n"
         f"    on request Go(i):\n        {statement}\nsafety same: forall n: N: {value} <= 1\n"

@@ -133,10 +133,11 @@ def test_recorded_runs_are_not_repeated(tmp_path, capsys):
 def test_a_written_proof_is_measured_with_each_payload(tmp_path, capsys):
     (spec := tmp_path / "votes.accord").write_text(
         "protocol Votes\nopaque Value\nrequest Give(v: Value)\nrole N:\n"
-        "    seen: map Value to bool\n    on request Give(v): seen[v] := true\n"
+        "    const valid: map Value to bool\n    seen: map Value to bool\n"
+        "    on request Give(v): seen[v] := valid[v]\n"
         "safety valid: forall n: N, v: Value: n.seen[v] implies requested Give(v)\n"
     )
     main(["--payloads", str(spec)])
     out = capsys.readouterr().out
-    assert "list: not for Value: the key of a map" in out
+    assert "list: not for Value: a constant's keys" in out
     assert "| all rewrites | 4 | 3 (75%) | 3 (75%) | 1 |" in out

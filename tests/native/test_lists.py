@@ -49,6 +49,7 @@ def parsed(folder: Path, text: str) -> Model:
         ("raft", {"Node": 3, "Command": 1, "Term": 2, "list Entry": 1}, True),
         ("clocks", {"Node": 2}, True),  # nodes are keys of a map in a message
         ("batches", {"Node": 3}, True),
+        ("keys", {"Node": 3, "list Node": 1}, False),
     ],
 )
 @pytest.mark.default_cases("mirror-*", "clocks-*", "batches-*")

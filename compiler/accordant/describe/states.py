@@ -56,7 +56,7 @@ from accordant.model.term import BOOL, INT, Sort, Symbol
 from accordant.verdict import Step
 
 _Entry: TypeAlias = tuple[str, str, str | None]
-"""A place, its value, and its default if it lies in a map with integer keys."""
+"""A place, its value, and its default if it lies in a map with integer or list keys."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -267,8 +267,9 @@ class Painter:
                 yield from self._stored(part, f"{place}.{name}", prefix, structure)
         else:
             value = self._value(stored, prefix, structure)
-            sorts = next(symbols_in(stored)).arguments
-            other = tuple(OTHER if s == INT else v for s, v in zip(sorts, prefix, strict=False))
+            symbol = next(symbols_in(stored))
+            columns = zip(symbol.arguments, prefix, strict=False)
+            other = tuple(OTHER if symbol.is_sparse_in(s) else v for s, v in columns)
             default = None if other == prefix else self._value(stored, other, structure)
             if value != default if self._only is None else self._read(stored, prefix):
                 yield place, value, default
@@ -387,9 +388,9 @@ def value_at(symbol: Symbol, row: Row, structure: Structure) -> Value:
 
 
 def map_keys(stored: StoredMap, prefix: Row, structure: Structure) -> list[Row]:
-    """Return the keys of the map at `prefix` in order; of integers, those that have an entry."""
+    """Return the keys of the map at `prefix` in order; of integers or lists, those in use."""
     sorts = leaves(stored.key)
-    if INT not in sorts:
+    if not any(symbol.is_sparse_in(sort) for symbol in symbols_in(stored) for sort in sorts):
         return list(product(*(carrier(structure, sort) for sort in sorts)))
     keys = {
         row[len(prefix) : len(prefix) + len(sorts)]

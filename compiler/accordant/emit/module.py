@@ -35,6 +35,7 @@ from accordant.typecheck.types import (
     BoolType,
     EnumType,
     IntType,
+    ListType,
     OpaqueType,
     OptionType,
     OrderedType,
@@ -494,7 +495,8 @@ class ModuleWriter:
                 else question.result
             )
             checked_already = isinstance(content, TupleType)
-            value = f"cast({result}, answer)" if checked_already else "answer"
+            value = values.accepted("answer", question.result, self.names)
+            value = f"cast({result}, {value})" if checked_already else value
             lines += wrap(f"return {value}", 4)
         return lines
 
@@ -517,6 +519,8 @@ class ModuleWriter:
                 return "isinstance(answer, str)"
             case TupleType(parts=parts):
                 return f"(isinstance(answer, tuple) and len(answer) == {len(parts)})"
+            case ListType():
+                return "isinstance(answer, tuple | list)"
             case _:
                 raise AssertionError(f"an answer can't be of type {type_}")
 

@@ -139,7 +139,8 @@ class Vocabulary:
         if symbol.result == BOOL:
             return min(self._keys.get(symbol, 0), [*finite, False].index(False))
         if not all(finite):
-            raise Inexpressible(f"the map `{symbol.declared or symbol}`, whose keys are integers")
+            keys = "lists" if symbol.lists else "integers"
+            raise Inexpressible(f"the map `{symbol.declared or symbol}`, whose keys are {keys}")
         return len(finite)
 
     def type(self, symbol: Symbol) -> Expression:

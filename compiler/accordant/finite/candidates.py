@@ -83,7 +83,10 @@ class Candidates:
             return program.carrier(variable.sort)
         found, waiting = sources(variable, terms, bound, self.computed), waiting | {variable}
         parts = [program.carrier(INT)] if variable in self.in_range and variable.sort == INT else []
-        parts += [program.index(symbol, (column,)) for symbol, column in found.columns]
+        for symbol, column in found.columns:
+            keys = program.index(symbol, (column,))
+            is_list = variable.sort in symbol.lists
+            parts.append(f"({{*{keys}}} - {{{program.constant(OTHER)}}})" if is_list else keys)
         if is_key_probe(variable):
             parts.append(f"[{program.constant(OTHER)}]")
 

@@ -69,7 +69,9 @@ def assignments(structure: Structure, variables: tuple[Var, ...]) -> Iterator[di
 def table_rows(structure: Structure, symbol: Symbol) -> Iterator[Row]:
     """Yield the rows of a symbol over the carriers; a keyed function has `OTHER` as well."""
     other = (OTHER,) if is_keyed(symbol) else ()
-    return product(*((*carrier(structure, s), *(other * (s == INT))) for s in symbol.arguments))
+    return product(
+        *((*carrier(structure, s), *(other * symbol.is_sparse_in(s))) for s in symbol.arguments)
+    )
 
 
 def evaluate(term: Term, structure: Structure, environment: Mapping[Var, Value]) -> Value:

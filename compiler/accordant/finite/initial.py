@@ -15,7 +15,7 @@ from accordant.finite.indexes import Indexes
 from accordant.finite.integers import OTHER
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.system import Model, Update
-from accordant.model.term import BOOL, FALSE, INT, Sort, Symbol
+from accordant.model.term import BOOL, FALSE, Sort, Symbol
 
 Columns = tuple[int, ...]
 
@@ -73,7 +73,7 @@ class Initial:
             (known[i],)
             if i in known
             else (OTHER,)
-            if formal.sort == INT
+            if update.symbol.is_sparse_in(formal.sort)
             else carrier(structure, formal.sort)
             for i, formal in enumerate(update.formals)
         ]

@@ -5,13 +5,14 @@ An integer is a Python `int` of any size, and terms have their mathematical valu
 checker can store. Quantifiers and sums do not range over it. They are guarded, so only the values
 that `sources` describes can matter to them.
 
-A function with integer arguments is *keyed*. Its table has the entries that differ from the
-default, and the default itself in the row with `OTHER` for the integers.
+A function with integers or lists as arguments is *keyed*. Its table has the entries that differ
+from the default, and the default itself in the row with `OTHER` for these arguments. No step
+changes the default, since only a map that begins at that of its type is assigned as a whole. So
+`OTHER` is never tried for a list, on which operations would fail.
 """
 
 from __future__ import annotations
 
-import math
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 from typing import Final
@@ -26,6 +27,7 @@ from accordant.finite.ranges import (
     stored_collections,
     values_inside,
 )
+from accordant.finite.structure import OTHER as OTHER
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.timed import timed_symbols
 from accordant.model.sorts import OrderedSort
@@ -50,9 +52,6 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
-
-OTHER: Final = math.inf
-"""As a key, every integer that has no entry of its own."""
 
 RADIUS: Final = 2
 """The `radius` of an instance that does not state one; see `integer_range`."""
@@ -82,8 +81,8 @@ def needs_range(model: Model) -> bool:
 
 
 def is_keyed(symbol: Symbol) -> bool:
-    """Whether a symbol is a function with an integer argument."""
-    return INT in symbol.arguments and symbol.result != BOOL
+    """Whether a symbol is a function with an integer or a list as an argument."""
+    return any(map(symbol.is_sparse_in, symbol.arguments)) and symbol.result != BOOL
 
 
 def lookup(symbol: Symbol, table: Mapping[Row, Value], row: Row) -> Value:
@@ -97,9 +96,9 @@ def lookup(symbol: Symbol, table: Mapping[Row, Value], row: Row) -> Value:
 
 
 def _more_general(symbol: Symbol, row: Row) -> Row | None:
-    """Return the row with `OTHER` for its last integer; None if it has no integer."""
+    """Return the row with `OTHER` for its last integer or list; None if it has none."""
     for column in reversed(range(len(row))):
-        if symbol.arguments[column] == INT and row[column] != OTHER:
+        if symbol.is_sparse_in(symbol.arguments[column]) and row[column] != OTHER:
             return (*row[:column], OTHER, *row[column + 1 :])
     return None
 

@@ -19,7 +19,7 @@ from itertools import product
 from math import prod
 from typing import Any, Final, cast
 
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.structure import OTHER, Row, Structure, Value
 from accordant.model.layout import Flat, Leaf, Product, leaves
 from accordant.model.sorts import ListSort, MapSort
 from accordant.model.system import Model
@@ -385,15 +385,15 @@ def renewed(carriers: Carriers, lengths: Mapping[Sort, int] = {}) -> dict[Sort, 
 def values_inside(carriers: Carriers, sort: Sort, value: Value) -> Iterator[tuple[Sort, Value]]:
     """Yield a value and, if it is a list or map, those that it holds at any depth."""
     yield sort, value
-    if isinstance(elements := carriers.get(sort), Range):
+    if isinstance(elements := carriers.get(sort), Range) and value != OTHER:
         for part in elements.parts(value):
             yield from values_inside(carriers, *part)
 
 
 def stored_collections(state: Structure) -> Iterator[tuple[Sort, Value]]:
-    """Yield the lists and maps of a state, each with its sort."""
+    """Yield the lists and maps of a state, each with its sort; a key may be `OTHER`."""
     ranges = {sort for sort, elements in state.carriers.items() if isinstance(elements, Range)}
-    for symbol, rows in state.relations.items() if ranges else ():
+    for symbol, rows in (*state.relations.items(), *state.functions.items()) if ranges else ():
         for column, sort in enumerate(symbol.arguments):
             yield from ((sort, row[column]) for row in (rows if sort in ranges else ()))
     for symbol, table in state.functions.items():

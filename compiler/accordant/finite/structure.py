@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Hashable, Mapping, Set
 from dataclasses import dataclass
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from accordant.model.term import Sort, Symbol
 
@@ -14,6 +15,9 @@ other element may be any hashable value."""
 
 Row: TypeAlias = tuple[Value, ...]
 
+OTHER: Final = math.inf
+"""As a key, every integer or list that has no entry of its own."""
+
 
 @dataclass(frozen=True, slots=True)
 class Structure:
@@ -22,7 +26,8 @@ class Structure:
     `carriers`: of an ordered sort in ascending order, zero first; of an enum its members in
     the order of declaration; never empty. `relations`: the rows of which a relation holds, a
     `frozenset` or an `Order`. `functions`: the value at every row of arguments (total).
-    Integers need not be in their carrier, and tables with integer keys are sparse: see `integers`.
+    Integers and lists need not be in their carriers, and tables with such keys are sparse: see
+    `integers`.
     Equal states are equal; they are not hashable as they are, see `fingerprint`.
     """
 

@@ -278,6 +278,9 @@ def initial_structure(model: Model, rigid: Structure) -> Structure:
                 machine(model).initial.below(rigid, update.symbol, ())
             )
             continue
+        if update.symbol.lists:
+            functions[update.symbol] = machine(model).initial.below(rigid, update.symbol, ())
+            continue
         every = list(table_rows(rigid, update.symbol))
         if every and not free_variables(update.value):
             rows = dict.fromkeys(every, evaluate(update.value, rigid, {}))

@@ -224,7 +224,8 @@ def _is_literal(node: tree.Expression, scope: Scope) -> bool:
 
 @meaning.register
 def _index(node: tree.IndexExpression, scope: Scope, expected: Type) -> Code:
-    subject = scope.value(node.subject)
+    of_task = isinstance(node.subject, tree.FieldExpression)  # it may be one with `by`
+    subject = scope.value(node.subject, Type("map", "", (ANY, expected)) if of_task else ANY)
     key = key_of(node, scope, subject.type)
     if subject.type.kind == "map":
         return combined(subject.type.parts[1], operator.getitem, subject, key)
@@ -262,9 +263,15 @@ def _unary(node: tree.UnaryExpression, scope: Scope, expected: Type) -> Code:
     return combined(INT, operator.neg, meaning(node.operand, scope, INT))
 
 
+def _option_among(*nodes: object) -> Type:
+    """Return the type of options if an expression or pattern is written as one."""
+    forms = tree.SomeExpression | tree.NoneLiteral | tree.SomePattern | tree.NonePattern
+    return option_of(ANY) if any(isinstance(node, forms) for node in nodes) else ANY
+
+
 @meaning.register
 def _is(node: tree.IsExpression, scope: Scope, expected: Type) -> Code:
-    subject = scope.value(node.subject)
+    subject = scope.value(node.subject, _option_among(node.pattern))
     run = subject.run
     if subject.type.kind == "role" and isinstance(node.pattern, tree.StateName):
         word = node.pattern.name.text
@@ -327,7 +334,8 @@ def _binary(node: tree.BinaryExpression, scope: Scope, expected: Type) -> Code:
         return Code(BOOL, lambda f: not test(f))
     if word in ("=", "!="):
         equal = operator.eq if word == "=" else operator.ne
-        return scope.defined(combined(BOOL, equal, *scope.alike([node.left, node.right])))
+        sides = scope.alike([node.left, node.right], _option_among(node.left, node.right))
+        return scope.defined(combined(BOOL, equal, *sides))
     rules = {"in": _membership, "includes": _includes, "before": events.before}
     return scope.defined(rules.get(word, _ordering)(node, scope))
 

@@ -21,6 +21,7 @@ from accordant.interpreter.values import (
     Undecided,
     Value,
     default,
+    join,
     option_of,
     set_of,
     tuple_of,
@@ -68,15 +69,25 @@ def field(node: tree.FieldExpression, scope: Scope, expected: Type) -> Code | No
     if (task := spec.tasks.get(who.type.name, {}).get(subject.field.text)) is None:
         return None
     scope.uses.add("formula")
-    return of_task(spec, who, task, name)
+    wanted = expected.parts[1] if task.keys and expected.kind == "map" else expected
+    return of_task(spec, who, task, name, _is_option(wanted))
 
 
-def of_task(spec: Spec, who: Code, task: Async, name: str) -> Code:
-    """Return a part of the task of a node; with `by`, the map of these parts."""
+def _is_option(type_: Type) -> bool:
+    return type_ != ANY and join(type_, option_of(ANY)) is not None
+
+
+def of_task(spec: Spec, who: Code, task: Async, name: str, optional: bool = False) -> Code:
+    """Return a part of the task of a node; with `by`, the map of these parts.
+
+    `optional`: as an option, even if its type has a default.
+    """
     found = list(_members(spec, who.type.name, task, name))
     if len({type_ for type_, _ in found}) != 1:
         return undecided(f"it is unclear what `{task.name}.{name}` stands for")
-    (type_, read), wraps = found[0], default(found[0][0]) is None
+    type_, read = found[0]
+    optional = optional and not _is_option(type_) and name != "awaits"
+    wraps = optional or default(type_) is None
     type_ = option_of(type_) if wraps else type_
     otherwise = NONE if wraps else default(type_)
 

@@ -40,6 +40,7 @@ from accordant.model.sorts import (
     DeclaredSort,
     EnumSort,
     IntegerSort,
+    ListSort,
     OpaqueSort,
     OrderedSort,
     QuorumSort,
@@ -90,9 +91,11 @@ def store(
 ) -> Stored:
     """Lay out a variable of `type_` whose symbols' first columns are `prefix`."""
     shapes = shapes or Shapes()
+    lists = tuple(sort for sort in prefix if isinstance(shapes.sorts.get(sort), ListSort))
 
     def symbol(columns: tuple[Sort, ...], result: Sort = BOOL, unique: int = 0) -> Symbol:
-        return Symbol(name, prefix + columns, result, mutable, unique, "variable", declared, holder)
+        arguments = prefix + columns
+        return Symbol(name, arguments, result, mutable, unique, "variable", declared, holder, lists)
 
     def part(suffix: str, inner: types.Type, keys: tuple[Sort, ...] = ()) -> Stored:
         return store(name + suffix, inner, prefix + keys, mutable, declared, holder, shapes)

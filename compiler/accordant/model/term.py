@@ -53,6 +53,7 @@ class Symbol(_Node, frozen=True):
     `name` identifies it and is shown; no meaning is read from it. `kind` says what it stands for.
     `declared` is the spec's name of the variable, message, request or output that it stores, and
     `holder` is the role of a variable or phase ("" for a ghost of the protocol).
+    `lists`: those of its arguments' sorts that are lists in the key of a map.
     """
 
     name: str
@@ -63,6 +64,11 @@ class Symbol(_Node, frozen=True):
     kind: SymbolKind = "other"
     declared: str = ""
     holder: str = ""
+    lists: tuple[Sort, ...] = ()
+
+    def is_sparse_in(self, sort: Sort) -> bool:
+        """Whether arguments of a sort are too many to list, so that few of them have entries."""
+        return sort == INT or sort in self.lists
 
     @property
     def is_history(self) -> bool:

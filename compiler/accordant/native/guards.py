@@ -13,7 +13,7 @@ from functools import partial
 from accordant.finite.bounds import Span, interval, prefixed, spans
 from accordant.finite.integers import sources
 from accordant.finite.probes import is_key_probe
-from accordant.model.term import INT, Symbol, Term, Var, free_variables
+from accordant.model.term import BOOL, INT, Symbol, Term, Var, free_variables
 from accordant.native.terms import Names, Terms
 
 
@@ -89,9 +89,11 @@ class Guards:
         return head, self._integers.length(whole)
 
     def _stored(self, name: str, symbol: Symbol, column: int, names: Names) -> tuple[str, int]:
-        """Return the head of a loop over one column of the rows that a relation has."""
+        """Return the head of a loop over one column of the rows that a symbol has."""
         terms, layout, at = self._terms, self._layout, self._terms.fresh("i")
         cells, sort = layout.cells.get(symbol), symbol.arguments[column]
+        if symbol.result != BOOL:  # its entries are within the range
+            return f"for(int {name}=0;{name}<{layout.size(sort)};{name}++){{", layout.size(sort)
         if cells is None:
             rows = layout.start.relations[symbol]
             places = sorted({0, *(layout.places[sort][row[column]] for row in rows)})

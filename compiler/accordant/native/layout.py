@@ -186,7 +186,8 @@ class Layout:
 
     def sizes(self, symbol: Symbol) -> tuple[int, ...]:
         """Return how many places each argument of a symbol has."""
-        return tuple(self.size(s) + (s == INT and is_keyed(symbol)) for s in symbol.arguments)
+        keyed = is_keyed(symbol)
+        return tuple(self.size(s) + (keyed and symbol.is_sparse_in(s)) for s in symbol.arguments)
 
     def rows(self, symbol: Symbol) -> list[Row]:
         """Return all rows that a symbol has, the last argument changing fastest."""
@@ -208,9 +209,10 @@ class Layout:
             if any(value not in self.places[INT] for value in stored):
                 return False
         for symbol, column in self._with_collections:
-            if symbol.result == BOOL:
+            if column < len(symbol.arguments):
                 places = self.places[symbol.arguments[column]]
-                values: Iterable[Value] = (row[column] for row in state.relations[symbol])
+                rows = state.relations[symbol] if symbol.result == BOOL else state.functions[symbol]
+                values: Iterable[Value] = (row[column] for row in rows if row[column] != OTHER)
             else:
                 places, values = self.places[symbol.result], state.functions[symbol].values()
             if any(value not in places for value in values):
@@ -247,7 +249,7 @@ class Layout:
                     bits |= 1 << cells.bit(self.row_places(symbol, row))
                 continue
             places, table = self.places[symbol.result], state.functions[symbol]
-            if INT in symbol.arguments:
+            if is_keyed(symbol):
                 table = {row: lookup(symbol, table, row) for row in self.rows(symbol)}
             for row, value in table.items():
                 place = 1 << places[value] if cells.spread else places[value]

@@ -22,7 +22,7 @@ from accordant.finite.ranges import (
     sorts_inside,
 )
 from accordant.finite.relative import Pair
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.structure import OTHER, Row, Structure, Value
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
@@ -76,14 +76,16 @@ def most_elements(model: Model, start: Structure, symmetric: Collection[Sort]) -
 def _unpermutable(model: Model, start: Structure) -> frozenset[Sort]:
     """Return the sorts inside stored lists and maps that cannot be permuted.
 
-    The value of a function can be permuted only if it is one-hot, and a quorum's members never.
+    The value of a function can be permuted only if it is one-hot; its keys and a quorum's members
+    never.
     """
     declared = collection_sorts(model)
     changing = [symbol for symbol in model.symbols if symbol.mutable]
     results = {symbol.result for symbol in changing} & declared.keys()
     large = [sort for sort in results if size_of(start.carriers[sort]) > SPREAD]
     quorums = [quorum.of for quorum in model.quorums if quorum.of in declared]
-    return sorts_inside(model, *large, *quorums)
+    keys = [sort for symbol in changing if symbol.result != BOOL for sort in symbol.lists]
+    return sorts_inside(model, *large, *quorums, *keys)
 
 
 def _swap(model: Model, start: Structure, sort: Sort, pair: tuple[Value, Value]) -> Renaming:
@@ -105,7 +107,7 @@ def _swap(model: Model, start: Structure, sort: Sort, pair: tuple[Value, Value])
             renaming[declaration.sort] = _in_rows(leaves(declaration.element), sort, renamed)
 
     def inside(of: Sort, value: Value) -> Value:
-        if isinstance(values := start.carriers.get(of), Range):
+        if isinstance(values := start.carriers.get(of), Range) and value != OTHER:
             return values.mapped(value, inside)
         return renaming[of](value) if of in renaming else value
 

@@ -175,7 +175,10 @@ class Terms(ABC):
             if sort in self.layout.computed:
                 row[column] = self.fresh("p")
                 own[row[column]] = self.layout.size(sort)
-                text += f"const int {row[column]}={self.place(sort, values[column])};"
+                place, size = self.place(sort, values[column]), self.layout.size(sort)
+                text += f"{'int' if sort in symbol.lists else 'const int'} {row[column]}={place};"
+                if sort in symbol.lists:  # all lists outside the range have the place of `OTHER`
+                    text += f"if({row[column]}>{size}){row[column]}={size};"
         return text, row, own
 
     def place(self, sort: Sort, value: str) -> str:

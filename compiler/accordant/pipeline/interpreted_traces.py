@@ -11,13 +11,14 @@ from typing import cast
 from accordant import verdict
 from accordant.finite.evaluate import carrier
 from accordant.finite.integers import OTHER, lookup
+from accordant.finite.operations import rank
 from accordant.interpreter.machine import Claim, Machine, Step
 from accordant.interpreter.proposals import constant_type
 from accordant.interpreter.spec import OF_CALLS, Spec
 from accordant.interpreter.state import SHARED, Instance
 from accordant.interpreter.values import NONE, Map, Type, Value, default
 from accordant.model import layout, sorts, system
-from accordant.model.term import INT, Sort, Var
+from accordant.model.term import Sort, Var
 from accordant.syntax import tree
 
 _Column = tuple[Value, Sort]
@@ -153,15 +154,18 @@ class Reader:
             first.relations.get(s) or first.functions.get(s, ()) for s in layout.symbols_in(value)
         ]
         used = {r[len(row) : len(row) + len(key)] for table in tables for r in table}
-        numbers = {part for one in used for part in one if type(part) is int}
-        keys = product(*(sorted(numbers) if s == INT else carrier(first, s) for s in key))
+        sparse = [any(one.is_sparse_in(s) for one in layout.symbols_in(value)) for s in key]
+        columns = [
+            sorted({one[i] for one in used} - {OTHER}, key=rank) if sparse[i] else carrier(first, s)
+            for i, s in enumerate(key)
+        ]
         entries = [
             (self._row(k, key, type_.parts[0]), self._stored(value, row + k, type_.parts[1]))
-            for k in keys
+            for k in product(*columns)
         ]
         entries.sort(key=lambda entry: entry[1] != default(type_.parts[1]))  # keys can have filler
-        other = tuple(OTHER if s == INT else carrier(first, s)[-1] for s in key)
-        rest = None if INT in key else default(type_.parts[1])
+        other = tuple(OTHER if sparse[i] else column[-1] for i, column in enumerate(columns))
+        rest = None if any(sparse) else default(type_.parts[1])
         return Map(
             entries, self._stored(value, row + other, type_.parts[1]) if rest is None else rest
         )

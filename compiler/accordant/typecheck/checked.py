@@ -158,7 +158,7 @@ class Output(Placed, frozen=True):
 
 
 class Question(Placed, frozen=True):
-    """`ask q(…): T`: a question to the application; it holds no collection.
+    """`ask q(…): T`: a question to the application; it holds no set or map.
 
     A `fresh` one stands for `fresh T`, and the driver answers it.
     """
@@ -172,7 +172,7 @@ class Question(Placed, frozen=True):
 
 
 class Timer(Placed, frozen=True):
-    """`timer t(…) after LOW to HIGH`: milliseconds; fields hold no collection."""
+    """`timer t(…) after LOW to HIGH`: milliseconds; fields hold no set or map."""
 
     name: str
     role: RoleType

@@ -106,11 +106,12 @@ def _check_initial(variable: checked.Variable, diagnostics: Diagnostics) -> None
                 "write the element itself, or assign the variable in `on start`",
             )
             break
-    if variable.initial is not None and _has_integer_keys(variable.type):
+    if variable.initial is not None and _has_infinite_keys(variable.type):
         for part in _rows(variable.initial):
             diagnostics.error(
                 Code.BAD_INITIAL_VALUE,
-                "a map with integer keys can't begin with `true`, `some` or a non-empty set",
+                "a map with integer or list keys can't begin with `true`, `some` or a non-empty "
+                "set",
                 part.span,
                 "store the opposite, so that entries begin as `false`, `none` or `{}`",
             )
@@ -264,11 +265,11 @@ class Analysis:
                 for binding in self.unguarded(node):
                     self._unguarded(binding, "implies" if is_all else "and")
             case checked.Compare(left=left, right=right) if (
-                _has_integer_keys(left.type) and variable_of(left) and variable_of(right)
+                _has_infinite_keys(left.type) and variable_of(left) and variable_of(right)
             ):
                 self.diagnostics.error(
                     Code.UNGUARDED_INTEGER,
-                    "maps with integer keys can't be compared as a whole",
+                    "maps with integer or list keys can't be compared as a whole",
                     node.span,
                     "compare the entries for the keys in a set: `forall k in s: a[k] = b[k]`",
                 )
@@ -699,5 +700,7 @@ def _holds_set(type_: Type) -> bool:
     return any(isinstance(part, SetType | MapType | QuorumType) for part in components(type_))
 
 
-def _has_integer_keys(type_: Type) -> bool:
-    return isinstance(type_, MapType) and (has_integer(type_.key) or _has_integer_keys(type_.value))
+def _has_infinite_keys(type_: Type) -> bool:
+    return isinstance(type_, MapType) and (
+        _needs_guard(type_.key) or _has_infinite_keys(type_.value)
+    )

@@ -27,7 +27,7 @@ from accordant.typecheck.symbols import Symbols
 from accordant.typecheck.tasks import control
 from accordant.typecheck.tasks.names import numbered, task_names
 from accordant.typecheck.tasks.statements import Sequential
-from accordant.typecheck.types import RoleType, Type, has_collection
+from accordant.typecheck.types import RoleType, Type, has_set_or_map
 from accordant.typecheck.walk import all_statements
 
 _OTHER_EVENTS = {
@@ -83,8 +83,8 @@ def _key(code: Expressions, name: tree.Name) -> checked.Binding | None:
     if key is None:
         help_ = "name a field or the sender, as in `async on request Put(key, value) by key:`"
         code.error(Code.BAD_TASK, f"the event does not bind `{name.text}`", name.span, help_)
-    elif has_collection(key.type):
-        help_ = "use a field without lists, sets and maps, such as an `opaque` identifier"
+    elif has_set_or_map(key.type):
+        help_ = "use a field without sets and maps, such as an `opaque` identifier"
         code.error(Code.BAD_TASK, f"a task's key can't be of type {key.type}", name.span, help_)
     else:
         code.symbols.declarations.uses.note(name, key.span)

@@ -16,12 +16,14 @@ from accordant.typecheck import (
     patterns,
     sets,
     temporal,
+    terms,
     undefined,
 )
 from accordant.typecheck.context import Context
 from accordant.typecheck.error_type import ERROR, agree, broken
 from accordant.typecheck.mode import Mode
 from accordant.typecheck.suggestions import NOTHING
+from accordant.typecheck.tasks.presence import in_scope
 from accordant.typecheck.types import (
     BOOL,
     INT,
@@ -98,6 +100,9 @@ def _comparison(place: Context, node: tree.BinaryExpression) -> checked.Expressi
     for state, other in ((node.right, node.left), (node.left, node.right)):
         if place.is_state(state):
             return _state_compared(place, node, state, other)
+        optional = isinstance(other, tree.SomeExpression | tree.NoneLiteral)
+        if optional and node.operator in ("=", "!=") and (there := in_scope(place, state)):
+            return _as_option(place, node, place.infer(state), there, other)
     left, right = replace(place, sides=(node.left.span, node.right.span)).alike(
         (node.left, node.right)
     )
@@ -146,6 +151,22 @@ def _comparison(place: Context, node: tree.BinaryExpression) -> checked.Expressi
         maps.require_whole(place, left)  # two map variables are compared entry by entry instead
         maps.require_whole(place, right)
     return bounds.compared(place.scope, operator, left, right, node.span)
+
+
+def _as_option(
+    place: Context,
+    node: tree.BinaryExpression,
+    part: checked.Expression,
+    there: checked.Expression,
+    other: tree.Expression,
+) -> checked.Expression:
+    """Compare a part of a task, which counts as `none` unless it is `there`, with an option."""
+    operands, equal = [part], terms.negated(there)
+    if isinstance(other, tree.SomeExpression):
+        operands.append(content := place.check(other.content, part.type))
+        maps.require_whole(place, content)
+        equal = terms.all_of((there, checked.Compare("=", part, content, node.span)), node.span)
+    return undefined.strict(operands, equal if node.operator == "=" else terms.negated(equal))
 
 
 def _state_compared(
@@ -286,6 +307,12 @@ def test(place: Context, node: tree.IsExpression) -> checked.Expression:
                 name.span,
                 f"write `= {node.pattern.span.text}`",
             )
+        case tree.SomePattern() | tree.NonePattern() if there := in_scope(place, node.subject):
+            part = place.infer(node.subject)
+            tests = [there if isinstance(node.pattern, tree.SomePattern) else terms.negated(there)]
+            if isinstance(node.pattern, tree.SomePattern) and node.pattern.content is not None:
+                tests += patterns.matched(place, part, node.pattern.content)
+            return undefined.strict([part], terms.all_of(tests, node.span))
         case tree.SomePattern() | tree.NonePattern():
             return patterns.test(place, option(place, node.subject), node.pattern, node.span)
         case pattern:

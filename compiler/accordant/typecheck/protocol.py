@@ -200,6 +200,7 @@ class _ProtocolCheck:
         ghosts = self._ghosts()
         if earlier is not None:
             self.symbols.ghosts |= {v.name: v for v in earlier.ghosts if v not in ghosts}
+            self.symbols.tasks = earlier.tasks
             for known in earlier.roles:
                 own = self.symbols.variables[known.type.name]
                 own |= {v.name: v for v in known.variables if v.name not in own}

@@ -34,6 +34,7 @@ from accordant.typecheck.types import (
     components,
     has_collection,
     has_default,
+    has_set_or_map,
     is_flat,
 )
 
@@ -290,11 +291,11 @@ class Types:
 
     def map_of(self, key: Type, value: Type, span: Span, inside: str | None) -> MapType:
         """Return `map key to value`; `inside` names what it is part of, unless it is a variable."""
-        if has_collection(key) and not broken(key):
+        if has_set_or_map(key) and not broken(key):
             self.unsupported(
                 f"the key of a map can't be of type {key}",
                 span,
-                f"a key holds no list, set or map: keep pairs instead, `set ({key}, {value})`",
+                f"a key holds no set or map: keep pairs instead, `set ({key}, {value})`",
             )
             key = ERROR
         if inside is not None and not has_default(value) and not broken(value):
@@ -323,6 +324,11 @@ class Types:
                 "keep a `set` of nodes and test it with `includes`",
             )
             return ERROR
+        maps = (one for one in components(found) if isinstance(one, MapType))
+        if declaration.kind == "const" and any(has_collection(one.key) for one in maps):
+            help_ = "keep pairs instead, in a `set`"
+            self.unsupported("a constant's keys can't hold lists", declaration.type.span, help_)
+            return ERROR
         return found
 
     def _argument(self, expression: tree.TypeExpression) -> Type:
@@ -342,16 +348,16 @@ class Types:
         collections: bool = True,
         quorum: bool = False,
     ) -> Type:
-        """Return the type of `what`, with collections and quorums only where they are allowed."""
+        """Return the type of `what`, with sets, maps and quorums only where they are allowed."""
         found = self.resolve(expression, what)
         if broken(found):
             return ERROR
-        if not collections and has_collection(found):
+        if not collections and has_set_or_map(found):
             self.unsupported(
                 f"{what} can't be of type {found}",
                 expression.span,
-                "timers and questions hold no list, set or map: use one element or its index; the "
-                "application can send a collection in a `request`",
+                "timers and questions hold no set or map: use a list, or one element; the "
+                "application can send a set or map in a `request`",
             )
             return ERROR
         if not quorum and mentions_quorum(found):
@@ -392,7 +398,7 @@ class Types:
     ) -> tuple[checked.Field, ...]:
         """Return the fields of a message, request, output, question or timer.
 
-        `compound`: they may hold lists, sets and maps.
+        `compound`: they may hold sets and maps.
         """
         return tuple(
             checked.Field(

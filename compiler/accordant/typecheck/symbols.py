@@ -59,7 +59,8 @@ class Symbols:
     # In a migration, what `old(e)` means; in an `upgrade invariant`, the variable for `upgraded`.
     earlier: Callable[[Scope, Mode, tree.Expression], checked.Expression] | None = None
     upgraded: str | None = None
-    # What `tasks` adds: the questions for `fresh`, and the calls with their requests.
+    # What `tasks` adds: the questions for `fresh`, the tasks, and the calls with their requests.
+    tasks: tuple[checked.Task, ...] = ()
     drawn: dict[str, checked.Question] = field(default_factory=dict)
     calls: list[checked.CallSite] = field(default_factory=list)
     call_requests: dict[str, checked.Request] = field(default_factory=dict)

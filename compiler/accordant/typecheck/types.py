@@ -5,7 +5,7 @@ roles, opaque, ordered and quorum types, and records and tuples of flat types. O
 add a choice of cases; lists, sets and maps are *collections*.
 
 Types nest freely, with these limits: none is recursive; an option holds no option directly; keys of
-maps, timers and questions hold no collection; and the values of a map have a default, unless the
+maps, timers and questions hold no set or map; and the values of a map have a default, unless the
 map is a variable or directly the value of such a map.
 """
 
@@ -258,6 +258,11 @@ def components(type_: Type) -> Iterator[Type]:
 def has_collection(type_: Type) -> bool:
     """Whether a list, set or map occurs anywhere in a type."""
     return any(isinstance(part, ListType | SetType | MapType) for part in components(type_))
+
+
+def has_set_or_map(type_: Type) -> bool:
+    """Whether a set or map occurs anywhere in a type."""
+    return any(isinstance(part, SetType | MapType) for part in components(type_))
 
 
 def has_integer(type_: Type) -> bool:

@@ -119,6 +119,14 @@ class Answers:
     def check(self, name: str, answer: object) -> object:
         """Return the answer to a question, normalized; `RequestError` if its type is wrong."""
         try:
-            return self._checkers[name].normalize(self._pack(name, answer), self._limit)[0]
-        except (UnfitError, PayloadError) as error:
+            packed = _with_tuples(self._pack(name, answer))
+            return self._checkers[name].normalize(packed, self._limit)[0]
+        except (UnfitError, PayloadError, RecursionError) as error:
             raise RequestError(f"the answer to {name}: {error}") from None
+
+
+def _with_tuples(value: object) -> object:
+    """Return an answer with tuples for its Python lists, as a request makes of its fields."""
+    if type(value) is list or type(value) is tuple:
+        return tuple(map(_with_tuples, value))
+    return value

@@ -36,6 +36,7 @@ class Rewrite:
                 with self._limited(span):
                     self._services.bodies[service.name.text, name] = body_of(symbols, service, name)
         roles = [self._role(role) for role in roles]
+        symbols.tasks = tuple(task.task() for task in self._tasks)
         symbols.calls = [call for task in self._tasks for call in task.calls]
         symbols.call_requests = self._services.requests
         self.roles = tuple(map(self._completed, roles))
@@ -53,7 +54,7 @@ class Rewrite:
             outputs=(*protocol.outputs, *services.outputs.values()),
             questions=(*protocol.questions, *self._symbols.drawn.values()),
             ghosts=tuple(v for v in self._symbols.ghosts.values() if v.kind == "ghost"),
-            tasks=tuple(task.task() for task in self._tasks),
+            tasks=self._symbols.tasks,
             calls=tuple(self._symbols.calls),
         )
 
