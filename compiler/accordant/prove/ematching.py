@@ -15,7 +15,7 @@ from typing import Any, assert_never
 import z3
 
 from accordant.deadline import Deadline, spend
-from accordant.model.forms import numbered, rename
+from accordant.model.forms import numbered, rebuild, rename
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,
@@ -74,6 +74,10 @@ def present(term: Term) -> Apply | None:
     return None
 
 
+def _as_variable(term: Term) -> Term:
+    return term if type(term) is Var or not free_variables(term) else Var(repr(term), term.sort)
+
+
 class EMatching:
     """One solver for a model. A formula is assumed where its *switch*, a proposition, is true."""
 
@@ -93,7 +97,7 @@ class EMatching:
         for symbol in model.symbols:
             self._solver.add(*self._axioms(symbol))
 
-    def deny(self, switch: Term, body: Term, rows: Iterable[Apply]) -> None:
+    def deny(self, switch: Term, body: Term, rows: Iterable[Term]) -> None:
         """Assume that no values of its variables satisfy a formula, of which `rows` are conjuncts.
 
         These are the triggers. A variable that they lack takes the terms given to `require`.
@@ -101,14 +105,11 @@ class EMatching:
         variables: dict[Term, None] = dict.fromkeys(sorted(free_variables(body), key=repr))
         parts, triggers, bound = [body], list[Any](), set[Term]()
         for row in rows:
-            flat = [
-                x if type(x) is Var or not free_variables(x) else Var(repr(x), x.sort)
-                for x in row.arguments
-            ]
-            if not bound.issuperset(new := [x for x in flat if type(x) is Var]):
-                parts += map(equal, flat, row.arguments)
+            flat = rebuild(row, _as_variable)
+            if not bound.issuperset(new := [x for x in children(flat) if type(x) is Var]):
+                parts += map(equal, children(flat), children(row))
                 variables |= dict.fromkeys(new)
-                triggers.append(self._encode(Apply(row.symbol, tuple(flat))))
+                triggers.append(self._encode(flat))
                 bound.update(new)
         triggers += (self._apply("term", (v,)) for v in variables if v not in bound)
         clause = self._forall([*variables], self._encode(Not(conjunction(parts))), triggers)

@@ -186,11 +186,12 @@ class Bounds:
                     pass
 
     def weaker(self, literal: Term) -> Iterator[Term]:
-        """Yield the simple comparisons of two terms that a literal implies, the weakest first."""
+        """Yield the simple comparisons that a literal implies, the weakest first."""
         for bound in self.of(literal):
-            if sorted(factor for _, factor in bound.form) != [-1, 1]:
-                continue
+            factors = sorted(factor for _, factor in bound.form)
             clocks = [factor for term, factor in bound.form if is_clock(term)]
+            if factors != [-1, 1] and (self._clocks or factors not in ([-1], [1])):
+                continue
             if not clocks and bound.constant > 0 and bound.form[0][0].sort != INT:
                 yield Not(Equal(bound.form[0][0], bound.form[1][0]))
             # Samples seldom have a clock exactly at a bound, so that one stays strict.

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cache, cached_property
-from itertools import islice
+from itertools import islice, permutations
 
 from msgspec import Struct
 
@@ -137,8 +137,8 @@ class Approximations:
         extra = {literal: cost for literal, cost in given.items() if not is_inequality(literal)}
         for cost in (0, 1):
             known = [literal for literal in given if given[literal] <= cost]
-            sums = self._bounds.consequences(known, hidden, _ROUNDS * (amount is None))
-            extra = dict.fromkeys((*sums, *_absent(known)), cost) | extra
+            sums = [*self._bounds.consequences(known, hidden, _ROUNDS * (amount is None))]
+            extra = dict.fromkeys((*sums, *_absent(known), *_respelled(known, sums)), cost) | extra
         usable = self._guarded([*filter(self._can_use, extra)])
         cheap = sorted(usable, key=lambda x: (extra[x], self._cost(x)))[:_LITERALS]
         return {literal: self._cost(literal) + extra[literal] for literal in self._guarded(cheap)}
@@ -213,7 +213,7 @@ class Approximations:
         if isinstance(atom, Apply) and atom.symbol in self._model.counters.values():
             return 6
         for bound in self._bounds.of(literal):
-            return 1 + max(2, len(bound.form)) + (bound.constant > 1)
+            return 3 + abs(len(bound.form) - 2) + (bound.constant > 1)
         return 5 if present(atom) else 2 if self._is_tag(literal) else 3
 
     def of(self, costs: Mapping[Term, int], banned: Collection[object]) -> Cube | None:
@@ -301,6 +301,15 @@ def _absent(literals: Sequence[Term]) -> Iterator[Term]:
                 pairs = {*map(frozenset, zip(own, other, strict=True))}
                 if row is not literal or any(some <= pairs for some in unequal):
                     yield Not(Apply(row.symbol, (*keys, *other)))
+
+
+def _respelled(literals: Sequence[Term], sums: Sequence[Term]) -> Iterator[Term]:
+    """Yield that a row is missing, with an equal integer in place of a computed one."""
+    for literal in (one for one in literals if type(one) is Not and is_row(one.operand)):
+        for equation in filter(is_equation, sums):
+            for old, new in permutations(children(equation)):
+                if type(old) is not Var and old in children(literal.operand):
+                    yield replace(literal, {old: new})
 
 
 def _named(literal: Term, value: Term, name: Var) -> Term:

@@ -104,8 +104,7 @@ class Guesses:
             for other in (*variables, *alike, self._initial.get(cell.symbol, TRUE)):
                 if other.sort == cell.sort and self._is_ordered(cell):
                     sides = self._at_most(cell, other), self._at_most(other, cell)
-                    strict = (negation(side) for side in sides if not holds(side))
-                    yield next(strict, equal(cell, other))
+                    yield from [negation(side) for side in sides if not holds(side)] or sides
 
     def _traces(self, target: Apply, value: Term) -> Iterator[Term]:
         """Yield what is left by the steps that assign a cell, or that add or remove a row."""

@@ -17,6 +17,7 @@ from pysat.formula import WCNF
 from accordant.deadline import Deadline, spend
 from accordant.finite.evaluate import carrier
 from accordant.finite.integers import is_keyed
+from accordant.finite.operations import get
 from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
@@ -37,6 +38,7 @@ from accordant.model.term import (
     Iff,
     Not,
     Number,
+    Operation,
     Or,
     Symbol,
     Term,
@@ -121,6 +123,7 @@ class Samples:
         self._ranks: dict[Value, int] = {}
         self._globals: dict[str, Any] = {
             "carrier": carrier,
+            "get": get,
             "rank": self._ranks,
             "spend": spend,
             "row_rank": row_rank,
@@ -182,6 +185,11 @@ class Samples:
             case Apply(symbol=symbol, arguments=arguments) if not is_keyed(symbol):
                 table, row = f"s[{self._columns[symbol]}]", self._row(arguments)
                 return f"({row} in {table})" if symbol.result == BOOL else f"{table}[{row}]"
+            case Operation(operator="length", arguments=(whole,)):
+                return f"len({self._text(whole)})"
+            case Operation(operator="get", arguments=(whole, *key, default)):
+                parts = self._text(whole), self._row(key), term.position, self._text(default)
+                return "get({}, {}, {}, {})".format(*parts)
             case _ if (atom := present(term)) is not None:
                 keys = atom.arguments[: -atom.symbol.unique]
                 return f"({self._row(keys)} in s[{self._keys[atom.symbol]}])"

@@ -42,7 +42,8 @@ _DETOUR = 0.05
 """The work for walks from a state that has refuted a cube."""
 
 _BATCH, _SEARCHING = 0.75, 1.0
-"""The work for new walks from initial states, and that of the search until the next ones."""
+"""The work for new walks from initial states, and that of the search until the next ones. The
+latter doubles while they refute nothing."""
 
 _MOST_WORK, _DEPTH = 60.0, 25
 """The work after which the search is taken to diverge, and the length of such a chain of cubes."""
@@ -91,9 +92,12 @@ class Search:
             for cube in islice(filter(self._approximations.lemmas, cubes), 1):
                 self._add(cube)
         sampled = start = meter().done
+        interval = _SEARCHING
         while meter().done < start + _MOST_WORK:
-            if meter().done > sampled + _SEARCHING and len(self._samples.states) < _MOST_STATES:
+            if meter().done > sampled + interval and len(self._samples.states) < _MOST_STATES:
+                before = len(self._dropped)
                 self._learn(self._walks.batch(_BATCH))
+                interval = _SEARCHING if len(self._dropped) > before else 2 * interval
                 sampled = meter().done
             needed = self._needed()
             steps = ((claim, n) for claim in reversed(needed) for n in self._goals[claim])

@@ -50,6 +50,7 @@ from accordant.model.term import (
     Var,
     children,
     conjuncts,
+    equal,
     free_variables,
     negation,
     symbols_of,
@@ -98,6 +99,12 @@ class _Terms:
             is_value = type(term) in (Apply, Element) and term.sort not in (BOOL, INT)
             if is_value or type(term) in (Var, Truth):
                 self.by_sort[term.sort].append(term)
+
+    def has(self, term: Apply, holds: Callable[[Term], bool]) -> bool:
+        """Whether a cell or row is among them, perhaps with other names for its arguments."""
+        alike = (x for x in self.all if type(x) is Apply and x.symbol == term.symbol)
+        same = (map(equal, x.arguments, term.arguments) for x in alike)
+        return term in self.all or any(all(map(holds, equations)) for equations in same)
 
     def _note(self, term: Term) -> None:
         if (row := present(term)) is not None:
@@ -177,7 +184,7 @@ class Solver(Generic[_Claim]):
             has_witness = any(map(denied, leaves(body)))
             yield _Denial((*sorted(free_variables(body), key=repr),), body, switch, has_witness)
             if not has_witness:
-                self._solver.deny(switch, body, filter(is_row, conjuncts(body)))
+                self._solver.deny(switch, body, filter(elements, conjuncts(body)))
 
     def check(self, goal: Term, given: Sequence[_Claim]) -> list[_Claim] | Cti | None:
         """Return the claims that refute a goal in normal form, or a CTI. Raises `OutOfTime`."""
@@ -224,7 +231,7 @@ class Solver(Generic[_Claim]):
                 read = (x for x in _Terms(given).all if type(x) is Apply and x.symbol.mutable)
                 pairs = combinations(values.values(), 2) if denial in self._facts else ()
                 is_sorted = all(a.sort != b.sort or repr(a) < repr(b) for a, b in pairs)
-                if is_sorted and all(x in terms.all for x in read) and all(map(holds, given)):
+                if is_sorted and all(terms.has(x, holds) for x in read) and all(map(holds, given)):
                     yield denial, values
 
     def _implied(
