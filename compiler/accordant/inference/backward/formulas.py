@@ -159,11 +159,15 @@ def _miniscoped(variables: Sequence[Var], body: Term) -> Term:
     if outside := [part for part in parts if not free_among(variables, part)]:
         inside = conjunction(part for part in parts if part not in outside)
         return conjunction((*outside, _miniscoped(variables, inside)))
-    for part in (part for part in parts if any(map(is_row, cases(part)))):  # an old row or a new one
+    for part in (
+        part for part in parts if any(map(is_row, cases(part)))
+    ):  # an old row or a new one
         named = (v for case in cases(part) for x in conjuncts(case) for v, _ in definitions(x))
         if not {*variables}.isdisjoint(named):
             others = [other for other in parts if other != part]
-            return disjunction(_miniscoped(variables, conjunction((x, *others))) for x in cases(part))
+            return disjunction(
+                _miniscoped(variables, conjunction((x, *others))) for x in cases(part)
+            )
     found = Quantified("exists", tuple(variables), body)
     return found if (row := present(found)) is None else presence(row)
 

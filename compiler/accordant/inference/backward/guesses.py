@@ -1,36 +1,39 @@
-"""Further literals for a CTI, by which a cube can do without a universal formula.
+"""Further literals for a counterexample to induction (CTI), by splitting it into cases.
 
-A pre-image never says that something exists, and a universal guard or premise makes its pre-images
-grow for ever. So the CTI is split into cases. One kind of case is that some row is missing, which
-makes a lemma with an existential conclusion. The other is how two of its numbers compare.
+A pre-image never says that something exists, and a universal guard or premise makes pre-images grow
+for ever. So a CTI is split by atoms from the postconditions of the steps that can have written what
+it reads: whether the rows that these steps leave are there, and whether their conditions hold. It
+is also split by how its numbers compare. A cube with a missing row is a lemma with a witness.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from functools import cache, cached_property
-from itertools import filterfalse, product
+from itertools import chain, filterfalse, islice, product
 
 from accordant.inference.backward.formulas import (
     Preimages,
     atom_of,
-    cases,
     definitions,
     denied,
+    is_inequality,
     is_row,
 )
 from accordant.inference.backward.samples import variables_of
 from accordant.inference.backward.solver import Cti
-from accordant.model.forms import branches, instantiate, numbered
+from accordant.model.forms import branches, instantiate, numbered, replace
 from accordant.model.system import Action, Model
 from accordant.model.term import (
     BOOL,
     FALSE,
     INT,
     TRUE,
+    And,
     Apply,
     Not,
+    Or,
     Quantified,
     Term,
     Var,
@@ -39,6 +42,7 @@ from accordant.model.term import (
     conjuncts,
     equal,
     exists,
+    free_among,
     free_variables,
     negation,
     subterms,
@@ -46,13 +50,25 @@ from accordant.model.term import (
 )
 from accordant.prove.ematching import present
 
+_PATHS = 16
+"""The most cases of one update."""
 
-@dataclass(slots=True)
-class _Effects:
-    """The `changes` of a step, as cells or rows with their new values, and the `rows` it leaves."""
 
-    rows: list[Apply]
-    changes: list[tuple[Apply, Term]] = field(default_factory=list)
+@dataclass(frozen=True, slots=True)
+class _Write:
+    """Under a `condition`, a step gives a `value` to a `target`, which is a cell or a row."""
+
+    target: Apply
+    value: Term
+    condition: Term
+
+
+@dataclass(frozen=True, slots=True)
+class _Step:
+    """The `writes` of an action, and the `rows` that it receives or adds."""
+
+    writes: Sequence[_Write]
+    rows: Sequence[Apply]
 
 
 class Guesses:
@@ -63,29 +79,37 @@ class Guesses:
         self._initial = {u.symbol: u.value for u in model.initial if _is_constant(u.value)}
 
     def refined(self, cti: Cti) -> Cti:
-        """Return a case of a CTI, with guesses in place of its universal literals.
+        """Return a case of a CTI. Guesses replace the universal literals that deny more than a row.
 
-        A literal that only denies a row stays. The guesses read what the others do.
+        A row is only guessed to be missing if that relates to what those literals read.
         """
-        universal = [x for x in filter(None, map(denied, cti.literals)) if not is_row(x.body)]
+        denials = [*filter(None, map(denied, cti.literals))]
+        universal = [one for one in denials if not is_row(one.body)]
         plain = [literal for literal in cti.literals if denied(literal) not in universal]
         read = {symbol for one in universal for symbol in symbols_of(one) if symbol.mutable}
         variables, rows = variables_of(cti.literals), [*filter(is_row, (*plain, *cti.implied))]
         facts = [(x, TRUE if x in plain else FALSE) for x in map(atom_of, plain) if is_row(x)]
         facts += ((x, x) for x in _cells(plain, variables))
-        traces = (x for fact in facts if fact[0].symbol not in read for x in self._traces(*fact))
+        tests, wanted = list[Term](), list[Term]()
+        for fact in (fact for fact in facts if fact[0].symbol not in read):
+            for one in self._postconditions(*fact):
+                if not any(map(is_row, conjuncts(one))):
+                    tests.append(one if cti.holds(one) else negation(one))
+                elif not read.isdisjoint(symbols_of(one)):
+                    wanted.append(one)
         bodies = [*_partial_instances(universal, [*filterfalse(self._is_ordered, variables)])]
-        partial = (x for body in bodies for x in conjuncts(body) if is_row(x))
-        wanted = [one for one in traces if not read.isdisjoint(symbols_of(one))]
-        wanted += (row for row in partial if not free_variables(row) <= {*variables})
+        for parts in map(conjuncts, bodies):
+            if denials != universal or any(map(is_inequality, parts)):
+                wanted += (x for x in parts if is_row(x) and not free_variables(x) <= {*variables})
         for one in dict.fromkeys(wanted):
-            missing = negation(exists((v for v in variables_of([one]) if v not in variables), one))
+            some = exists((v for v in variables_of([one]) if v not in variables), one)
             witnesses = (_matched(one, row, variables) for row in rows)
-            if not any(map(cti.holds, (*witnesses, *filter(present, [atom_of(missing)])))):
-                plain.append(missing)
-        cells = _cells((*plain, *wanted, *bodies), variables)
+            if not any(map(cti.holds, (*witnesses, *filter(present, [some])))):
+                plain.append(negation(some))
+        cells = _cells((*plain, *tests, *wanted, *bodies), variables)
         columns = [v for v in variables if any(v in row.arguments for row in rows)]
-        return Cti(plain, [*cti.implied, *self._comparisons(cells, columns, cti.holds)], cti.holds)
+        tests += self._comparisons(cells, columns, cti.holds)
+        return Cti(plain, [*cti.implied, *tests], cti.holds)
 
     def _at_most(self, low: Term, high: Term) -> Term:
         less = self._model.orders.get(low.sort)
@@ -97,7 +121,7 @@ class Guesses:
     def _comparisons(
         self, cells: Sequence[Apply], variables: Sequence[Var], holds: Callable[[Term], bool]
     ) -> Iterator[Term]:
-        """Yield how each cell compares with variables, its initial value, and that of other nodes."""
+        """Yield how each cell compares with variables, its initial value, and other nodes' own."""
         for number, cell in enumerate(cells):
             alike = (x for x in cells[:number] if x.symbol == cell.symbol)
             alike = (x for x in alike if x.arguments[1:] == cell.arguments[1:])
@@ -106,19 +130,22 @@ class Guesses:
                     sides = self._at_most(cell, other), self._at_most(other, cell)
                     yield from [negation(side) for side in sides if not holds(side)] or sides
 
-    def _traces(self, target: Apply, value: Term) -> Iterator[Term]:
-        """Yield what is left by the steps that assign a cell, or that add or remove a row."""
-        for effects in () if target.symbol.is_history else self._effects:
-            for changed, new in effects.changes:
-                if changed.symbol == target.symbol and (new == value or new.sort != BOOL):
-                    known = dict(zip(changed.arguments, target.arguments, strict=True))
-                    fits = tuple(map(known.get, changed.arguments)) == target.arguments
-                    for row in (x for x in effects.rows if fits and x.symbol != target.symbol):
-                        yield from self._postconditions(row, effects, known)
+    # --- postconditions -----------------------------------------------------------------------
 
-    def _postconditions(
-        self, row: Apply, effects: _Effects, known: Mapping[Term, Term]
-    ) -> Iterator[Term]:
+    def _postconditions(self, target: Apply, value: Term) -> Iterator[Term]:
+        """Yield conjunctions that a step which writes a cell or row may leave true, or false."""
+        for step in () if target.symbol.is_history else self._steps:
+            for write in (write for write in step.writes if write.target.symbol == target.symbol):
+                known = dict(zip(write.target.arguments, target.arguments, strict=True))
+                if tuple(map(known.get, write.target.arguments)) != target.arguments:
+                    continue
+                if target.sort == BOOL:
+                    yield from _conditions(write, step, known)
+                if target.sort != BOOL or write.value == value:
+                    for row in (row for row in step.rows if row.symbol != target.symbol):
+                        yield from self._traces(row, step, known)
+
+    def _traces(self, row: Apply, step: _Step, known: Mapping[Term, Term]) -> Iterator[Term]:
         """Yield a row of a step in terms of what is `known`, and of the cells that it assigns.
 
         A cell whose keys are not all known is assigned by other steps too, so it is only a bound.
@@ -131,8 +158,9 @@ class Guesses:
 
         def values(column: Term) -> Iterator[tuple[Term, Term]]:
             is_open = column not in known and not _is_constant(column)
-            cells = [cell for cell, new in effects.changes if is_open and new == column]
-            for cell in (x for x in cells if all(len(x.arguments) >= len(y.arguments) for y in cells)):
+            cells = [write.target for write in step.writes if is_open and write.value == column]
+            keys = max((len(cell.arguments) for cell in cells), default=0)
+            for cell in dict.fromkeys(cell for cell in cells if len(cell.arguments) == keys):
                 later = Apply(cell.symbol, tuple(map(name, cell.arguments)))
                 if all(x in known or _is_constant(x) for x in cell.arguments):
                     yield later, TRUE
@@ -144,36 +172,46 @@ class Guesses:
             yield conjunction((Apply(row.symbol, columns), *bounds))
 
     @cached_property
-    def _effects(self) -> list[_Effects]:
-        return [*map(self._effects_of, self._model.actions)]
+    def _steps(self) -> list[_Step]:
+        found = []
+        for action in self._model.actions:
+            guard = self._preimages.of(FALSE, action)
+            tags = _solved(guard, lambda _, value: _is_constant(value))
+            writes = [*self._writes(action, tags)]
+            read = filter(is_row, conjuncts(instantiate(guard, tags)))
+            rows = [row for row in read if row.symbol.is_history]
+            rows += (one.target for one in writes if one.value == TRUE and is_row(one.target))
+            found.append(_Step(writes, [*dict.fromkeys(rows)]))
+        return found
 
-    def _effects_of(self, action: Action) -> _Effects:
-        guard = self._preimages.of(FALSE, action)
-        tags = _solved(guard, lambda _, value: _is_constant(value))
-        found = _Effects([*filter(is_row, conjuncts(instantiate(guard, tags)))])
-        found.rows = [row for row in found.rows if row.symbol.is_history]
+    def _writes(self, action: Action, tags: Mapping[Var, Term]) -> Iterator[_Write]:
+        names = {p: instantiate(x, tags) for p, x in self._preimages.parameters(action).items()}
         for update in action.updates:
-            old = Apply(update.symbol, update.formals)
-            value = instantiate(instantiate(update.value, self._preimages.parameters(action)), tags)
+            old, value = Apply(update.symbol, update.formals), instantiate(update.value, names)
             if value.sort != BOOL:
                 changes = [pair for pair in branches(value, TRUE) if pair[1] != old]
             else:
-                changes = [
-                    (case, new)
-                    for new, same in ((TRUE, old), (FALSE, Not(old)))
-                    for case in cases(self._preimages.normal(value, new == TRUE))
-                    if same not in conjuncts(case) and case != FALSE
-                ]
-            for condition, new in changes:
+                changes = []
+                for new, same in ((TRUE, old), (FALSE, Not(old))):
+                    paths = _paths(self._preimages.normal(value, new == TRUE), update.formals)
+                    changes += ((x, new) for x in islice(paths, _PATHS) if same not in conjuncts(x))
+            for condition, new in (change for change in changes if change[0] != FALSE):
                 keys = _solved(condition, lambda variable, _: variable in old.arguments)  # noqa: B023
-                changed = Apply(old.symbol, tuple(keys.get(v, v) for v in update.formals))
-                found.rows += [changed] * (new == TRUE and is_row(changed))
-                found.changes.append((changed, instantiate(new, keys)))
-        return found
+                target = Apply(old.symbol, tuple(keys.get(v, v) for v in update.formals))
+                yield _Write(target, instantiate(new, keys), instantiate(condition, keys))
 
 
 def _is_constant(term: Term) -> bool:
     return not free_variables(term) and not any(symbol.mutable for symbol in symbols_of(term))
+
+
+def _paths(formula: Term, variables: Collection[Var]) -> Iterable[Term]:
+    """Return the cases of a formula in normal form, as far as they differ in some variables."""
+    if type(formula) is And:
+        return map(conjunction, product(*(_paths(x, variables) for x in formula.operands)))
+    if type(formula) is Or and free_among(variables, formula):
+        return chain.from_iterable(islice(_paths(x, variables), _PATHS) for x in formula.operands)
+    return [formula]
 
 
 def _solved(condition: Term, may: Callable[[Var, Term], bool]) -> dict[Var, Term]:
@@ -185,6 +223,24 @@ def _solved(condition: Term, may: Callable[[Var, Term], bool]) -> dict[Var, Term
     return {}
 
 
+def _conditions(write: _Write, step: _Step, known: Mapping[Term, Term]) -> Iterator[Term]:
+    """Yield the atoms of a write's condition in the state after it, as far as they are `known`.
+
+    For a universal one, that is what it denies.
+    """
+    stored = {x.value: x.target for x in step.writes if x.value.sort != BOOL}
+    stored = {value: cell for value, cell in stored.items() if value not in known}
+    for literal in conjuncts(replace(write.condition, stored)):
+        inner = denied(literal)
+        names = _apart(inner) if inner else {}
+        names |= {v: x for v, x in known.items() if type(v) is Var}
+        parts = conjuncts(inner.body) if inner else [atom_of(literal)]
+        said = conjunction(part for part in parts if free_variables(part) <= names.keys())
+        is_new = symbols_of(said) and write.target.symbol not in symbols_of(said)
+        if is_new and bool(inner) == any(map(is_row, conjuncts(said))):
+            yield instantiate(said, names)
+
+
 def _cells(formulas: Sequence[Term], variables: Collection[Var]) -> list[Apply]:
     """Return the variables of the spec that some formulas read at known keys, other than sets."""
     read = (x for one in formulas for x in subterms(one) if type(x) is Apply and x.sort != BOOL)
@@ -192,20 +248,24 @@ def _cells(formulas: Sequence[Term], variables: Collection[Var]) -> list[Apply]:
     return [*dict.fromkeys(own)]
 
 
+def _apart(formula: Quantified) -> dict[Var, Term]:
+    """Return names for bound variables that no CTI has."""
+    return {v: Var(f"trace {i}", v.sort) for i, v in enumerate(formula.variables)}
+
+
 def _partial_instances(formulas: Sequence[Quantified], variables: Sequence[Var]) -> Iterator[Term]:
     """Yield the bodies of some formulas, with a value for one bound variable."""
     for inner in formulas:
-        names = {v: Var(f"trace {i}", v.sort) for i, v in enumerate(inner.variables)}
         for bound, value in product(inner.variables, variables):
             if bound.sort == value.sort:
-                yield instantiate(inner.body, {**names, bound: value})
+                yield instantiate(inner.body, _apart(inner) | {bound: value})
 
 
 def _matched(wanted: Term, row: Apply, variables: Collection[Var]) -> Term:
-    """Return that a row is a witness of a conjunction, which begins with a row."""
-    pattern, *bounds = conjuncts(wanted)
-    if not (is_row(pattern) and pattern.symbol == row.symbol):
+    """Return that a row is a witness of a conjunction, for the first row of that."""
+    pattern = next(filter(is_row, conjuncts(wanted)))
+    if pattern.symbol != row.symbol:
         return FALSE
     pairs = [*zip(pattern.arguments, row.arguments, strict=True)]
     values = {x: y for x, y in pairs if type(x) is Var and x not in variables}
-    return instantiate(conjunction((*(equal(*pair) for pair in pairs), *bounds)), values)
+    return instantiate(conjunction((*(equal(*pair) for pair in pairs), wanted)), values)

@@ -146,7 +146,12 @@ class Search:
         action = None if number == _COROLLARY else self._model.actions[number]
         amount, approximations = self._preimages.amount(action), self._approximations
         cube = approximations.of(costs := approximations.literals(found, amount), self._goals)
-        if not cube and action and isinstance(claim, Cube) and self._refute(claim, action, [*costs]):
+        if (
+            not cube
+            and action
+            and isinstance(claim, Cube)
+            and self._refute(claim, action, [*costs])
+        ):
             return True
         is_simple = cube and len(cube.literals) < _LONG and not any(map(denied, cube.literals))
         if not (is_simple or amount):
