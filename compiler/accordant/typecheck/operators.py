@@ -100,8 +100,8 @@ def _comparison(place: Context, node: tree.BinaryExpression) -> checked.Expressi
     for state, other in ((node.right, node.left), (node.left, node.right)):
         if place.is_state(state):
             return _state_compared(place, node, state, other)
-        optional = isinstance(other, tree.SomeExpression | tree.NoneLiteral)
-        if optional and node.operator in ("=", "!=") and (there := in_scope(place, state)):
+        is_option = isinstance(other, tree.SomeExpression | tree.NoneLiteral)
+        if is_option and node.operator in ("=", "!=") and (there := in_scope(place, state)):
             return _as_option(place, node, place.infer(state), there, other)
     left, right = replace(place, sides=(node.left.span, node.right.span)).alike(
         (node.left, node.right)
