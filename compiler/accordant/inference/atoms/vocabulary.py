@@ -38,7 +38,7 @@ from accordant.inference.atoms.variants import of_variants
 from accordant.inference.atoms.witnesses import of_witnesses, unguarded_byzantine
 from accordant.inference.keys import keys
 from accordant.inference.pending import has_position
-from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible, name_variables
+from accordant.inference.printing.formulas import FormulaPrinter
 from accordant.model.forms import instantiate, rebuild, replace
 from accordant.model.sorts import (
     DeclaredSort,
@@ -133,7 +133,7 @@ def vocabulary(model: Model) -> tuple[Atom, ...]:
         if any(variable.sort in alone for variable in bound_variables(atom.term)):
             continue
         canonical = _canonical(atom, singles)
-        if len(canonical.formals) > FORMALS or not _is_expressible(printer, canonical):
+        if len(canonical.formals) > FORMALS or not printer.can_express(canonical.term):
             continue
         if len(canonical.formals) + len(bound_variables(canonical.term)) > SLOTS:
             continue
@@ -141,15 +141,6 @@ def vocabulary(model: Model) -> tuple[Atom, ...]:
         if known is None or canonical.cost < known.cost:
             found[canonical.term] = canonical
     return tuple(found.values())
-
-
-def _is_expressible(printer: FormulaPrinter, atom: Atom) -> bool:
-    """Whether the language can express an atom."""
-    try:
-        printer.render(atom.term, name_variables(atom.formals, ()))
-    except Inexpressible:
-        return False
-    return True
 
 
 def _at_singletons(singles: Mapping[Sort, Term], term: Term) -> Term:

@@ -21,7 +21,7 @@ from accordant.inference.denial.origins import Origins
 from accordant.inference.denial.records import WHOLE, Record, Records, Slice
 from accordant.inference.denial.states import Row, State, numbering, state_of
 from accordant.inference.lemma import Lemma
-from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible, name_variables
+from accordant.inference.printing.formulas import FormulaPrinter
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.search.cti import CTI
 from accordant.model.term import Symbol
@@ -233,10 +233,7 @@ class Language:
         lemma = source.frame.lemma(_bits(source.literals), origin)
         if not lemma.parts or any(len(part.row) > FORMALS for part in lemma.parts):
             return None
-        try:
-            for part in lemma.parts:
-                self._printer.render(part.atom.term, name_variables(part.atom.formals, ()))
-        except Inexpressible:
+        if not self._printer.can_express(*(part.atom.term for part in lemma.parts)):
             return None
         self._sources[lemma] = source
         return lemma

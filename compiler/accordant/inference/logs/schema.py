@@ -25,7 +25,7 @@ from accordant.inference.logs.maps import MapLog
 from accordant.inference.logs.meanings import Meanings
 from accordant.inference.logs.places import Place, places
 from accordant.inference.logs.slices import slices
-from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible, name_variables
+from accordant.inference.printing.formulas import FormulaPrinter
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.search.cti import CTI
 from accordant.model.term import Equal, Not, Term
@@ -131,16 +131,9 @@ class Schema:
                 if self._evidence.allows(lemma):
                     enough.append(guards)
                     is_vacuous = bool(guards) and self._evidence.allows(clause(premises))
-                    found += [lemma] * (not is_vacuous and self._is_expressible(lemma))
+                    terms = (part.atom.term for part in lemma.parts)
+                    found += [lemma] * (not is_vacuous and self._printer.can_express(*terms))
         return found
-
-    def _is_expressible(self, lemma: Lemma) -> bool:
-        try:
-            for part in lemma.parts:
-                self._printer.render(part.atom.term, name_variables(part.atom.formals, ()))
-        except Inexpressible:
-            return False
-        return True
 
 
 def _compiled(lemma: Lemma) -> Callable[[Structure], object]:

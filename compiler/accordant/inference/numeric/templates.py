@@ -20,8 +20,6 @@ from accordant.inference.numeric.support import enumerable, finitely_supported, 
 from accordant.inference.pending import Links
 from accordant.inference.printing.formulas import (
     FormulaPrinter,
-    Inexpressible,
-    name_variables,
     summed,
 )
 from accordant.inference.printing.implications import as_implication
@@ -161,12 +159,7 @@ class Templates:
 
     def is_expressible(self, term: Term) -> bool:
         """Whether the language can state a formula or a value."""
-        names = name_variables([*free_variables(term)], ())
-        try:
-            self._printer.render(term if term.sort == BOOL else Equal(term, term), names)
-        except Inexpressible:
-            return False
-        return True
+        return self._printer.can_express(term if term.sort == BOOL else Equal(term, term))
 
     def can_state(self, lemma: Lemma) -> bool:
         """Whether a lemma can be printed as an invariant that the checker accepts."""

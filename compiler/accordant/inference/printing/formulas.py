@@ -268,6 +268,15 @@ class FormulaPrinter:
             raise Inexpressible("a part of an option or union")
         return text if strength >= least else f"({text})"
 
+    def can_express(self, *formulas: Term) -> bool:
+        """Whether the language can express some formulas, given names for their free variables."""
+        try:
+            for formula in formulas:
+                self.render(formula, name_variables([*free_variables(formula)], ()))
+        except Inexpressible:
+            return False
+        return True
+
     def declared(self, variables: Sequence[Var], names: Names) -> str:
         """Return variables with their types, as a quantifier has them."""
         if any(variable.sort in self.tasks.sites for variable in variables):
