@@ -7,14 +7,13 @@ and lemmas need only one. That leaves fewer states and fewer coincidences.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from functools import lru_cache
 
 from accordant.model.layout import leaves
 from accordant.model.sorts import ListSort, MapSort, OpaqueSort, SetSort
 from accordant.model.substitute import bound_variables
 from accordant.model.system import Action, Model
-from accordant.model.term import Sort, Term, Var
+from accordant.model.term import Sort, Var
 
 
 @lru_cache(maxsize=8)
@@ -49,11 +48,6 @@ def _shares(action: Action, sort: Sort) -> bool:
 
 def _of_action(action: Action) -> frozenset[Var]:
     """Return the parameters and bound variables of a step, without the formals of its updates."""
-    return frozenset((*action.parameters, *(v for t in _terms(action) for v in bound_variables(t))))
-
-
-def _terms(action: Action) -> Iterator[Term]:
-    yield action.guard
-    yield from action.definitions.values()
-    yield from (update.value for update in action.updates)
-    yield from (assertion.formula for assertion in action.assertions)
+    terms = [action.guard, *action.definitions.values(), *(u.value for u in action.updates)]
+    terms += (assertion.formula for assertion in action.assertions)
+    return frozenset(action.parameters).union(*map(bound_variables, terms))

@@ -12,6 +12,7 @@ from typing import Literal, TypeAlias
 from accordant.inference.shapes import argument_shapes, cases_of
 from accordant.model.forms import replace
 from accordant.model.layout import FieldLayout
+from accordant.model.slicing import relevant
 from accordant.model.system import Model
 from accordant.model.term import FALSE, TRUE, Apply, Sort, Symbol, Term, Var, symbols_of
 
@@ -66,19 +67,10 @@ def _cases(
 
 def cone(model: Model) -> list[Symbol]:
     """Return the cone of influence of the properties, assertions and guards, in model order."""
-    formulas = [TRUE, *(property_.formula for property_ in model.properties)]
+    claims = [property_.formula for property_ in model.properties]
     for action in model.actions:
-        formulas += action.unfolded(action.guard, *(a.formula for a in action.assertions))
-        formulas += [content.formula for content in action.contents if content.value is None]
-    found = set[Symbol]().union(*map(symbols_of, formulas))
-    ghosts = (s for s in model.symbols if s.mutable and not (s.holder or s.is_history))
-    found.update(ghosts)
-    while True:
-        values = (
-            a.unfolded(u.value) for a in model.actions for u in a.updates if u.symbol in found
-        )
-        more = found.union(*(symbols_of(term) for terms in values for term in terms))
-        if more == found:
-            structural = {symbol for declaration in model.sorts for symbol in declaration.symbols}
-            return [symbol for symbol in model.symbols if symbol in found - structural]
-        found = more
+        claims += action.unfolded(*(assertion.formula for assertion in action.assertions))
+    ghosts = {s for s in model.symbols if s.mutable and not (s.holder or s.is_history)}
+    found = relevant(model, ghosts.union(*map(symbols_of, claims)))
+    structural = {symbol for declaration in model.sorts for symbol in declaration.symbols}
+    return [symbol for symbol in model.symbols if symbol in found - structural]

@@ -7,8 +7,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import product
 
 from accordant.inference.denial.acknowledgements import comparisons, terms_of
+from accordant.model.forms import branches
 from accordant.model.system import Model, Update
-from accordant.model.term import BOOL, Apply, Ite, Symbol, Term, subterms
+from accordant.model.term import BOOL, TRUE, Apply, Symbol, Term, subterms
 
 Place = tuple[Symbol, int]
 """An argument of a symbol, or its `RESULT`."""
@@ -59,6 +60,5 @@ def _pairs(
 
 def _cases(term: Term) -> list[Term]:
     """Return the values that a conditional term chooses from, but constants."""
-    if isinstance(term, Ite):
-        return [*_cases(term.then), *_cases(term.otherwise)]
-    return [] if isinstance(term, Apply) and term.symbol.kind == "zero" else [term]
+    values = (value for _, value in branches(term, TRUE))
+    return [x for x in values if not (isinstance(x, Apply) and x.symbol.kind == "zero")]

@@ -16,7 +16,8 @@ from accordant.inference.printing.formulas import (
 )
 from accordant.inference.printing.values import some
 from accordant.model.fairness import Fairness, pending_symbol
-from accordant.model.layout import leaves, symbols_in
+from accordant.model.layout import leaves
+from accordant.model.slicing import ghosts
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,
@@ -49,12 +50,9 @@ class Atoms:
         for history in (h for message in model.messages for h in message.histories):
             self._channels[history.symbol] = 1 + (history.receiver is not None)
         kinds = "variable", "phase", "sent"
-        variables = (v for role in (*model.roles, model.ghosts) for v in role.variables)
-        ghosts = {s for v in variables if v.kind == "ghost" for s in symbols_in(v.stored)}
-        ghosts -= {
-            s for c in model.eventualities for s in symbols_of(c.before) | symbols_of(c.after)
-        }
-        self._symbols = [s for s in model.symbols if s.kind in kinds and s not in ghosts]
+        claimed = (symbols_of(c.before) | symbols_of(c.after) for c in model.eventualities)
+        hidden = ghosts(model).difference(*claimed)
+        self._symbols = [s for s in model.symbols if s.kind in kinds and s not in hidden]
         self._symbols += self._events
         terms = (t for a in model.actions for t in (a.guard, *(u.value for u in a.updates)))
         self._tests = {symbols_of(p) for t in terms for p in subterms(t) if type(p) is Quantified}

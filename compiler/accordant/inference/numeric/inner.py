@@ -14,13 +14,13 @@ from accordant.inference.numeric.templates import Templates
 from accordant.inference.shapes import cases_of, stored_parts
 from accordant.model.forms import instantiate
 from accordant.model.layout import Flat, StoredVariant, leaves
-from accordant.model.operations import at, contains, length
+from accordant.model.operations import at, contains
 from accordant.model.sorts import ListSort, MapSort
+from accordant.model.tags import in_range
 from accordant.model.term import (
     BOOL,
     INT,
     TRUE,
-    ZERO,
     Apply,
     Sort,
     Symbol,
@@ -39,11 +39,6 @@ _LATER = 8
 
 _PAIRED = 4
 """The most cases of an element that are paired with something else."""
-
-
-def in_range(whole: Term, index: Term) -> Term:
-    """Return that an index is in the range of a list."""
-    return conjunction((at_most(ZERO, index), negation(at_most(length(whole), index))))
 
 
 def element_at(whole: Term, index: Term, columns: Sequence[Term]) -> Term:

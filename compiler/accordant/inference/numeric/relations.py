@@ -16,12 +16,13 @@ from accordant.finite.structure import Row, Structure, Value
 from accordant.inference.atoms.atom import canonicalize
 from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
 from accordant.inference.numeric.frames import Samples, Sheet
-from accordant.inference.numeric.inner import element_at, in_range
+from accordant.inference.numeric.inner import element_at
 from accordant.inference.shapes import cases_of
 from accordant.model.forms import instantiate
 from accordant.model.layout import Flat, leaves
 from accordant.model.operations import at, contains, length, prefix, sliced
 from accordant.model.sorts import ListSort, MapSort
+from accordant.model.tags import in_range
 from accordant.model.term import (
     BOOL,
     FALSE,

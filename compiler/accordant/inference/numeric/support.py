@@ -4,19 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from accordant.model.forms import lift_conditionals, negation_normal
+from accordant.model.forms import branches, lift_conditionals, negation_normal
+from accordant.model.slicing import ghosts
 from accordant.model.sorts import EnumSort, RoleSort, SetSort
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,
     FALSE,
     INT,
+    TRUE,
     ZERO,
     And,
     Apply,
     AtMost,
     Equal,
-    Ite,
     Not,
     Operation,
     Or,
@@ -28,7 +29,6 @@ from accordant.model.term import (
     children,
     conjunction,
     free_variables,
-    negation,
 )
 
 
@@ -42,17 +42,13 @@ def finitely_supported(model: Model) -> frozenset[Symbol]:
     few = enumerable(model)
     found = {u.symbol for u in model.initial if u.value == FALSE or _is_zero(u.value)}
     found.update(declaration.member for declaration in model.sorts_of(SetSort))
-    ghosts = {
-        variable.name
-        for role in (*model.roles, model.ghosts)
-        for variable in role.variables
-        if variable.kind == "ghost"
-    }
+    hidden = ghosts(model)
     for action in model.actions:
         for update in action.updates:  # only a ghost can be assigned an infinite set
-            if update.symbol.declared in ghosts and update.symbol.result == BOOL:
+            if update.symbol in hidden and update.symbol.result == BOOL:
                 free = frozenset(v for v in update.formals if v.sort not in few)
-                if any(_unrestricted(_normal(x, True), free, found) for x in _cases(update.value)):
+                cases = map(conjunction, branches(update.value, TRUE))
+                if any(_unrestricted(_normal(case, True), free, found) for case in cases):
                     found.discard(update.symbol)
     return frozenset((*found, *(s for s in model.symbols if few.issuperset(s.arguments))))
 
@@ -70,14 +66,6 @@ def is_guarded(
 
 def _is_zero(term: Term) -> bool:
     return term == ZERO or (isinstance(term, Apply) and term.symbol.kind == "zero")
-
-
-def _cases(formula: Term) -> list[Term]:
-    """Return formulas whose disjunction is a conditional; its normal form is a conjunction."""
-    if not isinstance(formula, Ite):
-        return [formula]
-    branches = (formula.condition, formula.then), (negation(formula.condition), formula.otherwise)
-    return [conjunction((test, case)) for test, value in branches for case in _cases(value)]
 
 
 def _normal(formula: Term, positive: bool) -> Term:

@@ -14,7 +14,7 @@ from accordant.inference.atoms.atom import SENDER, Atom, needs_witness
 from accordant.inference.lemma import Lemma
 from accordant.inference.sampling.table import ALIKE, HOLDS
 from accordant.inference.search.explain import ANY_COST, NEVER
-from accordant.model.layout import symbols_in
+from accordant.model.slicing import ghosts
 from accordant.model.sorts import OrderedSort
 from accordant.model.system import Model
 from accordant.model.term import Equal, symbols_of
@@ -69,9 +69,9 @@ class Prices:
     def __init__(self, model: Model, atoms: Sequence[Atom]) -> None:
         self._atoms = atoms
         self._zeros = {declaration.zero for declaration in model.sorts_of(OrderedSort)}
-        variables = (v for role in (*model.roles, model.ghosts) for v in role.variables)
-        ghosts = {s for v in variables if v.kind == "ghost" for s in symbols_in(v.stored)}
-        self._for_proofs = ghosts.difference(*(symbols_of(p.formula) for p in model.properties))
+        self._for_proofs = ghosts(model).difference(
+            *(symbols_of(p.formula) for p in model.properties)
+        )
         self._penalties: Counter[Atom] = Counter()
         self._known: dict[Focus, list[int]] = {}
 
