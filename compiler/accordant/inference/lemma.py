@@ -2,13 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cached_property
 from itertools import combinations
 
 from msgspec import Struct
+from msgspec.structs import replace
 
-from accordant.inference.atoms.atom import Atom, canonicalize, needs_witness
+from accordant.inference.atoms.atom import (
+    Atom,
+    Kind,
+    canonicalize,
+    formals_for,
+    needs_witness,
+    positive,
+)
 from accordant.inference.atoms.facts import Facts, idle
 from accordant.model.forms import numbered, rename
 from accordant.model.term import (
@@ -33,6 +41,13 @@ class Part(Struct, frozen=True):
     atom: Atom
     row: tuple[int, ...]
     truth: bool
+
+    @staticmethod
+    def of(variables: Sequence[Var], literal: Term, cost: int = 0, kind: Kind = "whole") -> Part:
+        """Return a literal over some of a lemma's `variables`, with a new atom."""
+        row, term = canonicalize(variables, positive(literal))
+        atom = Atom(formals_for(variable.sort for variable in row), term, cost, kind)
+        return Part(atom, tuple(map(variables.index, row)), not isinstance(literal, Not))
 
 
 class Lemma(Struct, frozen=True, cache_hash=True, dict=True):
@@ -68,14 +83,12 @@ class Lemma(Struct, frozen=True, cache_hash=True, dict=True):
         waiting = [negation(rename(formula, numbered("v"), {}))]
         while waiting:
             for term in conjuncts(waiting.pop()):
-                inner, truth = (term.operand, False) if isinstance(term, Not) else (term, True)
+                inner, truth = positive(term), not isinstance(term, Not)
                 if isinstance(inner, Quantified) and (inner.kind == "exists") == truth:
                     variables += inner.variables
                     waiting.append(inner.body if truth else negation(inner.body))
-                    continue
-                row, said = canonicalize(variables, inner)
-                formals = tuple(Var(f"x{i}", variable.sort) for i, variable in enumerate(row))
-                parts.append(Part(Atom(formals, said, 0), tuple(map(variables.index, row)), truth))
+                else:
+                    parts.append(Part.of(variables, term))
         return Lemma.numbered([variable.sort for variable in variables], parts)
 
     @staticmethod
@@ -123,6 +136,14 @@ class Lemma(Struct, frozen=True, cache_hash=True, dict=True):
             for number, part in enumerate(self.parts)
         ]
         return Lemma.numbered((*self.sorts, self.sorts[variable]), parts)
+
+    def rewritten(self, change: Callable[[Term], Term]) -> Lemma:
+        """Return the lemma with the formula of each atom changed."""
+        parts = (
+            Part(replace(part.atom, term=change(part.atom.term)), part.row, part.truth)
+            for part in self.parts
+        )
+        return Lemma(self.sorts, tuple(parts))
 
     def has_idle(self) -> bool:
         """Whether a variable is only compared with others; see `facts.idle`."""

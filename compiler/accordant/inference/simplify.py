@@ -17,9 +17,8 @@ from accordant.deadline import Deadline
 from accordant.finite.integers import has_computed_values, has_integers
 from accordant.finite.ranges import collection_sorts
 from accordant.finite.successors import machine
-from accordant.inference.atoms.atom import Atom
 from accordant.inference.declaration import Declaration
-from accordant.inference.lemma import Lemma, Part
+from accordant.inference.lemma import Lemma
 from accordant.inference.logs.shape import find_log
 from accordant.inference.numeric.abstraction import Abstraction
 from accordant.inference.numeric.guards import guarded
@@ -74,10 +73,7 @@ class Simplified:
         )
 
     def _widened(self, lemma: Lemma) -> Lemma:
-        def atom(old: Atom) -> Atom:
-            return replace(old, term=self.sliced.back(old.term))
-
-        return Lemma(lemma.sorts, tuple(Part(atom(p.atom), p.row, p.truth) for p in lemma.parts))
+        return lemma.rewritten(self.sliced.back)
 
     def with_histories(
         self, bodies: Iterable[tuple[Symbol, Sequence[Var], Term]]

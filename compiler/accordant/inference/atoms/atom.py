@@ -123,6 +123,16 @@ def canonicalize(formals: Collection[Var], term: Term) -> tuple[tuple[Var, ...],
     return order, instantiate(apart, {v: Var(f"x{i}", v.sort) for i, v in enumerate(order)})
 
 
+def formals_for(sorts: Iterable[Sort], prefix: str = "x") -> tuple[Var, ...]:
+    """Return a numbered variable for each of some sorts; by default as `canonicalize` has them."""
+    return tuple(Var(f"{prefix}{i}", sort) for i, sort in enumerate(sorts))
+
+
+def positive(literal: Term) -> Term:
+    """Return a literal without its negation."""
+    return literal.operand if isinstance(literal, Not) else literal
+
+
 def occurrences(term: Term) -> Iterator[Var]:
     """Yield the variables of a term from left to right, each as often as it is there."""
     return (part for part in subterms(term) if isinstance(part, Var))

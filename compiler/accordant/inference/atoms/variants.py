@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from accordant.inference.atoms.atom import EXISTS, PART, Atom, growing, rows, variables
+from accordant.inference.atoms.atom import EXISTS, PART, Atom, formals_for, growing, rows, variables
 from accordant.inference.atoms.histories import projected, selections
 from accordant.inference.shapes import argument_shapes, cases_of, has_variant, stored_parts, unused
 from accordant.model.forms import instantiate
-from accordant.model.layout import Flat, StoredVariant, leaves
+from accordant.model.layout import StoredVariant, leaves
 from accordant.model.system import Model
 from accordant.model.term import BOOL, Apply, Term, Var, conjunction, equal
 
@@ -18,7 +18,7 @@ def of_variants(model: Model) -> Iterator[Atom]:
     lasting = growing(model)
     for symbol, shape in argument_shapes(model).items():
         cost = PART + (symbol.mutable and symbol not in lasting)
-        for case in cases_of(shape, _columns(shape, "y")) if has_variant(shape) else ():
+        for case in cases_of(shape, formals_for(leaves(shape), "y")) if has_variant(shape) else ():
             atom = Apply(symbol, case)
             if symbol.result != BOOL:
                 value = Var("value", symbol.result)
@@ -32,7 +32,7 @@ def of_variants(model: Model) -> Iterator[Atom]:
                 yield from _of_relation(model, atom, cost)
     for keys, stored in stored_parts(model):
         if isinstance(stored, StoredVariant):
-            for row in cases_of(keys, _columns(keys, "y")):
+            for row in cases_of(keys, formals_for(leaves(keys), "y")):
                 for term, fields in _case_tests(stored, row):
                     yield from _atoms(model, term, (*variables(row), *fields))
 
@@ -42,7 +42,7 @@ def _case_tests(
 ) -> Iterator[tuple[Term, tuple[Var, ...]]]:
     """Yield that a variable has some case with some of its fields, and the variables for these."""
     columns = [Apply(symbol, row) for symbol in stored.symbols]
-    for case in cases_of(stored.shape, _columns(stored.shape, "z")):
+    for case in cases_of(stored.shape, formals_for(leaves(stored.shape), "z")):
         blanks, fields = dict(unused(stored.shape, case)), variables(case)
         tags = [
             equal(columns[i], value)
@@ -77,7 +77,3 @@ def _atoms(model: Model, term: Term, formals: Sequence[Var]) -> Iterator[Atom]:
     for row in rows(model, [formal.sort for formal in formals]):
         said = instantiate(term, dict(zip(formals, row, strict=True)))
         yield Atom(variables(row), said, PART + len(variables(row)), "atom", 1)
-
-
-def _columns(shape: Flat, prefix: str) -> list[Var]:
-    return [Var(f"{prefix}{i}", sort) for i, sort in enumerate(leaves(shape))]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from accordant.inference.atoms.atom import Atom, Kind, canonicalize, occurrences
+from accordant.inference.atoms.atom import Kind, occurrences, positive
 from accordant.inference.lemma import Lemma, Part
 from accordant.model.forms import instantiate
 from accordant.model.term import (
@@ -12,7 +12,6 @@ from accordant.model.term import (
     TRUE,
     Apply,
     Equal,
-    Not,
     Term,
     Var,
     conjuncts,
@@ -53,20 +52,11 @@ def denial(rows: Sequence[Term], literals: Sequence[Term], conclusion: Term | No
     return Lemma.numbered([v.sort for v in variables], [*dict.fromkeys(parts)])
 
 
-def positive(literal: Term) -> Term:
-    """Return a literal without its negation."""
-    return literal.operand if isinstance(literal, Not) else literal
-
-
 def _part(variables: Sequence[Var], literal: Term, kind: Kind) -> Part:
-    row, term = canonicalize(variables, positive(literal))
-    symbols = symbols_of(term)
-    if kind != "conclusion" and not any(symbol.mutable for symbol in symbols):
+    term, mutable = positive(literal), sum(symbol.mutable for symbol in symbols_of(literal))
+    if kind != "conclusion" and not mutable:
         kind = "tie" if isinstance(term, Apply) and term.symbol.unique else "order"
-    formals = tuple(Var(f"x{i}", variable.sort) for i, variable in enumerate(row))
-    cost = 4 + 3 * sum(symbol.mutable for symbol in symbols)
-    atom = Atom(formals, term, cost, kind)
-    return Part(atom, tuple(map(variables.index, row)), not isinstance(literal, Not))
+    return Part.of(variables, literal, 4 + 3 * mutable, kind)
 
 
 def _is_variable(*terms: Term) -> bool:

@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from itertools import chain, combinations, islice, product
 from math import prod
 
-from accordant.inference.atoms.atom import canonicalize, occurrences
+from accordant.inference.atoms.atom import canonicalize, occurrences, positive
 from accordant.inference.denial.acknowledgements import terms_of
-from accordant.inference.denial.clauses import denial, positive
+from accordant.inference.denial.clauses import denial
 from accordant.inference.denial.flow import Place
 from accordant.inference.denial.records import ABSENT, Record, Records
 from accordant.inference.denial.states import Row, State

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from functools import cache, cached_property
 from itertools import product
 
-from accordant.inference.atoms.atom import occurrences
+from accordant.inference.atoms.atom import formals_for, occurrences
 from accordant.inference.atoms.atom import variables as variables_in
 from accordant.inference.denial.acknowledgements import (
     Acknowledgement,
@@ -218,7 +218,8 @@ class Records:
             if successor is not None and self._is_incremented(symbol, column, successor):
                 extensions.append(Apply(successor, (field, Var(f"n{column}", field.sort))))
             for one in (d for d in self.model.sorts_of(SetSort) if d.sort == field.sort):
-                extensions.append(Apply(one.member, (*_row(one.member, f"e{column}_")[:-1], field)))
+                element = formals_for(one.member.arguments[:-1], f"e{column}_")
+                extensions.append(Apply(one.member, (*element, field)))
         return Record(self.compiler, row, (atom,), tuple(extensions))
 
     def _is_incremented(self, message: Symbol, column: int, successor: Symbol) -> bool:
@@ -357,7 +358,3 @@ class Records:
                 alone = not roles.isdisjoint(v.sort for v in keys[held:])
                 keyed[keys, held] = Record(self.compiler, keys, (), (), held, alone)
         yield from keyed.values()
-
-
-def _row(symbol: Symbol, prefix: str) -> tuple[Var, ...]:
-    return tuple(Var(f"{prefix}{i}", sort) for i, sort in enumerate(symbol.arguments))

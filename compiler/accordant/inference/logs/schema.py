@@ -15,8 +15,8 @@ from accordant.finite.compiled import Program
 from accordant.finite.indexes import Indexes
 from accordant.finite.normal import Normalizer
 from accordant.finite.structure import Structure
-from accordant.inference.atoms.atom import FORMALS
-from accordant.inference.denial.clauses import clause, positive
+from accordant.inference.atoms.atom import FORMALS, positive
+from accordant.inference.denial.clauses import clause
 from accordant.inference.lemma import Lemma
 from accordant.inference.logs.basics import basics, recorded
 from accordant.inference.logs.formulas import Family, Formulas

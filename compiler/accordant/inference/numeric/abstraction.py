@@ -18,7 +18,7 @@ from typing import Any, TypeVar, assert_never
 from msgspec import Struct, structs
 
 from accordant.finite.integer_classes import Slot
-from accordant.inference.atoms.atom import Atom, canonicalize
+from accordant.inference.atoms.atom import Atom, canonicalize, formals_for
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.numeric.classes import Classes, assignment, compared, is_place, offset
 from accordant.inference.numeric.guards import taken_from_state
@@ -376,7 +376,7 @@ class Abstraction:
         """Yield what counters and enums take for granted: no variable is outside its sort."""
         for symbol in self.symbols.values():
             if symbol.kind == "variable" and self._is_bounded(symbol.result):
-                row = _formals(symbol.arguments)
+                row = formals_for(symbol.arguments)
                 part = Part(
                     Atom(row, self._outside(Apply(symbol, row)), 0), (*range(len(row)),), True
                 )
@@ -411,17 +411,17 @@ class Abstraction:
         whole = self.whole()
         shapes, members = _row_shapes(whole), {d.sort: d.member for d in whole.sorts_of(SetSort)}
         for symbol in (*self.symbols.values(), *histories):
-            every = _formals(symbol.arguments)
+            every = formals_for(symbol.arguments)
             rows = cases_of(shapes[symbol], every) if symbol in shapes else (every,)
             for row in rows if symbol.mutable and symbol.result == BOOL else ():
                 own, applied = canonicalize(every, Apply(symbol, tuple(row)))
                 sorts = tuple(v.sort for v in own)
                 there = Part(
-                    Atom(_formals(sorts), applied, 0, "atom"), tuple(range(len(own))), True
+                    Atom(formals_for(sorts), applied, 0, "atom"), tuple(range(len(own))), True
                 )
                 yield from self._within(sorts, 0, there)
                 for place, member in ((i, members[s]) for i, s in enumerate(sorts) if s in members):
-                    more, inner = (*sorts, *member.arguments[:-1]), _formals(member.arguments)
+                    more, inner = (*sorts, *member.arguments[:-1]), formals_for(member.arguments)
                     atom = Atom(inner, Apply(member, inner), 0, "member")
                     inside = Part(atom, (*range(len(sorts), len(more)), place), True)
                     yield from self._within(more, len(sorts), there, inside)
@@ -737,10 +737,6 @@ class _Translation:
         )
         pairs = product(*(one.items() for one in cases))
         return disjunction(conjunction((a, b)) for (a, x), (b, y) in pairs if holds(x + gap, y))
-
-
-def _formals(sorts: Iterable[Sort]) -> tuple[Var, ...]:
-    return tuple(Var(f"x{i}", sort) for i, sort in enumerate(sorts))
 
 
 def _row_shapes(model: Model) -> dict[Symbol, Flat]:

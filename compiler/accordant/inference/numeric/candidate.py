@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from functools import cached_property
 
-from accordant.inference.atoms.atom import Atom, Kind, canonicalize
+from accordant.inference.atoms.atom import Kind, positive
 from accordant.inference.lemma import Lemma, Part
-from accordant.model.term import Not, Term, Var, free_variables, subterms
+from accordant.model.term import Term, free_variables, negation, subterms
 
 PLAIN, GUARDED = range(2)
 """Levels of candidates. The second has further guards, and inequalities of three terms or sums."""
@@ -31,14 +31,9 @@ class Candidate:
         terms = (*self.given, self.conclusion)
         variables = sorted({v for term in terms for v in free_variables(term)}, key=repr)
 
-        def part(term: Term, kind: Kind, truth: bool) -> Part:
-            if isinstance(term, Not):
-                term, truth = term.operand, not truth
-            row, said = canonicalize(variables, term)
-            formals = tuple(Var(f"x{i}", v.sort) for i, v in enumerate(row))
-            cost = sum(1 for _ in subterms(said))
-            return Part(Atom(formals, said, cost, kind), tuple(map(variables.index, row)), truth)
+        def part(literal: Term, kind: Kind) -> Part:
+            return Part.of(variables, literal, len([*subterms(positive(literal))]), kind)
 
-        parts = [part(term, "atom", True) for term in self.given]
-        parts.append(part(self.conclusion, "conclusion", False))
+        parts = [part(term, "atom") for term in self.given]
+        parts.append(part(negation(self.conclusion), "conclusion"))
         return Lemma.numbered([v.sort for v in variables], parts)

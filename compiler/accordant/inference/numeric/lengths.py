@@ -12,11 +12,11 @@ from typing import Any, TypeVar, get_args
 from msgspec import Struct, structs
 
 from accordant.finite.ranges import collection_sorts
-from accordant.inference.lemma import Lemma, Part
+from accordant.inference.atoms.atom import occurrences
+from accordant.inference.lemma import Lemma
 from accordant.model.forms import Names, lift_conditionals, negation_normal, quantified, rebuild
 from accordant.model.operations import empty, is_empty, length
 from accordant.model.sorts import ListSort
-from accordant.model.substitute import bound_variables
 from accordant.model.system import Action, Model
 from accordant.model.term import (
     INT,
@@ -127,13 +127,11 @@ class Lengths:
 
     def concrete(self, lemma: Lemma) -> Lemma:
         """Return a lemma about the model with lists."""
-        parts = []
-        for part in lemma.parts:
-            atom = part.atom
-            names = Names(v.name for v in (*atom.formals, *bound_variables(atom.term)))
-            atom = structs.replace(atom, term=self._back(atom.term, names))
-            parts.append(Part(atom, part.row, part.truth))
-        return Lemma(lemma.sorts, tuple(parts)) if self.collections else lemma
+        if not self.collections:
+            return lemma
+        terms = (part.atom.term for part in lemma.parts)
+        taken = [v.name for term in terms for v in occurrences(term)]
+        return lemma.rewritten(lambda term: self._back(term, Names(taken)))
 
     def _back(self, term: Term, names: Names, hidden: tuple[Var, ...] = ()) -> Term:
         """Translate back; the `hidden` variables of an atom are quantified around it."""

@@ -87,6 +87,8 @@ class Evidence:
         self._states, self._jobs = states, jobs
         self._limit = max(min(states, _FIRST), states // 8)
         self._round = 0
+        self._defined: Callable[[Lemma], Lemma] = lambda lemma: lemma
+        """Replaces the relations that are not sampled with their definitions."""
 
     @property
     def _pools(self) -> list[Pool]:
@@ -148,7 +150,7 @@ class Evidence:
 
     def others_allow(self, lemma: Lemma) -> bool:
         """Whether no other source has reached a state that a lemma excludes."""
-        return self.store.allows(lemma.formula, self)
+        return self.store.allows(self._defined(lemma).formula, self)
 
     def allows(self, lemma: Lemma) -> bool:
         """Whether no state is known that a lemma excludes."""
@@ -236,7 +238,7 @@ class Evidence:
     def _learn(self, pool: Pool, states: States, lemmas: Sequence[Lemma]) -> bool:
         """Keep some of the states that refute lemmas; return whether there are any."""
         spend(_STATE / 3 * states.count)
-        atoms = {part.atom for lemma in lemmas for part in lemma.parts}
+        atoms = {part.atom for lemma in lemmas for part in self._defined(lemma).parts}
         table = self.tabulate(states.sample({s for atom in atoms for s in symbols_of(atom.term)}))
         refuting = (table.together(self._literals(lemma), _WAYS) for lemma in lemmas)
         numbers = {number for column in refuting for number in self._some(column, _LEARNT)}
@@ -250,7 +252,8 @@ class Evidence:
         return Known(states, self.tabulate(states.sample()))
 
     def _literals(self, lemma: Lemma) -> list[AtomLiteral]:
-        return [(self.tabulate.number(part.atom), part.row, part.truth) for part in lemma.parts]
+        parts = self._defined(lemma).parts
+        return [(self.tabulate.number(part.atom), part.row, part.truth) for part in parts]
 
     @property
     def _seed(self) -> int:
