@@ -138,21 +138,24 @@ def occurrences(term: Term) -> Iterator[Var]:
     return (part for part in subterms(term) if isinstance(part, Var))
 
 
+def constants(model: Model, sort: Sort) -> list[Term]:
+    """Return the elements of a sort that has a fixed list of them."""
+    if sort == BOOL:
+        return [FALSE, TRUE]
+    return [Element(name, sort) for name in model.enums.get(sort, ())]
+
+
 def rows(model: Model, sorts: Iterable[Sort]) -> Iterator[tuple[Term, ...]]:
     """Yield argument tuples: each value of a Boolean or enum, the only node, or else a variable."""
-    enums, singles = model.enums, model.singles
 
-    def options(number: int, sort: Sort) -> Sequence[Term]:
-        if sort == BOOL:
+    def options(variable: Var) -> Sequence[Term]:
+        if variable.sort == BOOL:
             return (TRUE, FALSE)
-        if sort in enums:
-            return [Element(name, sort) for name in enums[sort]]
-        single = singles.get(sort)
-        if single is not None:
-            return (Apply(single, ()),)
-        return (Var(f"x{number}", sort),)
+        if variable.sort in model.singles:
+            return (Apply(model.singles[variable.sort], ()),)
+        return constants(model, variable.sort) or (variable,)
 
-    return product(*(options(number, sort) for number, sort in enumerate(sorts)))
+    return product(*map(options, formals_for(sorts)))
 
 
 def variables(row: Iterable[Term]) -> tuple[Var, ...]:

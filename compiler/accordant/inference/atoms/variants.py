@@ -4,7 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from accordant.inference.atoms.atom import EXISTS, PART, Atom, formals_for, growing, rows, variables
+from accordant.inference.atoms.atom import (
+    EXISTS,
+    PART,
+    Atom,
+    Kind,
+    formals_for,
+    growing,
+    rows,
+    variables,
+)
 from accordant.inference.atoms.histories import projected, selections
 from accordant.inference.shapes import argument_shapes, cases_of, has_variant, stored_parts, unused
 from accordant.model.forms import instantiate
@@ -29,7 +38,7 @@ def of_variants(model: Model) -> Iterator[Atom]:
                     for w in _atoms(model, atom, variables(case))
                 )
             else:
-                yield from _of_relation(model, atom, cost)
+                yield from of_relation(model, atom, cost)
     for keys, stored in stored_parts(model):
         if isinstance(stored, StoredVariant):
             for row in cases_of(keys, formals_for(leaves(keys), "y")):
@@ -54,22 +63,17 @@ def _case_tests(
             yield conjunction((*tags, *(equal(columns[case.index(v)], v) for v in kept))), kept
 
 
-def _of_relation(model: Model, applied: Apply, cost: int) -> Iterator[Atom]:
-    free = variables(applied.arguments)
-    keys = variables(applied.arguments[: len(applied.arguments) - applied.symbol.unique])
-    for said in selections(len(free)):
-        kept = [free[i] for i in said]
+def of_relation(model: Model, applied: Apply, cost: int) -> Iterator[Atom]:
+    """Yield the atoms for a row of a relation, with wildcards in some columns."""
+    symbol, free = applied.symbol, variables(applied.arguments)
+    keys = variables(applied.arguments[: len(applied.arguments) - symbol.unique])
+    kind: Kind = "atom" if symbol.mutable else "rigid"
+    for chosen in selections(len(free)):
+        kept = [free[i] for i in chosen]
         whole = {*keys} <= {*kept}
-        for atom in (
-            projected(model, [applied], kept, cost) if whole or applied.symbol.mutable else ()
-        ):
-            neg_cost = atom.neg_cost + EXISTS * (not whole)
+        for atom in projected(model, [applied], kept, cost) if whole or symbol.mutable else ():
             yield Atom(
-                atom.formals,
-                atom.term,
-                atom.cost,
-                "atom" if applied.symbol.mutable else "rigid",
-                neg_cost,
+                atom.formals, atom.term, atom.cost, kind, atom.neg_cost + EXISTS * (not whole)
             )
 
 

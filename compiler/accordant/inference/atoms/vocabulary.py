@@ -23,18 +23,19 @@ from accordant.inference.atoms.atom import (
     Atom,
     Kind,
     canonicalize,
+    formals_for,
     growing,
     needs_witness,
     rows,
     variables,
 )
-from accordant.inference.atoms.histories import of_records, projected, selections
+from accordant.inference.atoms.histories import of_records
 from accordant.inference.atoms.pending import of_pending
 from accordant.inference.atoms.quorum_reports import of_reports
 from accordant.inference.atoms.quorums import of_quorums
 from accordant.inference.atoms.set_quorums import of_set_quorums
 from accordant.inference.atoms.tasks import with_tasks
-from accordant.inference.atoms.variants import of_variants
+from accordant.inference.atoms.variants import of_relation, of_variants
 from accordant.inference.atoms.witnesses import of_witnesses, unguarded_byzantine
 from accordant.inference.keys import keys
 from accordant.inference.pending import has_position
@@ -156,8 +157,7 @@ def _at_singletons(singles: Mapping[Sort, Term], term: Term) -> Term:
 def _canonical(atom: Atom, singles: Mapping[Sort, Term]) -> Atom:
     """Rename the variables by order of occurrence, so that duplicates compare equal."""
     order, term = canonicalize(atom.formals, _at_singletons(singles, atom.term))
-    renamed = tuple(Var(f"x{i}", v.sort) for i, v in enumerate(order))
-    return structs.replace(atom, formals=renamed, term=term)
+    return structs.replace(atom, formals=formals_for(v.sort for v in order), term=term)
 
 
 # --- sorts and symbols --------------------------------------------------------------------------
@@ -180,8 +180,7 @@ def _of_sorts(model: Model) -> Iterator[Atom]:
                     yield Atom((x, node), Equal(Apply(declaration.owner, (x,)), node), 5, "tie")
             case SetSort():
                 for row in rows(model, declaration.member.arguments):
-                    formals = tuple(argument for argument in row if isinstance(argument, Var))
-                    yield Atom(formals, Apply(declaration.member, row), 6, "member")
+                    yield Atom(variables(row), Apply(declaration.member, row), 6, "member")
             case RoleSort() | OpaqueSort() | EnumSort() | QuorumSort():
                 pass
             case IntegerSort() | ListSort() | MapSort():
@@ -210,24 +209,10 @@ def _of_symbols(model: Model) -> Iterator[Atom]:
         if symbol.is_history:
             yield from _of_correct(model, symbol)
         elif symbol.result == BOOL:
-            yield from _of_relation(model, symbol, cost)
+            yield from of_relation(model, Apply(symbol, formals_for(symbol.arguments)), cost)
         else:
             for row in rows(model, symbol.arguments):
                 yield from _of_function(model.sort(symbol.result.name), Apply(symbol, row))
-
-
-def _of_relation(model: Model, symbol: Symbol, cost: int) -> Iterator[Atom]:
-    """Yield the atoms for a relation, with wildcards in some columns."""
-    row = tuple(Var(f"y{i}", sort) for i, sort in enumerate(symbol.arguments))
-    key = len(row) - symbol.unique
-    for said in selections(len(row)):
-        whole = said[:key] == tuple(range(key))
-        if whole or symbol.mutable:
-            for atom in projected(model, [Apply(symbol, row)], [row[i] for i in said], cost):
-                kind: Kind = "atom" if symbol.mutable else "rigid"
-                yield Atom(
-                    atom.formals, atom.term, atom.cost, kind, atom.neg_cost + EXISTS * (not whole)
-                )
 
 
 def _of_correct(model: Model, symbol: Symbol) -> Iterator[Atom]:

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from itertools import chain, combinations, islice, product
 from math import prod
 
-from accordant.inference.atoms.atom import canonicalize, occurrences, positive
+from accordant.inference.atoms.atom import canonicalize, constants, occurrences, positive
 from accordant.inference.denial.acknowledgements import terms_of
 from accordant.inference.denial.clauses import denial
 from accordant.inference.denial.flow import Place
@@ -22,17 +22,14 @@ from accordant.inference.lemma import Lemma
 from accordant.inference.sampling.table import library
 from accordant.model.forms import instantiate
 from accordant.model.sorts import OrderedSort, RoleSort, SetSort
-from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,
-    FALSE,
     TRUE,
     Apply,
     Element,
     Equal,
     Not,
     Quantified,
-    Sort,
     Symbol,
     Term,
     Var,
@@ -413,10 +410,3 @@ class Frame:
         return denial(
             [term for part in self._parts for term in part.parts(used)], formulas, conclusion
         )
-
-
-def constants(model: Model, sort: Sort) -> list[Term]:
-    """Return the elements of a sort that has a fixed list of them."""
-    if sort == BOOL:
-        return [FALSE, TRUE]
-    return [Element(name, sort) for name in model.enums.get(sort, ())]

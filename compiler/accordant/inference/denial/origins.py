@@ -11,7 +11,8 @@ from collections.abc import Collection, Iterable, Iterator
 from functools import lru_cache, reduce
 from itertools import combinations, product
 
-from accordant.inference.denial.frames import LIGHT, Frame, constants
+from accordant.inference.atoms.atom import constants
+from accordant.inference.denial.frames import LIGHT, Frame
 from accordant.inference.denial.records import Record, Records
 from accordant.inference.denial.states import Row, State
 from accordant.model.sorts import RoleSort

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
-from accordant.inference.denial.frames import constants
+from accordant.inference.atoms.atom import constants
 from accordant.inference.logs.histories import Histories, less, zero_of
 from accordant.inference.logs.log import OPEN, Log, read, some
 from accordant.inference.records import cone

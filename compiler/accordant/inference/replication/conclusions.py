@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from itertools import combinations, permutations, product
 from typing import NamedTuple
 
-from accordant.inference.denial.frames import constants
+from accordant.inference.atoms.atom import constants
 from accordant.inference.logs.formulas import Family
 from accordant.inference.logs.lists import units
 from accordant.inference.logs.log import read, variables_of
