@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 
 from accordant.model.term import (
     ONE,
@@ -44,8 +44,8 @@ def difference(left: Term, right: Term) -> dict[Term, int]:
 
 def comparison(form: Mapping[Term, int], constant: int, *, exact: bool) -> Term:
     """Return `form <= constant` or `form = constant`, without negative coefficients."""
-    left = _total((term, c) for term, c in form.items() if c > 0)
-    right = _total((term, -c) for term, c in form.items() if c < 0)
+    left = written({term: c for term, c in form.items() if c > 0})
+    right = written({term: -c for term, c in form.items() if c < 0})
     if left == ZERO:
         return equal(right, Number(-constant)) if exact else at_most(Number(-constant), right)
     if constant == -1 and not exact:
@@ -83,10 +83,7 @@ def merged(form: Mapping[Term, int]) -> dict[Term, int]:
         body, factor = first
         if others:
             factor = 1 if factor > 0 else -1
-            body = _total((term, c * factor) for term, c in summands.items() if c * factor > 0)
-            for term, c in summands.items():
-                if c * factor < 0:
-                    body = arithmetic("-", body, arithmetic("*", term, Number(abs(c))))
+            body = written({term: c * factor for term, c in summands.items()})
         found[Sum(variables, body)] = found.get(Sum(variables, body), 0) + factor
     return {term: c for term, c in found.items() if c}
 
@@ -94,11 +91,3 @@ def merged(form: Mapping[Term, int]) -> dict[Term, int]:
 def _has_one_order(term: Sum) -> bool:
     """Whether its variables differ in sort. Otherwise the prover finds out which ones pair up."""
     return len({variable.sort for variable in term.variables}) == len(term.variables)
-
-
-def _total(parts: Iterable[tuple[Term, int]]) -> Term:
-    """Return the sum of multiples of terms."""
-    found: Term = ZERO
-    for term, c in parts:
-        found = arithmetic("+", found, arithmetic("*", term, Number(c)))
-    return found
