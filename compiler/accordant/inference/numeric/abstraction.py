@@ -18,12 +18,12 @@ from typing import Any, TypeVar, assert_never
 from msgspec import Struct, structs
 
 from accordant.finite.integer_classes import Slot
-from accordant.inference.atoms.atom import Atom, canonicalize, formals_for
+from accordant.inference.atoms.atom import Atom, formals_for, occurrences
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.numeric.classes import Classes, assignment, compared, is_place, offset
 from accordant.inference.numeric.guards import taken_from_state
 from accordant.inference.printing.values import Inexpressible
-from accordant.inference.shapes import argument_shapes, cases_of
+from accordant.inference.records import records
 from accordant.model.forms import Names, lift_conditionals, numbered, quantified, rebuild, rename
 from accordant.model.layout import (
     Flat,
@@ -377,14 +377,7 @@ class Abstraction:
         for symbol in self.symbols.values():
             if symbol.kind == "variable" and self._is_bounded(symbol.result):
                 row = formals_for(symbol.arguments)
-                part = Part(
-                    Atom(row, self._outside(Apply(symbol, row)), 0), (*range(len(row)),), True
-                )
-                yield Lemma(symbol.arguments, (part,))
-
-    def back(self, formula: Term) -> Term:
-        """Return a formula over integers. Raises `Inexpressible`."""
-        return self._back(formula, Names(v.name for v in subterms(formula) if isinstance(v, Var)))
+                yield Lemma(symbol.arguments, (Part.of(row, self._outside(Apply(symbol, row))),))
 
     def carried(self, lemma: Lemma) -> Lemma:
         """Return a lemma over integers, with the bounds that its premises do not imply."""
@@ -402,29 +395,26 @@ class Abstraction:
         own = [Var(v.name, self._concrete_sort(v.sort)) for v in formals]
         bounds = [*self._bounds(formals, body)]
         if isinstance(body, Quantified) and body.kind == "exists":  # the checker looks no further
-            return own, self.back(exists(body.variables, conjunction((*bounds, body.body))))
-        return own, self.back(conjunction((*bounds, body)))
+            body = exists(body.variables, conjunction((*bounds, body.body)))
+        else:
+            body = conjunction((*bounds, body))
+        return own, self._back(body, Names(v.name for v in occurrences(body)))
 
     def all_bounds(self, histories: Iterable[Symbol]) -> Iterator[Lemma]:
         """Yield that no variable, column of a relation or element of a set is outside its sort."""
         yield from self.lower_bounds()
         whole = self.whole()
-        shapes, members = _row_shapes(whole), {d.sort: d.member for d in whole.sorts_of(SetSort)}
-        for symbol in (*self.symbols.values(), *histories):
-            every = formals_for(symbol.arguments)
-            rows = cases_of(shapes[symbol], every) if symbol in shapes else (every,)
-            for row in rows if symbol.mutable and symbol.result == BOOL else ():
-                own, applied = canonicalize(every, Apply(symbol, tuple(row)))
-                sorts = tuple(v.sort for v in own)
-                there = Part(
-                    Atom(formals_for(sorts), applied, 0, "atom"), tuple(range(len(own))), True
-                )
-                yield from self._within(sorts, 0, there)
-                for place, member in ((i, members[s]) for i, s in enumerate(sorts) if s in members):
-                    more, inner = (*sorts, *member.arguments[:-1]), formals_for(member.arguments)
-                    atom = Atom(inner, Apply(member, inner), 0, "member")
-                    inside = Part(atom, (*range(len(sorts), len(more)), place), True)
-                    yield from self._within(more, len(sorts), there, inside)
+        members = {d.sort: d.member for d in whole.sorts_of(SetSort)}
+        relations = (s for s in (*self.symbols.values(), *histories) if s.result == BOOL)
+        for record in records(whole, relations, lambda i, sort: Var(f"x{i}", sort)):
+            own = [*occurrences(record)]
+            sorts, there = tuple(v.sort for v in own), Part.of(own, record, kind="atom")
+            yield from self._within(sorts, 0, there)
+            for place, member in ((i, members[s]) for i, s in enumerate(sorts) if s in members):
+                more, inner = (*sorts, *member.arguments[:-1]), formals_for(member.arguments)
+                atom = Atom(inner, Apply(member, inner), 0, "member")
+                inside = Part(atom, (*range(len(sorts), len(more)), place), True)
+                yield from self._within(more, len(sorts), there, inside)
 
     def _within(self, sorts: tuple[Sort, ...], first: int, *premises: Part) -> Iterator[Lemma]:
         """Yield that the variables from the `first` on are within their sorts."""
@@ -737,20 +727,6 @@ class _Translation:
         )
         pairs = product(*(one.items() for one in cases))
         return disjunction(conjunction((a, b)) for (a, x), (b, y) in pairs if holds(x + gap, y))
-
-
-def _row_shapes(model: Model) -> dict[Symbol, Flat]:
-    """Return the shapes of the rows of variables, messages, requests and outputs."""
-    shapes = argument_shapes(model)
-    for signature in (*model.messages, *model.requests, *model.outputs):
-        for history in signature.histories:
-            parts: list[Flat] = [Leaf(s) for s in (history.sender, history.receiver) if s]
-            for field, tag, _ in signature.split(history, history.symbol.arguments):
-                if tag is not False:
-                    option = Variant(BOOL, (field.shape,), field.blanks)
-                    parts.append(field.shape if tag is True else option)
-            shapes[history.symbol] = Product(tuple(parts))
-    return shapes
 
 
 def _has_comparisons(formula: Term) -> bool:
