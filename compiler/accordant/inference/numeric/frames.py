@@ -192,7 +192,6 @@ class Samples:
     def __init__(self, templates: Templates, states: Sequence[Structure], seed: int) -> None:
         self.templates, self.states, self.rng = templates, states, random.Random(seed)
         self._machine = machine(templates.model)
-        self._compiled: dict[Template, Compiled] = {}
         self._functions: dict[tuple[Term, tuple[Var, ...]], Compiled] = {}
         self.rows: dict[Frame, list[tuple[Structure, Row]]] = {}
         """The rows that were drawn for each frame."""
@@ -202,12 +201,6 @@ class Samples:
         if (term, variables) not in self._functions:
             self._functions[term, variables] = self._machine.compile(term, variables)
         return self._functions[term, variables].function
-
-    def compiled(self, template: Template) -> Compiled:
-        """Return a template as a function of a state and its formals."""
-        if template not in self._compiled:
-            self._compiled[template] = self._machine.compile(template.term, template.formals)
-        return self._compiled[template]
 
 
 class Sheet:
@@ -237,8 +230,11 @@ class Sheet:
         """The values of all columns. Rows are in the order of states, which suits the indexes."""
         number = {v: i for i, v in enumerate(self.frame.variables)}
         readers = [
-            (self._samples.compiled(column.template).function, [number[v] for v in column.row])
-            for column in (*self.quantities, *self.conditions)
+            (
+                self._samples.function(c.template.term, c.template.formals),
+                [number[v] for v in c.row],
+            )
+            for c in (*self.quantities, *self.conditions)
         ]
         table = [
             [read(state, *[row[i] for i in at]) for read, at in readers] for state, row in self.rows
@@ -290,14 +286,9 @@ class Sheet:
         ]
 
     def _extended(self, inner: Inner) -> Iterator[tuple[Structure, Row]]:
-        free = [i for i, term in enumerate(inner.columns) if isinstance(term, Var)]
         for state, outer in self._samples.rows[inner.outer]:
             rows = inner.rows(state, dict(zip(inner.outer.variables, outer, strict=True)))
-            for i, term in enumerate(inner.columns):
-                if i not in free:
-                    value = evaluate(term, state, {})
-                    rows = [row for row in rows if row[i] == value]
-            yield from ((state, (*outer, *[row[i] for i in free])) for row in rows)
+            yield from ((state, (*outer, *row)) for row in _matching(rows, inner.columns, state))
 
     def _assignments(self, state: Structure) -> Iterable[Row]:
         source = self.frame.source
@@ -307,13 +298,18 @@ class Sheet:
             rows = [*state.relations[source.symbol]]
         else:  # the default is 0
             rows = [row for row, value in state.functions[source.symbol].items() if value]
-        free = [i for i, term in enumerate(source.arguments) if isinstance(term, Var)]
-        for i, term in enumerate(source.arguments):
-            if i not in free:
-                value = evaluate(term, state, {})
-                rows = [row for row in rows if row[i] == value]
         order = row_rank if self._samples.templates.collections else repr
-        found = [tuple([row[i] for i in free]) for row in sorted(rows, key=order)]
+        found = _matching(sorted(rows, key=order), source.arguments, state)
         if not self.frame.further:
             return found
         return [(*row, x) for row in found for x in carrier(state, self.frame.variables[-1].sort)]
+
+
+def _matching(rows: Iterable[Row], columns: Sequence[Term], state: Structure) -> list[Row]:
+    """Return the values of the variables among some columns, in the rows that match the others."""
+    free = [i for i, term in enumerate(columns) if isinstance(term, Var)]
+    for i, term in enumerate(columns):
+        if i not in free:
+            value = evaluate(term, state, {})
+            rows = [row for row in rows if row[i] == value]
+    return [tuple([row[i] for i in free]) for row in rows]
