@@ -16,7 +16,7 @@ from accordant.inference.declaration import Declaration
 from accordant.inference.ledger import Ledger
 from accordant.inference.lemma import Lemma
 from accordant.inference.logs.schema import Schema
-from accordant.inference.printing.declare import declarations
+from accordant.inference.printing.declare import Supports, declarations
 from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible
 from accordant.inference.printing.histories import history_declaration
 from accordant.inference.quorum_facts import QuorumFact, missing_facts
@@ -202,31 +202,19 @@ class Source(ABC):
                 if isinstance(other, Lemma) and other in needs:
                     user = claim if isinstance(claim, Lemma) else claim.name
                     supports.setdefault(other, []).append((user, action))
-        uses = {lemma: users[0] for lemma, users in supports.items()}
         facts = self._facts(proofs.axioms(needs))
         lemmas = [claim for claim in needs if isinstance(claim, Lemma)]
         if (simple := self.problem.simple) is not None:
             return (*facts, *self._carried(simple, lemmas, supports))
         if self.schema is None:
-            return (*facts, *declarations(self.model, lemmas, self.problem.taken, uses, supports))
-        histories = self.schema.histories
+            return (*facts, *declarations(self.model, lemmas, self.problem.taken, supports))
+        histories, implied = self.schema.histories, self.schema.implied
         used = histories.declarations({s for lemma in lemmas for s in symbols_of(lemma.formula)})
-        own = declarations(
-            histories.model,
-            lemmas,
-            self.problem.taken,
-            uses,
-            supports,
-            [*used],
-            self.schema.implied,
-        )
+        own = declarations(histories.model, lemmas, self.problem.taken, supports, [*used], implied)
         return (*facts, *own)
 
     def _carried(
-        self,
-        simple: Simplified,
-        lemmas: Sequence[Lemma],
-        supports: Mapping[Lemma, Sequence[tuple[Lemma | str, str]]],
+        self, simple: Simplified, lemmas: Sequence[Lemma], supports: Supports
     ) -> tuple[Declaration, ...]:
         """Return a simplified model's lemmas as the spec's invariants. Raises `Inexpressible`."""
         model, implied, printed, used = simple.original, {}, [], []
@@ -248,10 +236,9 @@ class Source(ABC):
                 cases: Sequence[Lemma | str] = back[user] if isinstance(user, Lemma) else [user]
                 for one, case in product(back[lemma], cases):
                     users.setdefault(one, []).append((case, action))
-        first = {lemma: uses[0] for lemma, uses in users.items()}
         implied = {one: name for lemma, name in implied.items() for one in back.get(lemma, ())}
         every = [*dict.fromkeys(chain(*back.values()))]
-        found = declarations(model, every, self.problem.taken, first, users, printed, implied)
+        found = declarations(model, every, self.problem.taken, users, printed, implied)
         # The bounds stay apart and have no hints, so that every proof may use them.
         taken = self.problem.taken.union(declaration.name for declaration in found)
         return (*found, *declarations(model, simple.bounds(used), taken))

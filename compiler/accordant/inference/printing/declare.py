@@ -48,8 +48,8 @@ fail on the conjunction of such lemmas where it proves each."""
 _COMMENT_RATIO = 4
 """One in this many invariants gets a comment."""
 
-Uses: TypeAlias = Mapping[Lemma, tuple[Lemma | str, str]]
-"""For a lemma, a claim (or its name) whose proof uses it, and the action."""
+Supports: TypeAlias = Mapping[Lemma, Sequence[tuple[Lemma | str, str]]]
+"""For a lemma, the claims (or their names) whose proofs use it, each with the action."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,14 +67,13 @@ def declarations(
     model: Model,
     lemmas: Sequence[Lemma],
     taken: Collection[str] = (),
-    uses: Uses | None = None,
-    supports: Mapping[Lemma, Sequence[tuple[Lemma | str, str]]] | None = None,
+    supports: Supports | None = None,
     histories: Sequence[Declaration] = (),
     implied: Mapping[Lemma, str] | None = None,
 ) -> tuple[Declaration, ...]:
     """Return lemmas as invariants, in the same order, with names that are not `taken`.
 
-    `uses` has one use of a lemma for a comment, and `supports` all of them for the prover.
+    The `supports` of a lemma are hints for the prover, and the first may become a comment.
     The `histories` come first. Lemmas that are `implied` by one of these, by name, are left out.
     Raises `Inexpressible` if the language cannot express one of them.
     """
@@ -87,7 +86,7 @@ def declarations(
         names = chain(one.names, (f"{one.names[0]}_{number}" for number in count(2)))
         named[next(name for name in names if name not in taken and name not in named)] = one
     called: dict[Lemma | str, str] = {x: name for name, one in named.items() for x in one.lemmas}
-    comments = _comments(called, {x: use for x, use in (uses or {}).items() if x in called})
+    comments = _comments(called, {x: uses for x, uses in (supports or {}).items() if x in called})
     called |= {lemma: invariant_name(name) for lemma, name in implied.items()}
 
     def supported(some: Iterable[Lemma]) -> tuple[tuple[str, str], ...]:
@@ -109,13 +108,13 @@ def declarations(
     return (*auxiliary, *invariants)
 
 
-def _comments(names: Mapping[Lemma | str, str], uses: Uses) -> dict[str, str]:
+def _comments(names: Mapping[Lemma | str, str], uses: Supports) -> dict[str, str]:
     """Return comments for the costliest invariants, by name."""
     longest = sorted(uses, key=lambda lemma: lemma.price, reverse=True)
     return {
         names[lemma]: f"# Needed to show that {action} preserves {names.get(claim, claim)}.\n"
         for lemma in longest[: len({*names.values()}) // _COMMENT_RATIO]
-        for claim, action in [uses[lemma]]
+        for claim, action in uses[lemma][:1]
         if action and names.get(claim) != names[lemma]
     }
 
