@@ -129,10 +129,8 @@ class _Guided(Source):
         proved = max(proved, proofs.among([*proved, *safety, *hoped], argument.needs), key=len)
         if stuck is None or stuck.found is None or not stuck.found.whole:
             stuck = self._open(model, self.search.argument.wanted, [*proved])
-        printed, names = (
-            self._declarations(proofs, proved),
-            tuple(p.name for p in safety if p in proved),
-        )
+        printed = self._declarations(proofs, proved)
+        names = tuple(p.name for p in safety if p in proved)
         nearly = self._nearly((c for c in argument.needed() if c not in proved), printed)
         if stuck is None or stuck.found is None:
             return Found(printed, False, self.reason, proved=names, nearly=nearly)

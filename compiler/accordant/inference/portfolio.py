@@ -91,10 +91,8 @@ def find_with_rivals(
     `busy`: the seconds for which their cores have other work.
     """
     with ExitStack() as stack:
-        portfolio, last = (
-            _Portfolio(model, options, min(others, _MAX_WORKERS), max(_ALONE, busy), stack),
-            "",
-        )
+        portfolio = _Portfolio(model, options, min(others, _MAX_WORKERS), max(_ALONE, busy), stack)
+        last = ""
 
         def report(text: str) -> None:
             nonlocal last

@@ -138,13 +138,8 @@ class Source(ABC):
         self.problem, self.options, self.deadline = problem, problem.options, problem.deadline
         self.model = problem.plain
         self.schema: Schema | None = None
-        self.reason, self.is_exhausted, self.has_begun, self.work = (
-            "time ran out",
-            False,
-            False,
-            0.0,
-        )
-        self.has_ended = False
+        self.reason, self.work = "time ran out", 0.0
+        self.has_begun = self.has_ended = self.is_exhausted = False
         self.is_allowed: Callable[[], bool] = lambda: True
         problem.sources.append(self)
 

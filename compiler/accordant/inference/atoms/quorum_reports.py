@@ -39,11 +39,9 @@ def of_reports(model: Model, atoms: Sequence[Atom]) -> Iterator[Atom]:
         applied = next(
             t for t in subterms(answer.term) if isinstance(t, Apply) and t.symbol == message
         )
-        node, value, bound = (
-            applied.arguments[0],
-            applied.arguments[place],
-            Var("bound", variable.result),
-        )
+        node = applied.arguments[0]
+        value = applied.arguments[place]
+        bound = Var("bound", variable.result)
         if not (isinstance(node, Var) and isinstance(value, Var)):
             continue
         rest = (*(formal for formal in answer.formals if formal not in (node, value)), bound)

@@ -243,10 +243,8 @@ class Search:
                 parts |= {now: (part, closed), -now: (negation(part), negation(closed))}
         same = {x for x, (part, _) in parts.items() if isinstance(part, Equal)}
         parts = dict(sorted(parts.items(), key=lambda x: (-x[0] in same) - (x[0] in same)))
-        ends, cone = (
-            instance.gates.disjunction((served, -stays)),
-            instance.gates.cone([pending, *parts]),
-        )
+        ends = instance.gates.disjunction((served, -stays))
+        cone = instance.gates.cone([pending, *parts])
         return _Event([w.symbol for w in row], variables, atom, pending, ends, parts, cone)
 
     def _goals(self) -> list[Term]:

@@ -522,10 +522,8 @@ class _Translation:
 
     def action(self, action: Action) -> Action:
         """Translate an action. Conjuncts of its guard that depend on arithmetic are left out."""
-        self._parameters, self._targets = (
-            frozenset(action.parameters),
-            frozenset(action.definitions),
-        )
+        self._parameters = frozenset(action.parameters)
+        self._targets = frozenset(action.definitions)
         contents, loose = list[Content](), list[Term]()
         for content in action.contents:
             translated = self._content(content)

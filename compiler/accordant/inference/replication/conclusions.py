@@ -327,10 +327,8 @@ class Conclusions:
         f, record = self._f, self._record
         u, i = f.variable(f.epochs), f.variable()
         entry = f.entry(u)
-        live, given = (
-            [u, i, *new_in(entry, [u])],
-            [f.had(u, i, entry), f.possible(u, i)],
-        )
+        live = [u, i, *new_in(entry, [u])]
+        given = [f.had(u, i, entry), f.possible(u, i)]
         for log, epoch in product(self._logs, self._epochs):
             has = read(self._log.is_at, log, i, *entry)
             yield _one("is_complete", 1, _all(live, [*given, f.less(u, epoch)], has))
@@ -360,11 +358,9 @@ class Conclusions:
 
     def _commitments(self) -> Iterator[Conclusion]:
         f, shape = self._f, self._log
-        i, u, k = (
-            f.variable(),
-            f.variable(f.epochs),
-            f.variable(),
-        )
+        i = f.variable()
+        u = f.variable(f.epochs)
+        k = f.variable()
         bounds: list[Term | None] = [*self._main[:1]]
         log = read(shape.entries, self._f.node) if self._is_node else None
         if self._is_node and isinstance(shape.stamp, Symbol):

@@ -203,10 +203,8 @@ class CompiledTable(Table):
 
     def together(self, literals: Sequence[AtomLiteral], ways: int = 1) -> int:
         """See `Table`."""
-        parts, out = (
-            b"".join(packed(*one) for one in literals),
-            ctypes.create_string_buffer(self._size),
-        )
+        parts = b"".join(packed(*one) for one in literals)
+        out = ctypes.create_string_buffer(self._size)
         self._library.together(self.address, parts, len(literals), ways, next(self._seeds), out)
         return int.from_bytes(out.raw, "little")
 
