@@ -32,7 +32,6 @@ from accordant.inference.printing.values import (
 from accordant.inference.printing.values import Inexpressible as Inexpressible
 from accordant.inference.printing.values import some as _some
 from accordant.inference.printing.variables import Names as Names
-from accordant.inference.printing.variables import declared as declared
 from accordant.inference.printing.variables import name_variables as name_variables
 from accordant.inference.shapes import tag_sorts, with_blanks
 from accordant.model.clocks import rounded
@@ -281,7 +280,10 @@ class FormulaPrinter:
         """Return variables with their types, as a quantifier has them."""
         if any(variable.sort in self.tasks.sites for variable in variables):
             raise Inexpressible("any value of `awaits`")
-        return declared(variables, names, self._whole.sort_text)
+        sorts: dict[str, list[str]] = {}
+        for variable in variables:
+            sorts.setdefault(self._whole.sort_text(variable.sort), []).append(names[variable])
+        return ", ".join(f"{', '.join(found)}: {sort}" for sort, found in sorts.items())
 
     def _formula(self, term: Term, names: Names, yes: bool) -> tuple[str, int]:
         """Return the text of a formula, or of its opposite. Patterns name the parts of tuples."""
@@ -336,15 +338,12 @@ class FormulaPrinter:
             case Implies(left=left, right=right):
                 if not yes:
                     return self._joined((left, Not(right)), names, True, True)
-                return (
-                    f"{self.render(left, names, OR)} implies {self.render(right, names, IMPLIES)}",
-                    2,
-                )
+                given, then = self.render(left, names, OR), self.render(right, names, IMPLIES)
+                return f"{given} implies {then}", IMPLIES
             case Iff(left=left, right=right) if yes:
-                return (
-                    f"{self.render(left, names, IMPLIES)} iff {self.render(right, names, IMPLIES)}",
-                    1,
-                )
+                return " iff ".join(
+                    self.render(side, names, IMPLIES) for side in (left, right)
+                ), IFF
             case Quantified():
                 return self._quantified(term, names, yes)
             case Iff():

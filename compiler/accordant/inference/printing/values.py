@@ -156,9 +156,4 @@ class Values:
                 keys = self.type_text(key)
                 return f"set {keys}" if value is None else f"map {keys} to {self.type_text(value)}"
             case _:
-                return sort_text(sort)
-
-
-def sort_text(sort: Sort) -> str:
-    """Return the type of a sort that is not a list or map."""
-    return "bool" if sort == BOOL else sort.name.replace(INT.name, "int")
+                return "bool" if sort == BOOL else sort.name.replace(INT.name, "int")

@@ -1,24 +1,13 @@
-"""The names and types of quantified variables."""
+"""The names of quantified variables."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TypeAlias
 
-from accordant.inference.printing.values import sort_text
-from accordant.model.term import Sort, Var
+from accordant.model.term import Var
 
 Names: TypeAlias = Mapping[Var, str]
-
-
-def declared(
-    variables: Sequence[Var], names: Names, type_of: Callable[[Sort], str] = sort_text
-) -> str:
-    """Return variables with their types, as a quantifier has them."""
-    sorts: dict[str, list[str]] = {}
-    for variable in variables:
-        sorts.setdefault(type_of(variable.sort), []).append(names[variable])
-    return ", ".join(f"{', '.join(found)}: {sort}" for sort, found in sorts.items())
 
 
 def name_variables(variables: Sequence[Var], taken: Iterable[str]) -> dict[Var, str]:
