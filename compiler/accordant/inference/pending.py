@@ -13,6 +13,7 @@ from itertools import product
 
 from msgspec.structs import replace
 
+from accordant.inference.atoms.atom import witnessed
 from accordant.model.forms import (
     Names,
     lift_conditionals,
@@ -192,11 +193,7 @@ def _pattern(pending: Pending, atom: Apply, bound: Sequence[Var]) -> Pattern:
 
 
 def _cases(term: Term) -> Iterator[tuple[tuple[Var, ...], Term]]:
-    for case in term.operands if isinstance(term, Or) else (term,):
-        if isinstance(case, Quantified) and case.kind == "exists":
-            yield case.variables, case.body
-        else:
-            yield (), case
+    return map(witnessed, term.operands if isinstance(term, Or) else (term,))
 
 
 def _addends(term: Term) -> list[Term]:

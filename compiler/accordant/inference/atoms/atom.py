@@ -133,6 +133,13 @@ def positive(literal: Term) -> Term:
     return literal.operand if isinstance(literal, Not) else literal
 
 
+def witnessed(formula: Term) -> tuple[tuple[Var, ...], Term]:
+    """Return the variables of a formula's leading `exists`, if it has one, and the rest."""
+    if isinstance(formula, Quantified) and formula.kind == "exists":
+        return formula.variables, formula.body
+    return (), formula
+
+
 def occurrences(term: Term) -> Iterator[Var]:
     """Yield the variables of a term from left to right, each as often as it is there."""
     return (part for part in subterms(term) if isinstance(part, Var))

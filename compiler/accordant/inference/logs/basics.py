@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import product
 
+from accordant.inference.atoms.atom import witnessed
 from accordant.inference.logs.formulas import Family, Formulas
 from accordant.inference.logs.log import OPEN, some
 from accordant.inference.logs.maps import MapLog
@@ -12,10 +13,8 @@ from accordant.inference.logs.proof import steps
 from accordant.model.term import (
     FALSE,
     Apply,
-    Quantified,
     Term,
     Var,
-    children,
     conjunction,
     equal,
     exists,
@@ -114,5 +113,4 @@ def _commits(f: Formulas[MapLog]) -> Iterator[Family]:
 def recorded(f: Formulas[MapLog]) -> Iterator[Family]:
     """Yield that each body implies its history, as the declaration of a history does."""
     for symbol, (formals, body) in f.histories.bodies.items():
-        is_open = isinstance(body, Quantified) and body.kind == "exists"
-        yield Family(children(body) if is_open else (body,), Apply(symbol, formals))
+        yield Family((witnessed(body)[1],), Apply(symbol, formals))

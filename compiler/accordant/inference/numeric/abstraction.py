@@ -18,7 +18,7 @@ from typing import Any, TypeVar, assert_never
 from msgspec import Struct, structs
 
 from accordant.finite.integer_classes import Slot
-from accordant.inference.atoms.atom import Atom, formals_for, occurrences
+from accordant.inference.atoms.atom import Atom, formals_for, occurrences, witnessed
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.numeric.classes import Classes, assignment, compared, is_place, offset
 from accordant.inference.numeric.guards import taken_from_state
@@ -393,11 +393,8 @@ class Abstraction:
     def carried_relation(self, formals: Sequence[Var], body: Term) -> tuple[list[Var], Term]:
         """Return the formals and the body of a relation over integers."""
         own = [Var(v.name, self._concrete_sort(v.sort)) for v in formals]
-        bounds = [*self._bounds(formals, body)]
-        if isinstance(body, Quantified) and body.kind == "exists":  # the checker looks no further
-            body = exists(body.variables, conjunction((*bounds, body.body)))
-        else:
-            body = conjunction((*bounds, body))
+        witnesses, rest = witnessed(body)  # the checker looks for bounds no further
+        body = exists(witnesses, conjunction((*self._bounds(formals, body), rest)))
         return own, self._back(body, Names(v.name for v in occurrences(body)))
 
     def all_bounds(self, histories: Iterable[Symbol]) -> Iterator[Lemma]:

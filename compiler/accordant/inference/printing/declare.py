@@ -14,7 +14,7 @@ from functools import partial
 from itertools import chain, count
 from typing import TypeAlias
 
-from accordant.inference.atoms.atom import byzantine_nodes, occurrences
+from accordant.inference.atoms.atom import byzantine_nodes, occurrences, witnessed
 from accordant.inference.declaration import Declaration
 from accordant.inference.lemma import Lemma
 from accordant.inference.printing.formulas import AND, ANY, FormulaPrinter, Names, name_variables
@@ -29,7 +29,6 @@ from accordant.model.term import (
     Equal,
     Not,
     Or,
-    Quantified,
     Term,
     exists,
     free_variables,
@@ -196,8 +195,7 @@ def _with_calls_open(printer: FormulaPrinter, meaning: Meaning) -> Meaning:
         times = Counter(v for term in terms for v in occurrences(term))
 
         def some(term: Term) -> Term:
-            whole = term if isinstance(term, Quantified) and term.kind == "exists" else None
-            bound, atom = (whole.variables, whole.body) if whole else ((), term)
+            bound, atom = witnessed(term)
             if isinstance(atom, Apply) and atom.symbol in printer.tasks.delayed:
                 loose = {v for v in printer.replaceable(term) if times[v] == 1}.union(bound)
                 return exists([v for v in occurrences(atom) if v in loose], atom)

@@ -13,6 +13,7 @@ from itertools import count
 from typing import TypeAlias, assert_never
 
 from accordant.finite.ranges import collection_sorts
+from accordant.inference.atoms.atom import witnessed
 from accordant.inference.pending import Links, has_position
 from accordant.inference.printing.channels import has_other_receivers, meant
 from accordant.inference.printing.clocks import deadline_atoms, written_sides
@@ -593,9 +594,7 @@ class FormulaPrinter:
         """
         rows: dict[History, list[str]] = {}
         cases = term.operands if isinstance(term, Or) else (term,)
-        for case in cases:
-            some = case if isinstance(case, Quantified) and case.kind == "exists" else None
-            atom, bound = (case, ()) if some is None else (some.body, some.variables)
+        for bound, atom in map(witnessed, cases):
             if not isinstance(atom, Apply) or atom.symbol not in self._histories:
                 return None
             kind, signature, history = self._histories[atom.symbol]

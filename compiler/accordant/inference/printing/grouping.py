@@ -10,7 +10,7 @@ from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass
 from math import inf
 
-from accordant.inference.atoms.atom import needs_witness, occurrences
+from accordant.inference.atoms.atom import needs_witness, occurrences, witnessed
 from accordant.inference.lemma import Lemma
 from accordant.inference.printing.implications import Implication, as_implication
 from accordant.model.forms import instantiate
@@ -137,7 +137,7 @@ def _cases(term: Term) -> list[Apply]:
     """Return the rows of which a formula says that one is there, if no two places are tied."""
     found = []
     for case in term.operands if isinstance(term, Or) else (term,):
-        atom = case.body if isinstance(case, Quantified) and case.kind == "exists" else case
+        _, atom = witnessed(case)
         if not isinstance(atom, Apply) or not atom.symbol.mutable:
             return []
         loose = [x for x in atom.arguments if not _is_fixed(x)]

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from accordant.deadline import Deadline
 from accordant.finite.structure import Row, Structure
+from accordant.inference.atoms.atom import witnessed
 from accordant.model.forms import instantiate, numbered, rebuild, rename, transform
 from accordant.model.substitute import exists_conjunction
 from accordant.model.system import Model, Update
@@ -22,10 +23,8 @@ from accordant.model.term import (
     BOOL,
     Apply,
     Or,
-    Quantified,
     Symbol,
     Term,
-    Var,
     conjunction,
     disjunction,
     equal,
@@ -165,10 +164,7 @@ def _expanded(term: Term, wide: Collection[Symbol], cases: _Cases) -> Term:
     """Return a formula with each wide message as the disjunction of its `cases`."""
     if symbols_of(term).isdisjoint(wide):
         return term
-    bound: Sequence[Var] = ()
-    atom = term
-    if isinstance(term, Quantified) and term.kind == "exists":
-        bound, atom = term.variables, term.body
+    bound, atom = witnessed(term)
     if isinstance(atom, Apply) and atom.symbol in wide:
         found = cases(atom.symbol, atom.arguments)
         return disjunction(exists_conjunction(bound, (case,)) for case in found)
