@@ -154,12 +154,13 @@ def constants(model: Model, sort: Sort) -> list[Term]:
 
 def rows(model: Model, sorts: Iterable[Sort]) -> Iterator[tuple[Term, ...]]:
     """Yield argument tuples: each value of a Boolean or enum, the only node, or else a variable."""
+    singles = model.singles
 
     def options(variable: Var) -> Sequence[Term]:
         if variable.sort == BOOL:
             return (TRUE, FALSE)
-        if variable.sort in model.singles:
-            return (Apply(model.singles[variable.sort], ()),)
+        if variable.sort in singles:
+            return (Apply(singles[variable.sort], ()),)
         return constants(model, variable.sort) or (variable,)
 
     return product(*map(options, formals_for(sorts)))
