@@ -123,26 +123,47 @@ def canonicalize(formals: Collection[Var], term: Term) -> tuple[tuple[Var, ...],
     return order, instantiate(apart, {v: Var(f"x{i}", v.sort) for i, v in enumerate(order)})
 
 
+def formals_for(sorts: Iterable[Sort], prefix: str = "x") -> tuple[Var, ...]:
+    """Return a numbered variable for each of some sorts; by default as `canonicalize` has them."""
+    return tuple(Var(f"{prefix}{i}", sort) for i, sort in enumerate(sorts))
+
+
+def positive(literal: Term) -> Term:
+    """Return a literal without its negation."""
+    return literal.operand if isinstance(literal, Not) else literal
+
+
+def witnessed(formula: Term) -> tuple[tuple[Var, ...], Term]:
+    """Return the variables of a formula's leading `exists`, if it has one, and the rest."""
+    if isinstance(formula, Quantified) and formula.kind == "exists":
+        return formula.variables, formula.body
+    return (), formula
+
+
 def occurrences(term: Term) -> Iterator[Var]:
     """Yield the variables of a term from left to right, each as often as it is there."""
     return (part for part in subterms(term) if isinstance(part, Var))
 
 
+def constants(model: Model, sort: Sort) -> list[Term]:
+    """Return the elements of a sort that has a fixed list of them."""
+    if sort == BOOL:
+        return [FALSE, TRUE]
+    return [Element(name, sort) for name in model.enums.get(sort, ())]
+
+
 def rows(model: Model, sorts: Iterable[Sort]) -> Iterator[tuple[Term, ...]]:
     """Yield argument tuples: each value of a Boolean or enum, the only node, or else a variable."""
-    enums, singles = model.enums, model.singles
+    singles = model.singles
 
-    def options(number: int, sort: Sort) -> Sequence[Term]:
-        if sort == BOOL:
+    def options(variable: Var) -> Sequence[Term]:
+        if variable.sort == BOOL:
             return (TRUE, FALSE)
-        if sort in enums:
-            return [Element(name, sort) for name in enums[sort]]
-        single = singles.get(sort)
-        if single is not None:
-            return (Apply(single, ()),)
-        return (Var(f"x{number}", sort),)
+        if variable.sort in singles:
+            return (Apply(singles[variable.sort], ()),)
+        return constants(model, variable.sort) or (variable,)
 
-    return product(*(options(number, sort) for number, sort in enumerate(sorts)))
+    return product(*map(options, formals_for(sorts)))
 
 
 def variables(row: Iterable[Term]) -> tuple[Var, ...]:

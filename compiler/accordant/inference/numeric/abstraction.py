@@ -18,12 +18,12 @@ from typing import Any, TypeVar, assert_never
 from msgspec import Struct, structs
 
 from accordant.finite.integer_classes import Slot
-from accordant.inference.atoms.atom import Atom, canonicalize
+from accordant.inference.atoms.atom import Atom, formals_for, occurrences, witnessed
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.numeric.classes import Classes, assignment, compared, is_place, offset
 from accordant.inference.numeric.guards import taken_from_state
 from accordant.inference.printing.values import Inexpressible
-from accordant.inference.shapes import argument_shapes, cases_of
+from accordant.inference.records import records
 from accordant.model.forms import Names, lift_conditionals, numbered, quantified, rebuild, rename
 from accordant.model.layout import (
     Flat,
@@ -376,15 +376,8 @@ class Abstraction:
         """Yield what counters and enums take for granted: no variable is outside its sort."""
         for symbol in self.symbols.values():
             if symbol.kind == "variable" and self._is_bounded(symbol.result):
-                row = _formals(symbol.arguments)
-                part = Part(
-                    Atom(row, self._outside(Apply(symbol, row)), 0), (*range(len(row)),), True
-                )
-                yield Lemma(symbol.arguments, (part,))
-
-    def back(self, formula: Term) -> Term:
-        """Return a formula over integers. Raises `Inexpressible`."""
-        return self._back(formula, Names(v.name for v in subterms(formula) if isinstance(v, Var)))
+                row = formals_for(symbol.arguments)
+                yield Lemma(symbol.arguments, (Part.of(row, self._outside(Apply(symbol, row))),))
 
     def carried(self, lemma: Lemma) -> Lemma:
         """Return a lemma over integers, with the bounds that its premises do not imply."""
@@ -400,31 +393,25 @@ class Abstraction:
     def carried_relation(self, formals: Sequence[Var], body: Term) -> tuple[list[Var], Term]:
         """Return the formals and the body of a relation over integers."""
         own = [Var(v.name, self._concrete_sort(v.sort)) for v in formals]
-        bounds = [*self._bounds(formals, body)]
-        if isinstance(body, Quantified) and body.kind == "exists":  # the checker looks no further
-            return own, self.back(exists(body.variables, conjunction((*bounds, body.body))))
-        return own, self.back(conjunction((*bounds, body)))
+        witnesses, rest = witnessed(body)  # the checker looks for bounds no further
+        body = exists(witnesses, conjunction((*self._bounds(formals, body), rest)))
+        return own, self._back(body, Names(v.name for v in occurrences(body)))
 
     def all_bounds(self, histories: Iterable[Symbol]) -> Iterator[Lemma]:
         """Yield that no variable, column of a relation or element of a set is outside its sort."""
         yield from self.lower_bounds()
         whole = self.whole()
-        shapes, members = _row_shapes(whole), {d.sort: d.member for d in whole.sorts_of(SetSort)}
-        for symbol in (*self.symbols.values(), *histories):
-            every = _formals(symbol.arguments)
-            rows = cases_of(shapes[symbol], every) if symbol in shapes else (every,)
-            for row in rows if symbol.mutable and symbol.result == BOOL else ():
-                own, applied = canonicalize(every, Apply(symbol, tuple(row)))
-                sorts = tuple(v.sort for v in own)
-                there = Part(
-                    Atom(_formals(sorts), applied, 0, "atom"), tuple(range(len(own))), True
-                )
-                yield from self._within(sorts, 0, there)
-                for place, member in ((i, members[s]) for i, s in enumerate(sorts) if s in members):
-                    more, inner = (*sorts, *member.arguments[:-1]), _formals(member.arguments)
-                    atom = Atom(inner, Apply(member, inner), 0, "member")
-                    inside = Part(atom, (*range(len(sorts), len(more)), place), True)
-                    yield from self._within(more, len(sorts), there, inside)
+        members = {d.sort: d.member for d in whole.sorts_of(SetSort)}
+        relations = (s for s in (*self.symbols.values(), *histories) if s.result == BOOL)
+        for record in records(whole, relations, lambda i, sort: Var(f"x{i}", sort)):
+            own = [*occurrences(record)]
+            sorts, there = tuple(v.sort for v in own), Part.of(own, record, kind="atom")
+            yield from self._within(sorts, 0, there)
+            for place, member in ((i, members[s]) for i, s in enumerate(sorts) if s in members):
+                more, inner = (*sorts, *member.arguments[:-1]), formals_for(member.arguments)
+                atom = Atom(inner, Apply(member, inner), 0, "member")
+                inside = Part(atom, (*range(len(sorts), len(more)), place), True)
+                yield from self._within(more, len(sorts), there, inside)
 
     def _within(self, sorts: tuple[Sort, ...], first: int, *premises: Part) -> Iterator[Lemma]:
         """Yield that the variables from the `first` on are within their sorts."""
@@ -532,10 +519,8 @@ class _Translation:
 
     def action(self, action: Action) -> Action:
         """Translate an action. Conjuncts of its guard that depend on arithmetic are left out."""
-        self._parameters, self._targets = (
-            frozenset(action.parameters),
-            frozenset(action.definitions),
-        )
+        self._parameters = frozenset(action.parameters)
+        self._targets = frozenset(action.definitions)
         contents, loose = list[Content](), list[Term]()
         for content in action.contents:
             translated = self._content(content)
@@ -737,24 +722,6 @@ class _Translation:
         )
         pairs = product(*(one.items() for one in cases))
         return disjunction(conjunction((a, b)) for (a, x), (b, y) in pairs if holds(x + gap, y))
-
-
-def _formals(sorts: Iterable[Sort]) -> tuple[Var, ...]:
-    return tuple(Var(f"x{i}", sort) for i, sort in enumerate(sorts))
-
-
-def _row_shapes(model: Model) -> dict[Symbol, Flat]:
-    """Return the shapes of the rows of variables, messages, requests and outputs."""
-    shapes = argument_shapes(model)
-    for signature in (*model.messages, *model.requests, *model.outputs):
-        for history in signature.histories:
-            parts: list[Flat] = [Leaf(s) for s in (history.sender, history.receiver) if s]
-            for field, tag, _ in signature.split(history, history.symbol.arguments):
-                if tag is not False:
-                    option = Variant(BOOL, (field.shape,), field.blanks)
-                    parts.append(field.shape if tag is True else option)
-            shapes[history.symbol] = Product(tuple(parts))
-    return shapes
 
 
 def _has_comparisons(formula: Term) -> bool:

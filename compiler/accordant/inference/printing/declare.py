@@ -14,7 +14,7 @@ from functools import partial
 from itertools import chain, count
 from typing import TypeAlias
 
-from accordant.inference.atoms.atom import byzantine_nodes, occurrences
+from accordant.inference.atoms.atom import byzantine_nodes, occurrences, witnessed
 from accordant.inference.declaration import Declaration
 from accordant.inference.lemma import Lemma
 from accordant.inference.printing.formulas import AND, ANY, FormulaPrinter, Names, name_variables
@@ -29,7 +29,6 @@ from accordant.model.term import (
     Equal,
     Not,
     Or,
-    Quantified,
     Term,
     exists,
     free_variables,
@@ -48,8 +47,8 @@ fail on the conjunction of such lemmas where it proves each."""
 _COMMENT_RATIO = 4
 """One in this many invariants gets a comment."""
 
-Uses: TypeAlias = Mapping[Lemma, tuple[Lemma | str, str]]
-"""For a lemma, a claim (or its name) whose proof uses it, and the action."""
+Supports: TypeAlias = Mapping[Lemma, Sequence[tuple[Lemma | str, str]]]
+"""For a lemma, the claims (or their names) whose proofs use it, each with the action."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,14 +66,13 @@ def declarations(
     model: Model,
     lemmas: Sequence[Lemma],
     taken: Collection[str] = (),
-    uses: Uses | None = None,
-    supports: Mapping[Lemma, Sequence[tuple[Lemma | str, str]]] | None = None,
+    supports: Supports | None = None,
     histories: Sequence[Declaration] = (),
     implied: Mapping[Lemma, str] | None = None,
 ) -> tuple[Declaration, ...]:
     """Return lemmas as invariants, in the same order, with names that are not `taken`.
 
-    `uses` has one use of a lemma for a comment, and `supports` all of them for the prover.
+    The `supports` of a lemma are hints for the prover, and the first may become a comment.
     The `histories` come first. Lemmas that are `implied` by one of these, by name, are left out.
     Raises `Inexpressible` if the language cannot express one of them.
     """
@@ -87,7 +85,7 @@ def declarations(
         names = chain(one.names, (f"{one.names[0]}_{number}" for number in count(2)))
         named[next(name for name in names if name not in taken and name not in named)] = one
     called: dict[Lemma | str, str] = {x: name for name, one in named.items() for x in one.lemmas}
-    comments = _comments(called, {x: use for x, use in (uses or {}).items() if x in called})
+    comments = _comments(called, {x: uses for x, uses in (supports or {}).items() if x in called})
     called |= {lemma: invariant_name(name) for lemma, name in implied.items()}
 
     def supported(some: Iterable[Lemma]) -> tuple[tuple[str, str], ...]:
@@ -109,13 +107,13 @@ def declarations(
     return (*auxiliary, *invariants)
 
 
-def _comments(names: Mapping[Lemma | str, str], uses: Uses) -> dict[str, str]:
+def _comments(names: Mapping[Lemma | str, str], uses: Supports) -> dict[str, str]:
     """Return comments for the costliest invariants, by name."""
     longest = sorted(uses, key=lambda lemma: lemma.price, reverse=True)
     return {
         names[lemma]: f"# Needed to show that {action} preserves {names.get(claim, claim)}.\n"
         for lemma in longest[: len({*names.values()}) // _COMMENT_RATIO]
-        for claim, action in [uses[lemma]]
+        for claim, action in uses[lemma][:1]
         if action and names.get(claim) != names[lemma]
     }
 
@@ -197,8 +195,7 @@ def _with_calls_open(printer: FormulaPrinter, meaning: Meaning) -> Meaning:
         times = Counter(v for term in terms for v in occurrences(term))
 
         def some(term: Term) -> Term:
-            whole = term if isinstance(term, Quantified) and term.kind == "exists" else None
-            bound, atom = (whole.variables, whole.body) if whole else ((), term)
+            bound, atom = witnessed(term)
             if isinstance(atom, Apply) and atom.symbol in printer.tasks.delayed:
                 loose = {v for v in printer.replaceable(term) if times[v] == 1}.union(bound)
                 return exists([v for v in occurrences(atom) if v in loose], atom)

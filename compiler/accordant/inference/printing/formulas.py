@@ -13,6 +13,7 @@ from itertools import count
 from typing import TypeAlias, assert_never
 
 from accordant.finite.ranges import collection_sorts
+from accordant.inference.atoms.atom import witnessed
 from accordant.inference.pending import Links, has_position
 from accordant.inference.printing.channels import has_other_receivers, meant
 from accordant.inference.printing.clocks import deadline_atoms, written_sides
@@ -32,7 +33,6 @@ from accordant.inference.printing.values import (
 from accordant.inference.printing.values import Inexpressible as Inexpressible
 from accordant.inference.printing.values import some as _some
 from accordant.inference.printing.variables import Names as Names
-from accordant.inference.printing.variables import declared as declared
 from accordant.inference.printing.variables import name_variables as name_variables
 from accordant.inference.shapes import tag_sorts, with_blanks
 from accordant.model.clocks import rounded
@@ -268,11 +268,23 @@ class FormulaPrinter:
             raise Inexpressible("a part of an option or union")
         return text if strength >= least else f"({text})"
 
+    def can_express(self, *formulas: Term) -> bool:
+        """Whether the language can express some formulas, given names for their free variables."""
+        try:
+            for formula in formulas:
+                self.render(formula, name_variables([*free_variables(formula)], ()))
+        except Inexpressible:
+            return False
+        return True
+
     def declared(self, variables: Sequence[Var], names: Names) -> str:
         """Return variables with their types, as a quantifier has them."""
         if any(variable.sort in self.tasks.sites for variable in variables):
             raise Inexpressible("any value of `awaits`")
-        return declared(variables, names, self._whole.sort_text)
+        sorts: dict[str, list[str]] = {}
+        for variable in variables:
+            sorts.setdefault(self._whole.sort_text(variable.sort), []).append(names[variable])
+        return ", ".join(f"{', '.join(found)}: {sort}" for sort, found in sorts.items())
 
     def _formula(self, term: Term, names: Names, yes: bool) -> tuple[str, int]:
         """Return the text of a formula, or of its opposite. Patterns name the parts of tuples."""
@@ -327,15 +339,12 @@ class FormulaPrinter:
             case Implies(left=left, right=right):
                 if not yes:
                     return self._joined((left, Not(right)), names, True, True)
-                return (
-                    f"{self.render(left, names, OR)} implies {self.render(right, names, IMPLIES)}",
-                    2,
-                )
+                given, then = self.render(left, names, OR), self.render(right, names, IMPLIES)
+                return f"{given} implies {then}", IMPLIES
             case Iff(left=left, right=right) if yes:
-                return (
-                    f"{self.render(left, names, IMPLIES)} iff {self.render(right, names, IMPLIES)}",
-                    1,
-                )
+                return " iff ".join(
+                    self.render(side, names, IMPLIES) for side in (left, right)
+                ), IFF
             case Quantified():
                 return self._quantified(term, names, yes)
             case Iff():
@@ -585,9 +594,7 @@ class FormulaPrinter:
         """
         rows: dict[History, list[str]] = {}
         cases = term.operands if isinstance(term, Or) else (term,)
-        for case in cases:
-            some = case if isinstance(case, Quantified) and case.kind == "exists" else None
-            atom, bound = (case, ()) if some is None else (some.body, some.variables)
+        for bound, atom in map(witnessed, cases):
             if not isinstance(atom, Apply) or atom.symbol not in self._histories:
                 return None
             kind, signature, history = self._histories[atom.symbol]
