@@ -14,7 +14,7 @@ from tests.inference.specimens import REGISTRATION, registration
 
 
 class Counting:
-    is_wanted, has_wound_up, patience = True, False, float("inf")
+    is_wanted, has_wound_up = True, False
 
     def __init__(self, needs=None, credit=0.0):
         self.needs, self.credit, self.work = needs, credit, 0.0
@@ -51,13 +51,6 @@ def test_an_endless_search_starves_no_other():
 def test_credit_puts_the_others_off():
     first, second = Counting(60, credit=60), Counting(1)
     assert winner(first, second) is first
-
-
-def test_a_search_becomes_the_second_after_its_patience():
-    first, second = Counting(), Counting(300)
-    first.patience = 20
-    assert winner(first, second) is second
-    assert second.work == pytest.approx(3 * first.work, rel=0.1)
 
 
 def test_a_search_that_is_not_wanted_gets_no_turn():

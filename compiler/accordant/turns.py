@@ -101,13 +101,11 @@ def _resumed(run: Callable[[], _Result], context: Context) -> Turns[_Result]:
 class Search(Protocol):
     """Something to `run` while it `is_wanted`. It learns how much `work` it has done.
 
-    The first search's `credit` is work that does not count against its share. Once its work exceeds
-    its `patience`, it changes places with the second.
+    The first search's `credit` is work that does not count against its share.
     """
 
     work: float
     credit: float
-    patience: float
 
     @property
     def is_wanted(self) -> bool:
@@ -129,8 +127,6 @@ def in_turns(searches: Sequence[_Search]) -> Generator[_Search, None, None]:
 
     def by_rank(live: Sequence[Share[_Search]]) -> Share[_Search] | None:
         wanted = [share for share in live if owners[share].is_wanted and share not in ended]
-        if wanted and wanted[0].work > owners[wanted[0]].patience:
-            wanted[:2] = reversed(wanted[:2])
 
         def due(rank: int) -> float:
             credit = 0.0 if rank else owners[wanted[0]].credit

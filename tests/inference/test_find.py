@@ -73,7 +73,6 @@ def test_nothing_leans_on_there_being_finitely_many_nodes() -> None:
 
 
 def test_when_time_runs_out_what_holds_is_told_and_what_is_open(monkeypatch) -> None:
-    monkeypatch.setattr("accordant.inference.find.Clauses.is_wanted", False)
     monkeypatch.setattr("accordant.inference.find.Backward.is_wanted", False)
     monkeypatch.setattr("accordant.inference.find.Mined.is_wanted", False)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 from abc import abstractmethod
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from typing import Generic
@@ -12,12 +12,9 @@ from typing import Generic
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, time_left
-from accordant.finite.structure import Structure
 from accordant.finite.successors import machine
 from accordant.inference.backward.search import Search
 from accordant.inference.backward.walks import DeepWalks
-from accordant.inference.clauses.refinement import Refinement
-from accordant.inference.clauses.separation import Separation
 from accordant.inference.counterexample_sources import General
 from accordant.inference.declaration import Declaration
 from accordant.inference.ledger import Claimed, L
@@ -45,9 +42,6 @@ from accordant.verdict import Counterexample, Obligation
 
 _WALKS = 200
 """The random executions that supply the samples."""
-
-_SHORT = (8, 14, 22, 36)
-"""Their lengths when sampling for clauses, where joins of long histories would be slow."""
 
 _KEPT, _MINED = 3000, 800
 """The most samples of a replicated log, and those of them on which every candidate is tested."""
@@ -141,11 +135,6 @@ class _Selecting(Source, Generic[L]):
 
 
 class _OfLemmas(_Selecting[Lemma]):
-    def _sampled(self, walks: Walks, count: int, *lengths: Sequence[int]) -> list[Structure]:
-        states = walks.states(count, self.deadline, *lengths)
-        self.problem.samples.add(self, walks, states)
-        return states
-
     def _printed(
         self, selection: Selection[Lemma], proved: Mapping[Claim, Collection[Claim]]
     ) -> tuple[Declaration, ...]:
@@ -176,10 +165,12 @@ class Mined(_OfLemmas):
         problem, seed, templates = self.problem, self.options.seed, Templates(self.model)
         self.selection = houdini = Houdini(self.model, self.deadline)
         problem.progress(f"looking at states with {problem.scope.describe(self.model)}, and more")
-        states = self._sampled(Walks(self.model, problem.scope, templates.literals, seed), _WALKS)
+        walks = Walks(self.model, problem.scope, templates.literals, seed)
+        states = walks.states(_WALKS, self.deadline)
+        problem.samples.add(self, walks, states)
         if self._adopt(houdini, tested=True):
             samples = Samples(templates, states, seed)
-            NumericSearch(houdini, samples, problem.progress, self._argument, problem.mined).run()
+            NumericSearch(houdini, samples, problem.progress, self._argument).run()
         return self._ending(houdini)
 
     def _argument(self, model: Model) -> dict[Claim, tuple[Claim, ...]]:
@@ -212,27 +203,6 @@ class Backward(_OfLemmas):
             houdini.hints = lemmas_of(houdini.supports)
             houdini.run((), problem.progress)
         return self._ending(houdini)
-
-
-class Clauses(_OfLemmas):
-    """Clauses that exclude counterexamples to induction, or mined lemmas that are simpler."""
-
-    explains = False
-
-    def _search(self) -> str:
-        problem, model, seed = self.problem, self.model, self.options.seed
-        problem.progress(
-            f"looking at short executions with {problem.scope.describe(model)}, and more"
-        )
-        templates = Templates(model)
-        walks = Walks(model, problem.scope, templates.literals, seed, varied=True)
-        states = self._sampled(walks, _WALKS, _SHORT)
-        separation = Separation(templates, states, seed, self.deadline)
-        clauses = Refinement(model, self.deadline, separation, problem.progress)
-        clauses.mined = problem.mined
-        if self._adopt(clauses, tested=True):
-            clauses.run((), problem.progress)
-        return self._ending(clauses)
 
 
 class Replicated(_Selecting[Candidate]):

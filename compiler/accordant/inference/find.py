@@ -16,8 +16,7 @@ from functools import partial
 
 from accordant.deadline import Deadline, OutOfTime, limited, meter, time_left
 from accordant.finite.integers import has_computed_values
-from accordant.inference.candidate_sources import Backward, Clauses, Mined, Replicated
-from accordant.inference.clauses.refinement import has_tagged_sets, sends_tagged_sets
+from accordant.inference.candidate_sources import Backward, Mined, Replicated
 from accordant.inference.counterexample_sources import Bounded, General
 from accordant.inference.denial.search import compares_logs, is_applicable
 from accordant.inference.logs.shape import find_log
@@ -27,16 +26,16 @@ from accordant.inference.simplify import Simplified, simplifications
 from accordant.inference.source import LAST_SECONDS, Problem, Source
 from accordant.inference.source import Found as Found
 from accordant.inference.source import Options as Options
+from accordant.model.sorts import IntegerSort, SetSort
 from accordant.model.system import Assertion, Model, Property
+from accordant.model.term import BOOL, INT
+from accordant.prove.obligations import uses_sums
 from accordant.turns import in_turns
 
 _UNLIKELY = 10.0
 """The unlikely sources together get as much work as the likely ones, and at least this."""
 
-_TAGGED = 20.0
-"""The work after which the general search yields to the one for clauses; it rarely wins later."""
-
-_BACKWARD = 20.0
+_BACKWARD = 30.0
 """The work after which the backward search makes way for all others; it mostly wins by then."""
 
 
@@ -98,8 +97,6 @@ def _sources(
         unlikely += others if simple.is_promising else own + others
 
     forward = [source for source in likely if not isinstance(source, Backward)]
-    if [*map(type, forward[:2])] == [General, Clauses]:
-        forward[0].patience = _TAGGED
 
     def has_share() -> bool:
         return sum(s.work for s in unlikely) < max(_UNLIKELY, sum(s.work for s in likely))
@@ -112,25 +109,45 @@ def _sources(
         source.is_allowed = has_share
     for source in (source for source in likely if isinstance(source, Backward)):
         source.is_allowed = partial(has_turn, source)
-    # Where it is not the first for its model, it takes no work from the sources of another.
-    late = [s for s in likely + unlikely if isinstance(s, Backward) and s.problem.sources[0] != s]
-    return sorted(likely + unlikely, key=late.__contains__)
+    return likely + unlikely
 
 
 def _kinds(model: Model, options: Options) -> tuple[list[type[Source]], list[type[Source]]]:
     """Return the sources that are likely to prove a model, in their order, and the others."""
     if has_computed_values(model):
         if model.clocks is not None:
-            return [Backward, Mined, Clauses], []
-        kinds: list[type[Source]] = [Clauses, Mined] if has_tagged_sets(model) else [Mined, Clauses]
-        return [Replicated] * bool(model.quorums) + [*kinds, Backward], []
-    if sends_tagged_sets(model):
-        return [Backward, General, Clauses, Mined], []
-    others: list[type[Source]] = [Clauses, Mined, Backward]
+            return [Backward, Mined], []
+        kinds: list[type[Source]] = [Backward, Mined]
+        kinds = kinds if _has_tagged_sets(model) else kinds[::-1]
+        return [Replicated] * bool(model.quorums) + kinds, []
+    if _sends_tagged_sets(model):
+        return [Backward, General, Mined], []
+    others: list[type[Source]] = [Backward, Mined]
     if not (options.native and is_applicable(model)):
         return [General], others
     has_log = compares_logs(model) or find_log(model) is not None
     return [Bounded, General] if has_log != options.swapped else [General, Bounded], others
+
+
+def _has_tagged_sets(model: Model) -> bool:
+    """Whether sets hold numbers, such as tags or timestamps, and nothing is counted."""
+    members = {declaration.member for declaration in model.sorts_of(SetSort)}
+    sets = (s for s in model.symbols if s in members or (s.kind == "variable" and s.result == BOOL))
+    numbers = {INT} if model.sorts_of(IntegerSort) else {INT, *model.counters}
+    tagged = any(not (numbers.isdisjoint(symbol.arguments) or symbol.unique) for symbol in sets)
+    return tagged and not uses_sums(model)
+
+
+def _sends_tagged_sets(model: Model) -> bool:
+    """Whether a model without integers sends sets of numbered things, and has no quorums.
+
+    Small instances of it have too many such sets for the IC3-style search to sample well.
+    """
+    columns = (declaration.member.arguments for declaration in model.sorts_of(SetSort))
+    tagged = any(
+        len(sorts) > 2 and not model.counters.keys().isdisjoint(sorts) for sorts in columns
+    )
+    return tagged and not model.quorums
 
 
 def _failure(sources: Sequence[Source]) -> Found:

@@ -104,8 +104,6 @@ class Problem:
     sources: list[Source] = field(default_factory=list)
     samples: Store = field(default_factory=Store)
     settled_by: Source | None = None
-    mined: list[Lemma] = field(default_factory=list)
-    """Instances of templates that hold in all samples, once they have not sufficed."""
 
     @cached_property
     def facts(self) -> tuple[QuorumFact, ...]:
@@ -130,7 +128,7 @@ class Problem:
 class Source(ABC):
     """One way to find lemmas. After `run`, `reason` says why there is no proof, or is empty."""
 
-    credit, patience = 0.0, float("inf")
+    credit = 0.0
     explains = True
     """Whether its `failure` is preferred to that of a source which has proved as much."""
 

@@ -50,7 +50,7 @@ from accordant.model.term import (
     subterms,
 )
 
-_STEPS = 2_000_000
+_STEPS = 6_000_000
 """The solver's steps for one query."""
 
 _OPERATORS: dict[object, Callable[..., Any]] = {

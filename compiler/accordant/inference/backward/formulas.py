@@ -189,7 +189,8 @@ def instances(
 ) -> Iterator[dict[Var, Term]]:
     """Yield values for the variables of a denied `body`, by matching its rows with ground ones.
 
-    A variable that no row binds takes all `terms` of its sort.
+    A variable that no row binds takes all `terms` of its sort. So does one from which a missing row
+    is computed, since no ground row need be like that one.
     """
 
     def fits(pattern: Term, row: Term) -> bool:
@@ -214,7 +215,10 @@ def instances(
     atoms = filter(elements, map(atom_of, leaves(body)))
     plans = [[atom] for atom in atoms if {*variables} <= {*children(atom)}]
     guards = [*filter(elements, conjuncts(body))]
-    for plan in plans if plans and guards else [*plans, guards]:
+    is_computed = any(
+        type(x) is not Var and free_among(variables, x) for (a,) in plans for x in children(a)
+    )
+    for plan in [*plans, guards] if not plans or (is_computed and not guards) else plans:
         yield from islice(matches(plan, {}), _INSTANCES)
 
 
@@ -336,7 +340,8 @@ class Preimages:
         read = (x for x in subterms(goal) if type(x) is Operation and x.operator == "at")
         free = free_variables(goal)
         for whole, index in dict.fromkeys(x.arguments for x in read if free_variables(x) <= free):
-            assert isinstance(of := self._collections[whole.sort], ListSort)
+            of = self._collections[whole.sort]
+            assert isinstance(of, ListSort)
             row = [Var(f"element {i}", sort) for i, sort in enumerate(columns(of.element))]
             same = (equal(x, at(whole, index, i, x.sort)) for i, x in enumerate(row))
             inside = exists(row, conjunction((contains(whole, row), *same)))

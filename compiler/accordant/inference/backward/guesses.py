@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from functools import cache, cached_property
 from itertools import chain, filterfalse, islice, product
 
+from accordant.finite.integers import is_keyed
 from accordant.inference.backward.formulas import (
     Preimages,
     atom_of,
@@ -30,6 +31,7 @@ from accordant.model.term import (
     FALSE,
     INT,
     TRUE,
+    ZERO,
     And,
     Apply,
     Not,
@@ -123,6 +125,8 @@ class Guesses:
     ) -> Iterator[Term]:
         """Yield how each cell compares with variables, its initial value, and other nodes' own."""
         for number, cell in enumerate(cells):
+            if cell.sort == INT and is_keyed(cell.symbol) and not holds(equal(cell, ZERO)):
+                yield Not(equal(cell, ZERO))  # this guards its keys
             alike = (x for x in cells[:number] if x.symbol == cell.symbol)
             alike = (x for x in alike if x.arguments[1:] == cell.arguments[1:])
             for other in (*variables, *alike, self._initial.get(cell.symbol, TRUE)):

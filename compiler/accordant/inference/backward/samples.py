@@ -19,7 +19,7 @@ from accordant.finite.evaluate import carrier
 from accordant.finite.integers import is_keyed
 from accordant.finite.operations import get
 from accordant.finite.ranges import computed_sorts
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.structure import OTHER, Row, Structure, Value
 from accordant.finite.successors import machine
 from accordant.inference.atoms.atom import occurrences
 from accordant.inference.backward.formulas import definitions, elements, is_row
@@ -69,6 +69,19 @@ def variables_of(literals: Iterable[Term]) -> list[Var]:
     """Return the free variables of some literals, in order."""
     every = ((x, free_variables(x)) for x in literals)
     return [*dict.fromkeys(v for one, free in every for v in occurrences(one) if v in free)]
+
+
+def _entry(literal: Term) -> Apply | None:
+    """Return the entry of a map with integer keys of which a literal says that it is not zero."""
+    match literal:
+        case Not(operand=Equal(left=Apply() as entry, right=Number(value=0))):
+            return entry if is_keyed(entry.symbol) else None
+        case _:
+            return None
+
+
+def _keys(table: Mapping[Row, Value]) -> list[Row]:
+    return sorted((row for row in table if OTHER not in row), key=row_rank)
 
 
 class _Table(dict[Row, None]):
@@ -124,6 +137,7 @@ class Samples:
         self._globals: dict[str, Any] = {
             "carrier": carrier,
             "get": get,
+            "keys": _keys,
             "rank": self._ranks,
             "spend": spend,
             "row_rank": row_rank,
@@ -241,6 +255,13 @@ class Samples:
                 yield f"for {self._row(new)} in scan.read({found})"
                 bound += new
                 del waiting[inside]
+            elif entry := next(
+                (x for x in map(_entry, waiting) if x and binds(x) and not is_known(x)), None
+            ):
+                new = [x for x in entry.arguments if type(x) is Var and x not in bound]
+                names = "".join(f"{self._name(x) if x in new else '_'}," for x in entry.arguments)
+                yield f"for {names} in scan.read(keys(s[{self._columns[entry.symbol]}]))"
+                bound += dict.fromkeys(new)
             else:
                 free = (v for v in variables_of(waiting) if v not in bound)
                 bound.append(variable := min(free, key=lambda v: v.sort in self.guarded))
@@ -276,7 +297,7 @@ class Samples:
         found = {v: list[Term]() for v in variables_of(literals) if v.sort in self.guarded}
         for one in literals:
             bound: list[Term] = [v for v, x in definitions(one) if not free_among(found, x)]
-            bound += elements(one)
+            bound += entry.arguments if (entry := _entry(one)) else elements(one)
             for variable in (v for v in found if v in bound):
                 found[variable].append(one)
         return found

@@ -22,12 +22,19 @@ from accordant.inference.backward.guesses import Guesses
 from accordant.inference.backward.samples import Samples
 from accordant.inference.backward.solver import Cti, Solver
 from accordant.inference.backward.walks import DeepWalks
-from accordant.inference.clauses.refinement import has_universal_premise
 from accordant.inference.ledger import reached
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.search import cti
 from accordant.model.system import Action, Assertion, Property
-from accordant.model.term import Term, symbols_of
+from accordant.model.term import (
+    Arithmetic,
+    Implies,
+    Quantified,
+    Term,
+    conjuncts,
+    subterms,
+    symbols_of,
+)
 
 Claim: TypeAlias = Property | Assertion | Cube
 _Step: TypeAlias = tuple[Claim, int]
@@ -51,8 +58,8 @@ _MOST_WORK, _DEPTH = 60.0, 25
 _MOST_STATES = 30_000
 """The number of samples beyond which there are no new walks from initial states."""
 
-_LONG = 6
-"""The literals of a cube that is worth replacing by one with guesses."""
+_LONG = 4
+"""With so many literals, a cube that implies a property without a step may just repeat it."""
 
 _FAILURES = 3
 """A claim is given up after so many of its cubes were, although no state refutes them."""
@@ -127,7 +134,7 @@ class Search:
         symbols = symbols_of(claim.formula)
         steps = (_INITIALLY, *(n for n, action in actions if action.changed & symbols))
         self._goals[claim] = dict.fromkeys(steps)
-        if isinstance(claim, Property) and has_universal_premise(claim.formula):
+        if isinstance(claim, Property) and _has_universal_premise(claim.formula):
             self._goals[claim] = {_COROLLARY: self._preimages.normal(claim.formula, False)}
 
     def _check(self, step: _Step, given: Iterable[Claim]) -> list[Claim] | Cti | None:
@@ -153,8 +160,7 @@ class Search:
             and self._refute(claim, action, [*costs])
         ):
             return True
-        is_simple = cube and len(cube.literals) < _LONG and not any(map(denied, cube.literals))
-        if not (is_simple or amount):
+        if amount is None and (cube is None or self._is_doubtful(cube, action)):
             costs = approximations.literals(self._guesses.refined(found), None)
             cube = approximations.of(costs, self._goals) or cube
         if cube is None:
@@ -165,6 +171,12 @@ class Search:
         if len(chain) > _DEPTH:  # as when it counts down from a large number
             self._dropped.update((cube, *chain))
         return True
+
+    def _is_doubtful(self, cube: Cube, action: Action | None) -> bool:
+        """Whether the pre-images of a cube are likely to grow for ever."""
+        is_shifted = any(type(x) is Arithmetic for one in cube.literals for x in subterms(one))
+        is_long = action is None and len(cube.literals) >= _LONG
+        return is_long or (is_shifted and not self._model.clocks) or any(map(denied, cube.literals))
 
     def _refute(self, cube: Cube, action: Action, preimage: Sequence[Term]) -> bool:
         """Take a step from the samples in a pre-image; return whether it refutes the cube."""
@@ -226,3 +238,13 @@ class Search:
             for claim, some in texts.items()
             for one in some
         }
+
+
+def _has_universal_premise(formula: Term) -> bool:
+    """Whether a property speaks only of some states, such as those where two replicas agree.
+
+    It says nothing of the state before the step that makes them agree, so the lemmas must imply it.
+    """
+    premises = (part.left for part in subterms(formula) if isinstance(part, Implies))
+    parts = (part for premise in premises for part in conjuncts(premise))
+    return any(isinstance(part, Quantified) and part.kind == "forall" for part in parts)

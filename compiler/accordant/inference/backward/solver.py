@@ -141,7 +141,11 @@ class _Query:
         for inner in filter(None, map(denied, literals)):
             denial = _Denial(inner.variables, inner.body, Not(inner))
             found = [*instances(inner.variables, inner.body, terms.rows, terms.by_sort)]
-            if not found and all(symbol.mutable for symbol in symbols_of(inner)):
+            if (
+                not found
+                and len(inner.variables) <= 2
+                and all(s.mutable for s in symbols_of(inner))
+            ):
                 found += instances(inner.variables, TRUE, (), terms.by_sort)
             yield from (self.instance(denial, values) for values in found)
 

@@ -123,17 +123,14 @@ def frames(templates: Templates) -> Iterator[Frame]:
         yield Frame(tuple(v for v in source.arguments if isinstance(v, Var)), source)
 
 
-def sources(templates: Templates, *, every: bool = False) -> Iterator[Apply]:
-    """Yield each case of each history, and of the variables with integers or lists in their rows.
-
-    With `every`, yield instead those of all variables that are relations.
-    """
+def sources(templates: Templates) -> Iterator[Apply]:
+    """Yield each case of each history, and of the variables with integers or lists in rows."""
     model, shapes = templates.model, argument_shapes(templates.model)
     signatures = (*model.messages, *model.requests, *model.outputs)
     symbols = [history.symbol for signature in signatures for history in signature.histories]
     for symbol in model.symbols:
         computed = not templates.computed.isdisjoint(symbol.arguments)
-        wanted = symbol.result == BOOL if every else computed and symbol.result in (BOOL, INT)
+        wanted = computed and symbol.result in (BOOL, INT)
         symbols += [symbol] * (symbol.kind == "variable" and wanted and symbol in shapes)
     for source in records(model, symbols, lambda i, sort: Var(f"y{i}", sort)):
         counts, arguments = Counter[Sort](), list[Term]()

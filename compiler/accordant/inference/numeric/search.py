@@ -33,7 +33,7 @@ class NumericSearch:
     """Finds lemmas for a model with integers.
 
     `argument_of` searches a model without integers, and returns the claims that it needs, each with
-    those that it depends on. `mined` gets the candidates if they do not suffice.
+    those that it depends on.
     """
 
     def __init__(
@@ -42,13 +42,11 @@ class NumericSearch:
         samples: Samples,
         log: Callable[[str], None],
         argument_of: Callable[[Model], Mapping[Claim, Sequence[Claim]]],
-        mined: list[Lemma],
     ) -> None:
         self.houdini, self._samples, self._deadline = houdini, samples, houdini.deadline
         self._templates, self._model = samples.templates, samples.templates.model
         self._log, self._argument_of = log, argument_of
         self._candidates: list[Candidate] = []
-        self._mined = mined
         self._goals: set[Claim] = set()
 
     def run(self) -> None:
@@ -61,7 +59,6 @@ class NumericSearch:
             wait = level == PLAIN and self._templates.collections
             if self._suffice() or (not wait and self._add_hints() and self._suffice()):
                 return
-        self._mined += (candidate.lemma for candidate in self._candidates)
 
     def _suffice(self) -> bool:
         """Run Houdini; return whether it proves all claims that are not known to be false."""

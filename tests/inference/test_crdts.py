@@ -1,17 +1,11 @@
-"""Inference for replicated sets and registers, whose lemmas are clauses about tagged rows."""
-
-from contextlib import suppress
+"""Inference for replicated sets and registers, whose lemmas are about tagged rows."""
 
 import pytest
-from accordant.deadline import Deadline, OutOfTime
+from accordant.deadline import Deadline
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.inference.clauses.refinement import Refinement
-from accordant.inference.clauses.separation import Separation
-from accordant.inference.clauses.units import Units
 from accordant.inference.logs.walks import Executions
 from accordant.inference.numeric.templates import Templates
-from accordant.inference.printing.declare import declarations
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.walks import Walks
 from accordant.model.sorts import SetSort
@@ -54,14 +48,9 @@ def test_a_crdt_is_proved_from_safety_alone(name):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["vector_clocks", "linearizable_register"])
+@pytest.mark.parametrize("name", ["vector_clocks", "causal_broadcast", "linearizable_register"])
 def test_a_bundled_spec_is_proved_from_safety_alone(name):
     assert_proved(bare(ROOT / f"specs/{name}.accord"))
-
-
-@pytest.mark.slow
-def test_causal_broadcast_is_proved_after_the_other_search_has_had_its_time():
-    assert_proved(bare(ROOT / "specs/causal_broadcast.accord"))
 
 
 @pytest.mark.ci
@@ -84,33 +73,8 @@ def test_random_executions_send_sets_of_any_size():
     assert len(last.carriers[declaration.sort]) > 1
 
 
-def test_times_and_ranks_have_different_units():
-    model = compiled("lww_map").model
-    templates, units = Templates(model), Units(model)
-    unit = {
-        symbol.name.removeprefix("Replica."): units.of(templates.atom(symbol), symbol)
-        for symbol in model.symbols
-    }
-    assert unit["clock"] == unit["store.time"] != unit["rank"] == unit["store.rank"]
-
-
 def test_random_executions_of_a_spec_with_quorums_of_a_set():
     model = bare(ROOT / "specs/logless_reconfiguration.accord").model
     walks = Walks(model, sizes.first(model), Templates(model).literals, 0)
     assert len(walks.states(5, Deadline(None))) > 5
     assert not walks.broken
-
-
-@pytest.mark.slow
-def test_clauses_about_lists_of_records_compile():
-    one = bare(ROOT / "tests/inference/lists/retries.accord")
-    deadline = Deadline(None).after_work(12)
-    templates = Templates(one.model)
-    walks = Walks(one.model, sizes.first(one.model), templates.literals, 0, varied=True)
-    states = walks.states(200, deadline, (8, 14, 22, 36))
-    search = Refinement(one.model, deadline, Separation(templates, states, 0, deadline), print)
-    with suppress(OutOfTime):
-        search.run((), print)
-    printed = declarations(one.model, search.hints)
-    assert printed
-    assert len(extended(one, printed).model.properties) == len(one.model.properties) + len(printed)

@@ -1,1 +1,0 @@
-"""Lemmas about sets of tagged values, each found to exclude a counterexample to induction."""
