@@ -229,6 +229,7 @@ class Preimages:
         self._initial, self._collections = model.initial, collection_sorts(model)
         self._singles = {sort: Apply(the, ()) for sort, the in model.singles.items()}
         self._rewriter = Rewriter(self._collections)
+        self._is_timed = model.clocks is not None
         self._guards: dict[str, Term] = {}
 
     def normal(self, formula: Term, positive: bool = True) -> Term:
@@ -328,8 +329,9 @@ class Preimages:
             held = instantiate(claim, parameters)
         else:
             held = _before(claim, action.updates, parameters)
-            if not self.amount(action) and type(claim) is Quantified and claim.kind == "forall":
+            if not self._is_timed and type(claim) is Quantified and claim.kind == "forall":
                 # That the same values did not violate it before tells what the step has changed.
+                # With clocks it only adds readings, which the next tick makes useless.
                 after = _before(claim.body, action.updates, parameters)
                 held = forall(claim.variables, implication(claim.body, after))
         goal = conjunction((self.normal(held, False), self._guards[action.name]))
