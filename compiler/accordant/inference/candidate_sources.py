@@ -13,7 +13,7 @@ from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, time_left
 from accordant.finite.successors import machine
-from accordant.inference.backward.search import Search
+from accordant.inference.backward.search import Search, has_universal_premise
 from accordant.inference.backward.walks import DeepWalks
 from accordant.inference.counterexample_sources import General
 from accordant.inference.declaration import Declaration
@@ -200,6 +200,7 @@ class Backward(_OfLemmas):
             own = (claim for claim in houdini.wanted if isinstance(claim, Property | Assertion))
             search.run((claim for claim in own if claim not in houdini.false), problem.progress)
             houdini.supports = search.argument()
+            houdini.corollaries = [p for p in model.properties if has_universal_premise(p.formula)]
             houdini.hints = lemmas_of(houdini.supports)
             houdini.run((), problem.progress)
         return self._ending(houdini)

@@ -134,7 +134,7 @@ class Search:
         symbols = symbols_of(claim.formula)
         steps = (_INITIALLY, *(n for n, action in actions if action.changed & symbols))
         self._goals[claim] = dict.fromkeys(steps)
-        if isinstance(claim, Property) and _has_universal_premise(claim.formula):
+        if isinstance(claim, Property) and has_universal_premise(claim.formula):
             self._goals[claim] = {_COROLLARY: self._preimages.normal(claim.formula, False)}
 
     def _check(self, step: _Step, given: Iterable[Claim]) -> list[Claim] | Cti | None:
@@ -240,7 +240,7 @@ class Search:
         }
 
 
-def _has_universal_premise(formula: Term) -> bool:
+def has_universal_premise(formula: Term) -> bool:
     """Whether a property speaks only of some states, such as those where two replicas agree.
 
     It says nothing of the state before the step that makes them agree, so the lemmas must imply it.
