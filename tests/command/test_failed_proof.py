@@ -83,8 +83,8 @@ def give_up(monkeypatch, reason, lemmas=(LEMMA,)):
         step = replace(result.verdict.counterexample, after=None)
         return Found(lemmas, False, reason, result.obligation.name, step)
 
-    monkeypatch.setattr("accordant.inference.portfolio.find_with_rivals", find)
     monkeypatch.setattr("accordant.pipeline.infer.find_with_rivals", find, raising=False)
+    monkeypatch.setattr("accordant.inference.portfolio.find_with_rivals", find)
 
 
 def test_written_invariants_that_are_not_inductive():
@@ -247,7 +247,7 @@ FIVE = "protocol Five\nrequest Go\nrole Node never crashes:\n    a: bool\n    b:
 def test_after_one_counterexample_the_others_have_limited_time(monkeypatch, seconds, refuted):
     """As in a large spec, the first look for counterexamples is too short."""
     monkeypatch.setattr("accordant.pipeline.claims._FIRST_LOOK", 0.0)
-    monkeypatch.setattr("accordant.pipeline.claims._AFTER_FAILURE", seconds)
+    monkeypatch.setattr("accordant.pipeline.claims._Verification.after_failure", seconds)
     report = failed(FIVE)
     assert sum(isinstance(r.verdict, Refuted) for r in report.obligations) == refuted
     assert {result.status for result in report.properties} == {"unknown"}
