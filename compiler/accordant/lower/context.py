@@ -71,11 +71,12 @@ class Need:
             return replace(self, condition=forall(variables, inner.formula), given=())
         return inner
 
-    def with_test_points(self) -> Need:
+    def with_test_points(self, columns: Sequence[Var], has_entry: Term) -> Need:
         """Return an equivalent need of a `clear`, which an evaluator can find to be false.
 
-        It is about all integer keys, and evaluators try only those that a guard names. So its
-        instances are added for the keys at, beside and far from each integer term in it.
+        It is about all keys, and evaluators try only the integers and lists that a guard names. So
+        its instances are added for the keys at, beside and far from each integer term in it, and
+        for those of whose `columns` the formula `has_entry` holds.
         """
         whole, instances = self.condition, list[Term]()
         if not isinstance(whole, Quantified):
@@ -88,6 +89,7 @@ class Need:
             rest = [variable for variable in whole.variables if variable != key]
             for point in dict.fromkeys(points):
                 instances.append(forall(rest, substitute(whole.body, {key: point})))
+        instances.append(forall((*columns, *whole.variables), implication(has_entry, whole.body)))
         return replace(self, condition=conjunction((whole, *instances)))
 
     def within(self, function: Span) -> Need:

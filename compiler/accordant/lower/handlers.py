@@ -46,7 +46,7 @@ from accordant.model.layout import (
     SignatureLayout,
     VariableLayout,
 )
-from accordant.model.sorts import OrderedSort
+from accordant.model.sorts import ListSort, OrderedSort
 from accordant.model.substitute import exists_conjunction
 from accordant.model.system import (
     Choice,
@@ -55,6 +55,7 @@ from accordant.model.system import (
 )
 from accordant.model.tags import in_range, padded
 from accordant.model.term import (
+    FALSE,
     INT,
     TRUE,
     Apply,
@@ -314,7 +315,10 @@ class HandlerScope(StepScope):
         with self.binding(), self.given(padded(present.key, key), key):
             self.bind_pattern(statement.pattern, self.unpack(present.key, key))
             condition = self.formula(statement.condition)
-        self.needs[start:] = [need.with_test_points() for need in self.needs[start:]]
+        has_entry: Term = FALSE  # no test points stand for the lists that the code would try
+        if any(isinstance(self.shapes.sorts.get(column.sort), ListSort) for column in key):
+            has_entry = negation(values.values_equal(present.at(key), first.at(key), self.names))
+        self.needs[start:] = [need.with_test_points(key, has_entry) for need in self.needs[start:]]
         self.now[place] = clear(present, first, key, condition)
         guarded = conjunction((self._path, condition))
 

@@ -6,6 +6,8 @@ from pathlib import Path
 import pytest
 from accordant.diagnostics import Source, SpecError
 from accordant.frontend import compile_source
+from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit
+from accordant.modelcheck.explicit.sample import instance
 from accordant.pipeline.modules import module_of
 
 from tests.embedding.shops import cluster_file, node
@@ -29,6 +31,17 @@ def test_the_model_the_interpreter_and_the_code_agree_on_list_keys():
     assert comparison.counts["steps of code that the interpreter takes"] > 20
     assert comparison.counts["modules validated"] == 1
     assert proved(Quick(spec.model, None).report()) == {"counted", "natural"}
+
+
+@pytest.mark.parametrize(("index", "broken"), [(0, []), (1, ["index in range at line 7"])])
+def test_a_search_tries_the_condition_of_a_clear_on_stored_list_keys(index, broken):
+    model = compiled(
+        "protocol P\nrequest Put(p: list bool)\nrequest Wipe\nrole N single:\n"
+        "    m: map list bool to option bool\n    on request Put(p): m[p] := some true\n"
+        f"    on request Wipe: clear m[p] where p != [] and p[{index}]\n"
+    ).model
+    _, found = EvaluatedVisit(model, instance(model, {"list bool": 1})).run(100)
+    assert [name for name, _ in found] == broken
 
 
 def test_a_node_keeps_list_keys_across_a_restart(tmp_path):
