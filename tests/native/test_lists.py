@@ -88,6 +88,24 @@ def test_both_engines_take_the_same_steps(path: Path, sizes: dict) -> None:
                 state = chance.choice([s for _, s in steps if s != state] or [state])
 
 
+def test_a_crash_and_a_clear_reset_the_entries_of_list_keys(tmp_path: Path) -> None:
+    text = """request Put
+request Wipe
+role N single:
+    m: map list bool to int
+    on request Put: m[[true]] := 1
+    on request Wipe: clear m[p] where len(p) = 1
+"""
+    model = parsed(tmp_path, text)
+    program = write(model, start := instance(model, {"list bool": 1}))
+    priority, layout = HandlerPriority(model), program.layout
+    (state,) = (after for _, after in taken(model, start, priority) if after != start)
+    expected = {(number, layout.pack(after)) for number, after in taken(model, state, priority)}
+    assert sum(bits == layout.pack(start) for _, bits in expected) == 2
+    with Engine(program, Limits(threads=1, quick=True)) as engine:
+        assert set(engine.successors(layout.pack(state))) == expected
+
+
 def test_native_random_executions_keep_the_invariants() -> None:
     model = model_of("clocks")
     start = instance(model, {"Node": 2})

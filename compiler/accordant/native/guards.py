@@ -21,7 +21,8 @@ class Guards:
     """Writes the heads of loops.
 
     `inputs`: variables that take the values of their range, and no others. `keys`: arguments of
-    a keyed function that is being written, which also take `OTHER`.
+    a keyed function that is being written. They take their whole range, where all its entries are,
+    and integers also take `OTHER`.
     """
 
     def __init__(self, terms: Terms) -> None:
@@ -127,12 +128,9 @@ class Guards:
             return f"for(int {at}=0;{at}<{size};{at}++){{{value}", size
         waiting, one = waiting | {variable}, terms.fresh()
         # The empty list or map is there for the content of an empty option, which has no source.
-        inside = layout.size(sort) if sort == INT else 1
-        note = (
-            f"if(place_of({one})=={inside})PUSH({one});"
-            if sort == INT
-            else f"if({one})PUSH({one});"
-        )
+        inside = layout.size(sort) if sort == INT or variable in self.keys else 1
+        outside = f"place_of({one})=={inside}" if sort == INT else f"{one}>={inside}"
+        note = f"if({outside})PUSH({one});"
         text, most = "", inside
         found = sources(variable, read, names.keys(), layout.computed)
 
@@ -173,9 +171,10 @@ class Guards:
             gather(free_variables(term), partial(self._prefixes, variable, one, term))
         for span in spans(variable, holding, names.keys(), layout.computed):
             gather(span.free, partial(between, span))
-        inside += is_key_probe(variable) or (variable in self.keys and len(waiting) == 1)
+        is_written = sort == INT and variable in self.keys and len(waiting) == 1
+        inside += is_key_probe(variable) or is_written
         most += is_key_probe(variable)
-        at, own = terms.fresh("i"), "value_at({})" if sort == INT else "0"
+        at, own = terms.fresh("i"), "value_at({})" if sort == INT else "{}"
         if not text:
             head = f"for(int {at}=0;{at}<{inside};{at}++){{"
             return f"{head}const Int {name}={own.format(at)};", most
