@@ -109,7 +109,14 @@ class Guesses:
             if not any(map(cti.holds, (*witnesses, *filter(present, [some])))):
                 plain.append(negation(some))
         cells = _cells((*plain, *tests, *wanted, *bodies), variables)
-        columns = [v for v in variables if any(v in row.arguments for row in rows)]
+        entries = (Not(equal(x, ZERO)) for x in cells if x.sort == INT and is_keyed(x.symbol))
+        plain += filter(cti.holds, entries)  # these guard their keys
+        # Keys, and the contents of options, are mostly names even where they are integers.
+        names = {x for one in cells for x in one.arguments}
+        names.update(
+            x for row in rows if row.symbol.unique for x in row.arguments[-1:] if x.sort == INT
+        )
+        columns = [v for v in variables if v not in names and any(v in x.arguments for x in rows)]
         tests += self._comparisons(cells, columns, cti.holds)
         return Cti(plain, [*cti.implied, *tests], cti.holds)
 
@@ -125,8 +132,6 @@ class Guesses:
     ) -> Iterator[Term]:
         """Yield how each cell compares with variables, its initial value, and other nodes' own."""
         for number, cell in enumerate(cells):
-            if cell.sort == INT and is_keyed(cell.symbol) and not holds(equal(cell, ZERO)):
-                yield Not(equal(cell, ZERO))  # this guards its keys
             alike = (x for x in cells[:number] if x.symbol == cell.symbol)
             alike = (x for x in alike if x.arguments[1:] == cell.arguments[1:])
             for other in (*variables, *alike, self._initial.get(cell.symbol, TRUE)):

@@ -264,7 +264,10 @@ class Samples:
                 bound += dict.fromkeys(new)
             else:
                 free = (v for v in variables_of(waiting) if v not in bound)
-                bound.append(variable := min(free, key=lambda v: v.sort in self.guarded))
+                # A variable that shares a literal with a bound one leads to a test soon.
+                near = {v for some in waiting.values() if not some.isdisjoint(bound) for v in some}
+                variable = min(free, key=lambda v: (v.sort in self.guarded, v not in near))
+                bound.append(variable)
                 values = f"scan.read(carrier(s[0], {self._constant(variable.sort)}))"
                 yield f"for {self._name(variable)} in {values}"
 
