@@ -105,6 +105,7 @@ class ScenarioModel:
         self._expected = Unbounded(base, formula, self._free)
         self._keys = Keys(base)
         self.given, self.open = dict(self._given()), tuple(self._open())
+        self.deciding = tuple(one for one in self.open if one.changed & symbols_of(formula))
         unfinished = negation(self._at([len(self.lines)]))
         self.ticks = tuple(
             replace(action, guard=conjunction((action.guard, unfinished)))

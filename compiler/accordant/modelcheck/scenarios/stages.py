@@ -7,7 +7,7 @@ shortest that it needs for free; any other is an open step, and never follows an
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator, Mapping
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import chain, takewhile
 
@@ -36,6 +36,7 @@ class ScenarioVisit(EvaluatedVisit):
     def __init__(self, derived: ScenarioModel, start: Structure, headroom: Headroom | None) -> None:
         self._derived, self._headroom = derived, headroom
         self._match: Node | None = None
+        self._probed = -1  # the last depth from which the deciding steps were tried
         self.furthest, self.opened = derived.start(start), 0
         super().__init__(derived.model, self.furthest, ticks=_WAITS, priority=derived.priority)
 
@@ -73,14 +74,28 @@ class ScenarioVisit(EvaluatedVisit):
 
     def _children(self, node: Node) -> Iterator[Node]:
         self.opened = node.depth
-        children = takewhile(lambda _: self._match is None, self._open(node))
+        every = chain(self._last_steps(node.depth), self._open(node, self._derived.open))
+        children = takewhile(lambda _: self._match is None, every)
         return (replace(child, depth=node.depth + 1) for child in children)
+
+    def _last_steps(self, depth: int) -> Iterator[Node]:
+        """Yield the matches one step below a level, once, before the level is expanded.
+
+        The last step of a shortest execution changes what the expectation reads. Other actions may
+        have far more steps, such as a request with many fields.
+        """
+        derived = self._derived
+        for node in [n for n in self.nodes if n.depth == depth] if depth > self._probed else ():
+            if derived.reached(node.state) == len(derived.lines):
+                children = self._open(node, derived.deciding)
+                yield from (child for child in children if derived.matches(child.state))
+        self._probed = depth
 
     def _given(self, node: Node) -> list[Node]:
         copies = self._derived.given[self._derived.reached(node.state)]
         return [new for c in copies for new in self._take(node, c.action, c.known(node.state))]
 
-    def _open(self, node: Node) -> Iterator[Node]:
+    def _open(self, node: Node, actions: Sequence[Action]) -> Iterator[Node]:
         derived = self._derived
         line = derived.line(node.state)
         if line in derived.given:
@@ -93,7 +108,7 @@ class ScenarioVisit(EvaluatedVisit):
                 n for stretch in stretches if isinstance(stretch, OpenSteps) for n in stretch.nodes
             )
             for name in dict.fromkeys(names):
-                for action in derived.open:
+                for action in actions:
                     if action.role == name.sort.name:
                         yield from self._take(node, action, {action.node: name.name})
 
