@@ -681,7 +681,7 @@ class Program:
                     "continue",
                     search.lines,
                     search.indent + 1,
-                    search.splits + 1,
+                    search.splits + bool(rest),  # only repeated conjuncts multiply the code
                     list(search.determined),
                     search.locked,
                     search.present,

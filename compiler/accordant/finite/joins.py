@@ -267,8 +267,8 @@ class Planner:
             return best[1]
         if best is not None and isinstance(best[1], Split):
             # One variable after the other looks cheap, and there are many of them.
-            free = best[1].conjunct.free
-            if prod(self._size(v.sort) for v in unbound if v in free) > _SPLIT_FACTOR * best[0]:
+            combinations = self._combinations(best[1].conjunct, unbound)
+            if combinations > _SPLIT_FACTOR * best[0]:
                 return best[1]
         for variable in unbound:
             # Elements bind one variable and test nothing, so rows win if it is close.
@@ -302,6 +302,10 @@ class Planner:
 
     def _size(self, sort: Sort) -> float:
         return 2.0 if sort == BOOL else float(self._sizes.get(sort, _SIZE))
+
+    def _combinations(self, conjunct: Conjunct, unbound: Sequence[Var]) -> float:
+        """Return the cost of trying all values of the unbound variables of a conjunct."""
+        return prod(self._size(v.sort) for v in unbound if v in conjunct.free)
 
     def _binder(
         self,
@@ -379,13 +383,15 @@ class Planner:
         unbound: Sequence[Var],
         bound: AbstractSet[Var],
     ) -> tuple[float, Binder] | None:
-        total = 0.5
+        # Reading a record after conditional assignments gives cases within cases. They make the
+        # code longer, so they are split only where there are many columns to enumerate.
+        total, nested = 0.5, self._combinations(conjunct, unbound) > _SPLIT_FACTOR
         for operand in operands:
             parts, inner = parts_of(operand)
             costs = [
                 found[0]
                 for part in parts
-                if (found := self._binder(part, (*unbound, *inner), bound, False)) is not None
+                if (found := self._binder(part, (*unbound, *inner), bound, nested)) is not None
             ]
             costs += [_LIST for v in (*unbound, *inner) if self._is_limited(v, parts, bound)]
             if not costs:
