@@ -1,20 +1,25 @@
 """Payloads are proved and checked as opaque types, and no verdict depends on that."""
 
 import json
+import re
 import time
 
 import accordant
 import pytest
 from accordant.cache import Cache
 from accordant.certify.writing import certify
+from accordant.finite.successors import machine
 from accordant.frontend import abstracted
 from accordant.lower.payloads import abstract
 from accordant.model.term import INT
+from accordant.modelcheck.search import Search
 from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.proofcheck.certificate import Refused, parse
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import check_certificate
-from accordant.prove.vacuity import remembered
+from accordant.prove.assumed import work_of
+from accordant.prove.engines import Engines
+from accordant.prove.vacuity import remembered, vacuity_of_part
 from msgspec.structs import replace
 
 from tests.compiling import compile_text
@@ -288,3 +293,56 @@ def test_an_upgrade_is_proved_in_the_same_way(tmp_path, old, new, parts):
     if parts is not None:
         assert json.loads(file.read_text()).get("abstracted", []) == parts
         assert accordant.check_proof(file, spec=after, **options).exit_code == 0
+
+
+WIDE = """protocol P
+opaque Key
+counter Slot
+union Wide: Put(key: Key, n: int), Move(source: Key, target: Key, n: int)
+request Give(slot: Slot, v: Wide, now: bool, again: bool)
+output Next(v: Wide)
+role N single:
+    log: map Slot to option Wide
+    first: Slot = zero
+    on request Give(slot, v, now, again):
+        if log[slot] is none:
+            if now: log[slot] := some v
+        if log[first] is some w: output Next(w)
+"""
+
+
+def test_the_evaluator_reads_a_payload_after_conditional_assignments_without_enumerating_it():
+    model = compile_text(WIDE).model
+    (action,) = (a for a in model.actions if a.name == "N.on_request_give")
+    (content,) = (c for c in action.contents if len(c.variables) > 1)
+    source = machine(model).guard(action, {*action.parameters} - {*content.variables}).source
+    assert not re.search(r"for v\d+ in (c\d+|sorted)", source)
+
+
+def test_dead_handlers_are_sought_with_the_real_payload_by_z3_alone(monkeypatch):
+    attempts, run = [], Engines.run
+
+    def recorded(self, task, hypotheses, attempt, seconds):
+        attempts.append(attempt)
+        return run(self, task, hypotheses, attempt, seconds)
+
+    # No execution runs this handler, and no proof excludes it.
+    added = "    on request Both(v) when seen: pass\nrequest Both(v: Bit)\nsafety"
+    one = compile_text(relay("Bit", "seen: bool", "seen := seen").replace("safety", added))
+    monkeypatch.setattr(Engines, "run", recorded)
+    work, names = work_of(one.model, ()), {"valid", "carried"}
+    assert vacuity_of_part(work, Search(one.model), names, 600, effort="z3 only") == ()
+    assert attempts
+    assert not any(attempt.is_model_based for attempt in attempts)
+
+
+def test_a_dead_handler_is_an_error_when_one_property_is_selected():
+    added = "    on request Both(v) when v = Low and v = High: pass\nrequest Both(v: Bit)\nsafety"
+    _, report = verified(relay("Bit").replace("safety", added), only=("carried",))
+    assert (report.status, report.abstracted) == ("unreachable handler", True)
+
+
+def test_a_random_execution_shows_that_a_liveness_claim_is_not_vacuous(monkeypatch):
+    monkeypatch.setattr(Search, "find_violation", None)
+    _, report = verified(LIVE.format("v in N.got"), vacuity=False)
+    assert report.eventualities[0].status == "proved"

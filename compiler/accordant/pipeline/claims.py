@@ -294,34 +294,41 @@ class _Verification:
             return ()
         self.progress(1, 1, "checking for vacuity")
         findings = remembered(self.model, self.options.cache) if proved else None
-        if covered is not None:
-            if findings is not None:
-                return ()  # only models without errors are remembered
-            return vacuity_of_part(self.work, self.search, covered, self.left)
+        if covered is not None:  # only models without errors are remembered
+            return self._vacuity(proved, covered) if findings is None else ()
         if findings is None:
-            findings = self._vacuity(self.abstraction or self, proved)
+            findings = self._vacuity(proved, None)
         if has_claims(self.model):
             return findings
         message = f"{self.model.name} has no claims to check"
         message += ", except on demand" * bool(self.model.on_demand)
         return (*findings, Finding("note", "nothing_claimed", self.model.name, message, None))
 
-    def _vacuity(self, of: _Verification, proved: bool) -> tuple[Finding, ...]:
-        """Return the findings on the whole model, or `of` its abstraction together with it.
+    def _vacuity(self, proved: bool, covered: Set[str] | None) -> tuple[Finding, ...]:
+        """Return the findings on the whole model, or on the properties that are `covered`.
 
-        What is dead or redundant there is so here. The converse fails, so the model is checked too,
-        for an initial state and dead actions. Its long search for executions only yields notes.
+        What is dead or redundant in the abstraction is so here. The converse fails, so the model is
+        checked too, for an initial state and dead actions. Only Z3 is asked: model-based
+        instantiation tries all values of a payload's columns, and does not count that work.
         """
-        cache, notes, shown = self.options.cache, self.options.search, self._shown()
-        found = vacuity_of_whole(
-            of.work, of.search, of.finder, cache, proved, self.left, shown, notes=notes
-        )
+        cache, notes, of = self.options.cache, self.options.search, self.abstraction or self
+        shown = self._shown() if covered is None else frozenset[str]()
+        own: tuple[Finding, ...] = ()
+        if of is not self:
+            usable = {*names_of(self.model)} if covered is None else covered
+            own = vacuity_of_part(self.work, self.search, usable, self.left, shown, "z3 only")
+            shown |= self.search.walks.taken  # each execution here is one of the abstraction
+        if covered is None:
+            found = vacuity_of_whole(
+                of.work, of.search, of.finder, cache, proved, self.left, shown, notes=notes
+            )
+        else:
+            found = vacuity_of_part(of.work, of.search, covered, self.left, shown)
         if of is self:
             return found
-        own = vacuity_of_part(self.work, self.search, {*names_of(self.model)}, self.left)
         names, kinds = {one.name for one in own}, ("dead_action", "unseen_action", "redundant")
         found = (*own, *(one for one in found if one.kind in kinds and one.name not in names))
-        if notes and self.left > 0:
+        if covered is None and notes and self.left > 0:
             remember(self.model, cache, found)
         return found
 

@@ -28,6 +28,7 @@ from accordant.verdict import (
 )
 
 _COUNTEREXAMPLE_WORK = 10.0
+_WALK_WORK = 3.0  # for a random execution in which the goal is due, before the other engines
 
 
 def prove(
@@ -105,4 +106,7 @@ def _occurs(model: Model, claim: Eventuality, formula: Term, deadline: Deadline)
         properties=(Property("safety", claim.name, forall(claim.variables, negation(formula))),),
         linearizabilities=(),
     )
-    return isinstance(Search(timed).find_violation(claim.name, deadline.work_left), Reachable)
+    search = Search(timed)
+    if search.walks.violation(claim.name, min(_WALK_WORK, deadline.work_left / 4)):
+        return True  # it is not shown, so no engine need look for a shorter one
+    return isinstance(search.find_violation(claim.name, deadline.work_left), Reachable)

@@ -64,6 +64,12 @@ class Attempt(NamedTuple):
         """Whether Z3 sees no quantifiers. Functions are then functions, and so `total`."""
         return self.engine in ("model-based", "blocking")
 
+    def is_part_of(self, effort: Effort) -> bool:
+        """Whether an effort makes this attempt."""
+        if effort == "z3 only":
+            return "quick" in self.efforts and not self.is_model_based
+        return effort in self.efforts
+
 
 TRIAGE: Final[tuple[Effort, ...]] = ("triage",)
 FIRST: Final[tuple[Effort, ...]] = ("quick", "short", "long")

@@ -93,7 +93,7 @@ class Prover:
         rows = [
             row
             for row in TABLES[table]
-            if effort in row.efforts
+            if row.is_part_of(effort)
             and (sums or row.sums == Depth.STEP)
             and self._applies(row, task, usable, bool(left_out))
         ]

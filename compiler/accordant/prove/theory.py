@@ -10,9 +10,10 @@ from accordant.model.sorts import DeclaredSort
 from accordant.model.term import Element, Sort, Symbol
 from accordant.prove.obligations import Hypothesis, Obligations
 
-Effort = Literal["triage", "quick", "short", "long", "short only", "long only"]
-"""How much is tried, least first. `… only` leaves out the attempts of the effort before, which
-have failed. `triage` sorts out the obligations for which hints are worth asking."""
+Effort = Literal["triage", "quick", "short", "long", "short only", "long only", "z3 only"]
+"""How much is tried, least first. `short only` and `long only` leave out the attempts of the effort
+before, which have failed. `triage` sorts out the obligations for which hints are worth asking.
+`z3 only` is `quick` without model-based instantiation."""
 
 
 @dataclass(frozen=True, slots=True)

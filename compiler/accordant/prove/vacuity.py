@@ -21,7 +21,7 @@ from accordant.model.system import Action, Model, Recovered, Requested, Started,
 from accordant.model.term import FALSE, TRUE, conjuncts, never
 from accordant.prove.obligations import Obligations, Task, consequence, exclusion
 from accordant.prove.solve import solve
-from accordant.prove.theory import Theory
+from accordant.prove.theory import Effort, Theory
 from accordant.verdict import Finding, Obligation, Proved
 
 if TYPE_CHECKING:
@@ -222,16 +222,24 @@ def vacuity_of_whole(
 
 
 def vacuity_of_part(
-    work: Obligations, search: Search, proved: Set[str], seconds: float
+    work: Obligations,
+    search: Search,
+    proved: Set[str],
+    seconds: float,
+    shown: frozenset[str] = frozenset(),
+    effort: Effort = "quick",
 ) -> tuple[Finding, ...]:
     """Return what makes the proof of some of the properties vacuous.
 
     Only the properties in `proved` may exclude an action: the others could be false. The long
-    search for executions of every action is left out, since it yields only notes.
+    search for executions of every action is left out, since it yields only notes. `shown` is as
+    for `vacuity_of_whole`; the solver has the `effort` for each action that is not seen.
     """
     model = search.model
     wanted = frozenset(a.name for a in model.actions if not a.skips) - _implied(model)
-    seen = frozenset(search.walks.actions(wanted, _WALK_WORK) if search.scopes else ())
+    seen = wanted & shown
+    if search.scopes:
+        seen |= search.walks.actions(wanted - seen, _WALK_WORK)
     unseen = [action for action in work.model.actions if action.name in wanted - seen]
     unproved = {property_.name for property_ in model.properties} - proved
     exclusions = replace(
@@ -239,7 +247,7 @@ def vacuity_of_part(
         properties=tuple(p for p in work.properties if p.name not in unproved),
         tasks=tuple(exclusion(work, action) for action in unseen),
     )
-    answers = solve(exclusions, timeout=max(0.5, seconds), effort="quick")
+    answers = solve(exclusions, timeout=max(0.5, seconds), effort=effort)
     evidence = Evidence(
         seen=seen,
         looked="random executions",
