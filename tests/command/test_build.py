@@ -7,6 +7,7 @@ import re
 from pathlib import Path
 
 import pytest
+from accordant.deadline import OutOfTime
 
 from tests.command.running import ONCE, run
 
@@ -29,7 +30,19 @@ def test_an_unproved_spec_is_refused(work: Path) -> None:
     result = run("build", "forgetful.accord")
     assert (result.code, result.out) == (2, "")
     assert "error[E503]: `Once` is not proved" in result.err
+    assert "time limit" not in result.err
     assert not (work / "generated").exists()
+
+
+def test_a_refusal_says_that_the_time_limit_was_its_cause(work: Path, monkeypatch) -> None:
+    def late(*_):
+        raise OutOfTime
+
+    monkeypatch.setattr("accordant.pipeline.claims._Verification.report", late)
+    result = run("build", "once.accord")
+    assert result.code == 2
+    assert "`Once` is not proved, so it is not built: the time limit was reached" in result.err
+    assert ("--timeout" in result.err, "--unproved" in result.err) == (True, False)
 
 
 DARK = """

@@ -128,6 +128,7 @@ def test_what_the_interpreter_cannot_decide_is_only_named(monkeypatch):
     result = accordant.verify("once.accord", check=True)
     assert result.ok
     assert "undecided: claim4: infinite\n    and 4 more" in result.text
+    assert "could not test these in every state; that changes no verdict" in result.text
     assert len(result.data["check"]["interpreter"]["undecided"]) == 9
 
 

@@ -296,7 +296,8 @@ def _proofs(
             report = prove(one, own, pool, call, search=False)
             document = verification(report, one.source.path, one.warnings)
             call.report(document, Extras(one.source, Warnings.of(one.warnings)))
-            proofs[target] = _Proof(report, (), None if _may_build(report) else _refusal(one))
+            refusal = None if _may_build(report) else _refusal(one, report)
+            proofs[target] = _Proof(report, (), refusal)
     return proofs
 
 
@@ -314,7 +315,7 @@ def _upgrade(plan: Plan, settings: VerifySettings, pool: WorkerPool | None, call
         upgrade_document(checked), Extras(plan.new.source, Warnings.of(checked.all_warnings))
     )
     if not _may_build(checked.new):
-        return _Proof(checked.new, (), _refusal(plan.new))
+        return _Proof(checked.new, (), _refusal(plan.new, checked.new))
     if not checked.safe:
         message = (
             f"the upgrade from {plan.old[-1].source.path} is not proved, "
@@ -330,11 +331,11 @@ def _upgrade(plan: Plan, settings: VerifySettings, pool: WorkerPool | None, call
     return _Proof(checked.new, (entry,), limits=tuple(dict.fromkeys(notes)), upgrade=checked)
 
 
-def _refusal(one: Compiled) -> Diagnostic:
-    """Say that a spec is not proved. Why not is for `verify` to say: nothing was searched for."""
-    return Diagnostic(
-        Code.UNPROVED,
-        f"`{one.protocol.name}` is not proved, so it is not built",
-        one.protocol.span,
-        f"run `accordant verify {one.source.path}` for details, or build it with --unproved",
-    )
+def _refusal(one: Compiled, report: Report) -> Diagnostic:
+    """Say that a spec is not proved. Unless time ran out, `verify` has to search for the cause."""
+    message = f"`{one.protocol.name}` is not proved, so it is not built"
+    advice = f"run `accordant verify {one.source.path}` for details, or build it with --unproved"
+    if report.status == "unknown" and any(f.kind == "out_of_time" for f in report.findings):
+        message += ": the time limit was reached"
+        advice = f"raise it with --timeout, or run `accordant verify {one.source.path}` for details"
+    return Diagnostic(Code.UNPROVED, message, one.protocol.span, advice)

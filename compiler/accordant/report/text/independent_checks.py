@@ -24,6 +24,8 @@ def lines(check: Checks) -> Iterator[str]:
     if (run := check.interpreter) is not None:
         yield f"interpreter: {interpreted(run)}"
         yield from _cut([f"  undecided: {u['name']}: {u['reason']}" for u in run.undecided])
+        if run.undecided:
+            yield "  the interpreter could not test these in every state; that changes no verdict"
     if (file := check.certificate) is not None:
         how = "written" if file.written else f"not written: {file.reason}"
         yield f"certificate: {file.file} {how}"
