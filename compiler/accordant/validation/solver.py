@@ -219,10 +219,11 @@ class Query:
                 pairs = [(term, other) for other in earlier]
                 earlier.append(term)
             for one, other in pairs:
+                if not self._spend():
+                    break
                 same = algebra.equal(content(one), content(other), by_handle=False)
                 axiom = implies(same, logic.equal(one, other))
-                if self._spend():
-                    self._add(logic.forall((one, other), axiom) if _bound_in(term) else axiom)
+                self._add(logic.forall((one, other), axiom) if _bound_in(term) else axiom)
 
     def _instantiate(self, term: Term) -> None:
         """State that each choice is a candidate for each `exists` over the same sorts."""
