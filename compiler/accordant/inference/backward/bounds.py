@@ -176,11 +176,10 @@ class Bounds:
                         if term in hidden or (short <= 2 and 0 < len(total.form) <= long):
                             keep(total)
         yield from filter(None, map(self.literal, strongest.values()))
-        for bound in strongest.values():
+        for bound in () if self._clocks else strongest.values():  # times are seldom equal for long
             match bound:
                 case Bound(form=((one, 1), (other, -1)), constant=0) if one.sort == INT:
-                    is_tight = Bound(((one, -1), (other, 1)), 0) in strongest.values()
-                    if is_tight and not (is_clock(one) or is_clock(other)):
+                    if Bound(((one, -1), (other, 1)), 0) in strongest.values():
                         yield Equal(one, other)
                 case _:
                     pass

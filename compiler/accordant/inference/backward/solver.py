@@ -238,7 +238,11 @@ class Solver(Generic[_Claim]):
                 read = (x for x in _Terms(given).all if type(x) is Apply and x.symbol.mutable)
                 pairs = combinations(values.values(), 2) if denial in self._facts else ()
                 is_sorted = all(a.sort != b.sort or repr(a) < repr(b) for a, b in pairs)
-                if is_sorted and all(terms.has(x, holds) for x in read) and all(map(holds, given)):
+                # With clocks, equal arguments are mostly accidents, which would crowd the cube.
+                known = (
+                    x in terms.all if self._model.clocks else terms.has(x, holds) for x in read
+                )
+                if is_sorted and all(known) and all(map(holds, given)):
                     yield denial, values
 
     def _implied(
