@@ -178,9 +178,9 @@ class Bounds:
         yield from filter(None, map(self.literal, strongest.values()))
         for bound in () if self._clocks else strongest.values():  # times are seldom equal for long
             match bound:
-                case Bound(form=((one, 1), (other, -1)), constant=0) if one.sort == INT:
-                    if Bound(((one, -1), (other, 1)), 0) in strongest.values():
-                        yield Equal(one, other)
+                case Bound(form=((left, 1), (right, -1)), constant=0) if left.sort == INT:
+                    if Bound(((left, -1), (right, 1)), 0) in strongest.values():
+                        yield Equal(left, right)
                 case _:
                     pass
 

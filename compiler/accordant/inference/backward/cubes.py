@@ -250,8 +250,8 @@ class Approximations:
                 for place, x in enumerate(literal.arguments):
                     row = [*children(literals[number])]
                     row[place] = fresh(Var("", x.sort))
-                    others = (*row, *literals[:number], *literals[number + 1 :])
-                    if x.sort not in self._tags and x in variables_of(others):
+                    rest = (*row, *literals[:number], *literals[number + 1 :])
+                    if x.sort not in self._tags and x in variables_of(rest):
                         attempt(number, Apply(literal.symbol, tuple(row)))
         return literals
 

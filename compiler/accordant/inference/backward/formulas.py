@@ -13,7 +13,6 @@ from typing import TypeGuard
 from msgspec import structs
 
 from accordant.finite.ranges import collection_sorts
-from accordant.inference.numeric.inner import in_range
 from accordant.model.forms import (
     instantiate,
     lift_conditionals,
@@ -26,6 +25,7 @@ from accordant.model.layout import leaves as columns
 from accordant.model.operations import at, contains, get, length
 from accordant.model.sorts import ListSort, MapSort
 from accordant.model.system import Action, Model, Ticked, Update
+from accordant.model.tags import in_range
 from accordant.model.term import (
     BOOL,
     FALSE,

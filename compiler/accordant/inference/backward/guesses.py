@@ -90,7 +90,9 @@ class Guesses:
         plain = [literal for literal in cti.literals if denied(literal) not in universal]
         read = {symbol for one in universal for symbol in symbols_of(one) if symbol.mutable}
         variables, rows = variables_of(cti.literals), [*filter(is_row, (*plain, *cti.implied))]
-        facts = [(x, TRUE if x in plain else FALSE) for x in map(atom_of, plain) if is_row(x)]
+        facts: list[tuple[Apply, Term]] = [
+            (x, TRUE if x in plain else FALSE) for x in map(atom_of, plain) if is_row(x)
+        ]
         facts += ((x, x) for x in _cells(plain, variables))
         tests, wanted = list[Term](), list[Term]()
         for fact in (fact for fact in facts if fact[0].symbol not in read):
@@ -201,9 +203,9 @@ class Guesses:
                 changes = [pair for pair in branches(value, TRUE) if pair[1] != old]
             else:
                 changes = []
-                for new, same in ((TRUE, old), (FALSE, Not(old))):
-                    paths = _paths(self._preimages.normal(value, new == TRUE), update.formals)
-                    changes += ((x, new) for x in islice(paths, _PATHS) if same not in conjuncts(x))
+                for to, same in ((TRUE, old), (FALSE, Not(old))):
+                    paths = _paths(self._preimages.normal(value, to == TRUE), update.formals)
+                    changes += ((x, to) for x in islice(paths, _PATHS) if same not in conjuncts(x))
             for condition, new in (change for change in changes if change[0] != FALSE):
                 keys = _solved(condition, lambda variable, _: variable in old.arguments)  # noqa: B023
                 target = Apply(old.symbol, tuple(keys.get(v, v) for v in update.formals))
