@@ -135,10 +135,10 @@ def test_random_programs():
     check_programs(range(25))
 
 
-@pytest.mark.ci_cases("0")
-@pytest.mark.parametrize("part", range(3))
-def test_many_random_programs(part):
-    check_programs(range(25 + examples(100) * part, 25 + examples(100) * (part + 1)))
+@pytest.mark.ci_cases("100")
+@pytest.mark.parametrize("count", [100, 300])
+def test_many_random_programs(count):
+    check_programs(range(25, 25 + examples(count)))
 
 
 def with_body(body):
