@@ -280,7 +280,7 @@ class Approximations:
             if TRUE in options or not options:
                 continue
             for same in map(conjuncts, options):
-                case = _substituted([*same, *literals], lambda v, x: equal(v, x) in same)  # noqa: B023
+                case = _substituted([*same, *literals], lambda v, x: equal(v, x) in same)  # noqa: B023  called at once
                 yield from () if FALSE in case else self._cases(case)
             return
         yield literals

@@ -207,7 +207,7 @@ class Guesses:
                     paths = _paths(self._preimages.normal(value, to == TRUE), update.formals)
                     changes += ((x, to) for x in islice(paths, _PATHS) if same not in conjuncts(x))
             for condition, new in (change for change in changes if change[0] != FALSE):
-                keys = _solved(condition, lambda variable, _: variable in old.arguments)  # noqa: B023
+                keys = _solved(condition, lambda variable, _: variable in old.arguments)  # noqa: B023  called at once
                 target = Apply(old.symbol, tuple(keys.get(v, v) for v in update.formals))
                 yield _Write(target, instantiate(new, keys), instantiate(condition, keys))
 
