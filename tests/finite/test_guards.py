@@ -112,6 +112,47 @@ safety p: exists v: int: not ({}) and R.x = 0
         model_of(text.format(atom))
 
 
+CONSTANTS = """protocol P
+opaque Key
+const f(k: int): int
+const h(k: Key): int
+const peers(k: Key): set R
+ghost g: set int
+history hashed(k: Key, v: int): v = h(k)
+history listed(k: Key, ks: list Key): ks = [k]
+role R single:
+    s: set Key
+    on start: g := {v: int where f(v) = v}
+safety p: """
+
+
+@pytest.mark.parametrize(
+    "formula",
+    [
+        "sum(1 for v: int where f(v) = v) > 0",
+        "size({v: int where exists k: Key: h(k) = v}) > 0",
+        "size(g) > 0",
+        "len([{v: int where f(v) = v}]) = 1",
+        "sum(v for v: int where exists k: Key: hashed(k, v)) > 0",
+        "sum(1 for ks: list Key where exists k: Key: listed(k, ks)) > 0",
+    ],
+)
+def test_what_a_constant_function_or_a_history_leaves_infinite_has_no_sum(formula: str) -> None:
+    with pytest.raises(SpecError) as raised:
+        model_of(CONSTANTS + formula)
+    assert {d.code.value for d in raised.value.diagnostics if d.code.value[0] == "E"} == {"E325"}
+
+
+def test_a_constant_function_has_few_values_for_few_arguments() -> None:
+    formulas = (
+        "sum(v for k in R.s, v: int where v = f(h(k))) > 0",
+        "forall k: Key: sum(v for v: int where hashed(k, v)) > 0",
+        "sum(1 for rs: set R where exists k: Key: rs = peers(k)) > 0",
+        "forall v: int: f(v) = v implies v <= max(g, default=0)",
+    )
+    assert model_of(CONSTANTS + " and ".join(f"({one})" for one in formulas)).properties
+
+
 @pytest.mark.parametrize("visit", [EvaluatedVisit, NativeVisit])
 def test_an_entry_that_has_changed_guards_its_key(visit: type[EvaluatedVisit]) -> None:
     code = "\n        m[2] := A\n        send M({A}) to self"

@@ -7,6 +7,9 @@ can an evaluator compute the result from the values that occur in a state.
 Histories, links, sets and options have finitely many rows, and finitely many entries of a map
 differ from its initial value. The exception is a ghost that is assigned an infinite comprehension,
 which therefore can't become part of another value.
+
+A constant function has few values in a finite instance, so `f(v) = v` is a guard for an evaluator.
+A proof covers every function, so what it takes to be finite is checked by the `strict` analysis.
 """
 
 from __future__ import annotations
@@ -77,10 +80,10 @@ def check_finiteness(protocol: checked.Protocol, diagnostics: Diagnostics) -> No
     statements = [s for handler in handlers for s in walk.all_statements(handler.body)]
     for variable in (*protocol.ghosts, *(v for role in roles for v in role.variables)):
         _check_initial(variable, diagnostics)
-    analysis = Analysis.of(protocol, diagnostics)
+    analysis, strict = (Analysis.of(protocol, diagnostics, strict=one) for one in (False, True))
     for statement in (s for s in statements if isinstance(s, checked.Assign) and s.ghost):
         if isinstance(statement.value.type, MapType) or statement.operator == "add":
-            analysis.require_finite(statement.value)
+            strict.require_finite(statement.value)
     for expression in (
         *(handler.guard for handler in handlers),
         *(part for statement in statements for part in walk.own_expressions(statement)),
@@ -89,7 +92,7 @@ def check_finiteness(protocol: checked.Protocol, diagnostics: Diagnostics) -> No
         *(scenario.expectation for scenario in protocol.scenarios),
     ):
         if expression is not None and not isinstance(expression, str):
-            analysis.check(expression)
+            analysis.check(expression, strict)
     for definition in protocol.definitions:
         if definition.history:
             analysis.check_history(definition)
@@ -139,6 +142,11 @@ def _rows(value: checked.Expression) -> Iterator[checked.Expression]:
 
 def _is_unbounded(type_: Type) -> bool:
     return not all(isinstance(part, _FINITE) for part in components(type_))
+
+
+def _is_infinite(type_: Type) -> bool:
+    """Like `_is_unbounded`, but sets of finitely many values count as few."""
+    return not all(isinstance(part, (*_FINITE, SetType)) for part in components(type_))
 
 
 def _needs_guard(type_: Type) -> bool:
@@ -246,17 +254,17 @@ class Analysis:
 
     # --- the rules ---
 
-    def check(self, node: checked.Expression) -> None:
-        """Report what is wrong in an expression."""
+    def check(self, node: checked.Expression, strict: Analysis) -> None:
+        """Report what is wrong in an expression; `strict` decides what is finite."""
         match node:
             case checked.Sum(ranges=ranges):
-                self._require(self._unbounded(node), (one.binding for one in ranges), node.span)
+                self._require(strict._unbounded(node), (one.binding for one in ranges), node.span)
             case checked.SetOf(ranges=ranges):
                 free = self._unbounded(node)
                 for one in ranges:
                     if one.binding.number in free and _needs_guard(one.binding.type):
                         self._unguarded(one.binding, "and")
-            case checked.Size(set=set_) if self.is_infinite(set_):
+            case checked.Size(set=set_) if strict.is_infinite(set_):
                 self.diagnostics.error(
                     Code.UNBOUNDED_SUM,
                     "this set may be infinite, so it has no size",
@@ -277,14 +285,14 @@ class Analysis:
                     node.span,
                     "compare the entries for the keys in a set: `forall k in s: a[k] = b[k]`",
                 )
-            case checked.CallDefinition(arguments=given) if any(map(self.is_infinite, given)):
-                self.check(walk.expanded(node))
+            case checked.CallDefinition(arguments=given) if any(map(strict.is_infinite, given)):
+                self.check(walk.expanded(node), strict)
             case _:
                 pass
         for part in _contents(node):
-            self.require_finite(part)
+            strict.require_finite(part)
         for part in walk.parts(node):
-            self.check(part)
+            self.check(part, strict)
 
     def check_history(self, history: checked.Definition) -> None:
         """Report the parameters for which a history would have infinitely many rows."""
@@ -478,13 +486,13 @@ class Analysis:
 
     def _recorded(self, call: checked.CallDefinition, free: _Names) -> _Names:
         """Return what stays free if a history holds: it has what finitely many states gave it."""
-        parameters = call.definition.parameters
-        own = _numbers(p for p in parameters if _is_unbounded(p.type))
+        given = dict(zip(call.definition.parameters, call.arguments, strict=True))
+        varying = (p for p, a in given.items() if not (self.strict and self._is_fixed(a, free)))
+        own = _numbers(p for p in varying if _is_unbounded(p.type))
         loose = self._given(call.definition.body, True, own)
         if not self.strict:  # `check_history` has restricted these
-            loose -= _numbers(p for p in parameters if _needs_guard(p.type))
-        given = zip(parameters, call.arguments, strict=True)
-        return free.difference(*(self._named(a) for p, a in given if p.number not in loose))
+            loose -= _numbers(p for p in given if _needs_guard(p.type))
+        return free.difference(*(self._named(a) for p, a in given.items() if p.number not in loose))
 
     def _atom(self, node: checked.Expression, free: _Names) -> _Names:
         """Return what stays free if a condition without connectives is true."""
@@ -625,7 +633,7 @@ class Analysis:
         if isinstance(node, checked.Read | checked.Deadline):
             return True
         function = variable_of(node) if self.strict else None
-        is_applied = function is not None and function.kind == "const"
+        is_applied = function is not None and function.kind == "const" and _is_infinite(node.type)
         if isinstance(node, checked.Lookup | checked.Element) and not is_applied:
             return self._has_few_values(walk.parts(node)[0], free)
         if isinstance(node, _BUILDERS):  # nested calls can bind the same variable again
