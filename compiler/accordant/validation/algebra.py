@@ -97,13 +97,14 @@ ROLE: Final = Symbol("role", (NODE,), TAG)
 class Handles:
     """The sort of the handles of one type, and the functions that read them.
 
-    Its intended elements are the values of the type, each once.
+    Its intended elements are the values of the type, each once. The `blank` may be any of them;
+    that of lists is the empty list, as in the model.
     """
 
     def __init__(self, type_: CollectionType) -> None:
         self.type = type_
         self.sort = Sort(repr(type_), "")
-        self.blank = Symbol("blank", (), self.sort)
+        self.blank = Symbol("blank", (), self.sort, self._blank_is_empty)
         HANDLES[self.sort] = HANDLES[type_] = self
         if isinstance(type_, ListType):
             self.keys: tuple[Sort, ...] = (INT,)
@@ -119,6 +120,10 @@ class Handles:
             Symbol("at", (self.sort, *self.keys), sort, self._entry_is_valid)
             for sort in sorts(self.entry)
         )
+
+    def _blank_is_empty(self, _: Row) -> Term:
+        is_empty = logic.equal(logic.apply(self.length, logic.apply(self.blank)), ZERO)
+        return is_empty if isinstance(self.type, ListType) else TRUE
 
     def _entry(self, *arguments: Term) -> Value:
         return from_columns(self.entry, (logic.apply(at, *arguments) for at in self.columns))
@@ -144,10 +149,16 @@ class Handles:
             there = both(there, negate(equal(value, absent)))
         return Map(of, row, there, value, type_.kind == "variable", handle)
 
+    def known(self, value: Value) -> Term | None:
+        """Return the handle of a collection if it has one, or is the empty list."""
+        if isinstance(self.type, ListType) and isinstance(value, Product):
+            return None if value.parts or value.class_ else logic.apply(self.blank)
+        known = getattr(value, "handle", None)
+        return known if isinstance(known, Term) and known.sort == self.sort else None
+
     def of(self, value: Value) -> Term:
         """Return the handle of a collection."""
-        known = getattr(value, "handle", None)
-        if isinstance(known, Term) and known.sort == self.sort:
+        if (known := self.known(value)) is not None:
             return known
         handle = logic.fresh(self.sort)
         same = equal(self.content(handle), value, by_handle=False)
@@ -274,13 +285,19 @@ def _same_class(type_: ProductType, value: Product) -> bool:
     return type_.class_ is value.class_ and len(type_.parts) == len(value.parts)
 
 
-def within(value: Value, type_: Type) -> Term:
-    """Return that a value is one of a type, in the type's exact representation."""
+def within(value: Value, type_: Type, *, goal: bool = False) -> Term:
+    """Return that a value is one of a type, in the type's exact representation.
+
+    A `goal` has to hold for all values of its free variables, so it leaves the key of a set or map
+    free. A quantifier would be split into a case for each way in which a wide key can be wrong.
+    """
     if isinstance(value, Choice):
         return all_of(implies(condition, within(case, type_)) for condition, case in value.cases)
     known = getattr(value, "handle", None)
     if known is not None and HANDLES[known.sort].type == type_ and _is_mutable(value, type_):
         return TRUE
+    if goal and isinstance(value, Set | Map):
+        value = opened(value)
     match type_, value:
         case OptionType(), _:
             return TRUE if value is NONE else within(value, type_.content)
@@ -302,12 +319,12 @@ def within(value: Value, type_: Type) -> Term:
             return forall(value.variables, implies(inside, within(value.element, type_.element)))
         case SetType(), Set() if _is_mutable(value, type_):
             valid = within(key_of(value), type_.element)
-            return forall(value.variables, implies(value.condition, valid))
+            return forall(() if goal else value.variables, implies(value.condition, valid))
         case MapType(), Map() if _is_mutable(value, type_):
             valid = both(within(key_of(value), type_.key), within(value.value, type_.value))
             if type_.kind == "frozen" and (absent := default(type_.value)) is not None:
                 valid = both(valid, negate(equal(value.value, absent)))
-            return forall(value.variables, implies(value.condition, valid))
+            return forall(() if goal else value.variables, implies(value.condition, valid))
     return FALSE
 
 
@@ -470,8 +487,10 @@ def merge(condition: Term, then: Value, otherwise: Value) -> Value:
 def _merge_alike(condition: Term, one: Value, other: Value) -> Value:
     if one is other or isinstance(one, Constant | Reference):
         return one
-    a, b = getattr(one, "handle", None), getattr(other, "handle", None)
-    handle = ite(condition, a, b) if a and b and a.sort == b.sort else None
+    handle = getattr(one, "handle", None) or getattr(other, "handle", None)
+    if handle is not None:
+        a, b = map(HANDLES[handle.sort].known, (one, other))
+        handle = ite(condition, a, b) if a and b else None
     match one, other:
         case Atom(), Atom():
             return Atom(ite(condition, one.term, other.term), one.name)

@@ -81,7 +81,7 @@ class Obligations:
         type_, value = variable.type, frozen(value) if variable.kind == "const" else value
         absent = self._semantics.absent.get(name) or algebra.default(entry_type(type_)) or NOTHING
         same = algebra.equal(abstract(value, type_, absent), expected, exact=True)
-        yield f"`{name}`", both(within(value, type_), same)
+        yield f"`{name}`", both(within(value, type_, goal=True), same)
 
     def ignored(self, run: Run) -> list[Goal]:
         """Return the goals for an event that no handler accepts."""

@@ -1,0 +1,35 @@
+"""A set of unions with many fields, one of them a list, is validated like any other."""
+
+import pytest
+from accordant.emit import emit
+from accordant.validation.validator import validate
+
+from tests.compiling import compile_text
+
+SPEC = """protocol P
+opaque Key
+counter Slot
+union Command: Put(key: Key, n: int), Move(a: Key, b: Key, n: int), Batch(ns: list int), Noop
+record Vote(slot: Slot, command: Command)
+request Cast(slot: Slot, command: Command)
+request Report(seen: set Vote)
+role N:
+    votes: set Vote
+    end: Slot = zero
+    on request Cast(slot, command): votes += Vote(slot, command)
+    on request Report(seen): end := max({vote.slot for vote in seen}, default=zero)
+"""
+VOTE = "self.votes.add(Vote(slot, command))"
+
+
+@pytest.mark.parametrize(
+    "wrong",
+    [None, "Vote(slot, Noop() if command == Batch(()) else command)", "Vote(-1, command)"],
+    ids=["right", "the empty list is no unused field", "no counter"],
+)
+def test_a_wide_union_in_a_set(wrong):
+    one = compile_text(SPEC)
+    text = emit(one.protocol, spec_path="p.accord", proved=False)
+    assert VOTE in text
+    text = text.replace(VOTE, f"self.votes.add({wrong})") if wrong else text
+    assert (validate(text, one.protocol, one.model).status == "validated") == (wrong is None)
