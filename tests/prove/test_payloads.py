@@ -223,6 +223,17 @@ def test_vacuity_is_decided_with_the_real_payload(added, status):
     assert (report.status, report.abstracted) == (status, True)
 
 
+def test_a_handler_that_only_the_abstraction_runs_is_a_note():
+    # No invariant says that `odd` stays false, so there is no proof that the handler is dead.
+    text = relay("Bit", "odd: bool", "odd := v != Low and v != High")
+    added = "    on request Both(v) when odd: pass\nrequest Both(v: Bit)\nsafety"
+    _, report = verified(text.replace("safety", added))
+    assert (report.status, report.abstracted) == ("proved", True)
+    assert [one.message for one in report.findings] == [
+        "N.on_request_both was never enabled (searched random executions with the real payloads)"
+    ]
+
+
 def test_the_findings_on_vacuity_are_remembered(tmp_path):
     cache = Cache(tmp_path)
     one, report = verified(relay("Bit"), cache=cache)

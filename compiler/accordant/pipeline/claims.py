@@ -309,14 +309,18 @@ class _Verification:
 
         What is dead or redundant in the abstraction is so here. The converse fails, so the model is
         checked too, for an initial state and dead actions. Only Z3 is asked: model-based
-        instantiation tries all values of a payload's columns, and does not count that work.
+        instantiation tries all values of a payload's columns, and does not count that work. An
+        action that only the abstraction is seen to take is a note.
         """
         cache, notes, of = self.options.cache, self.options.search, self.abstraction or self
         shown = self._shown() if covered is None else frozenset[str]()
         own: tuple[Finding, ...] = ()
         if of is not self:
             usable = {*names_of(self.model)} if covered is None else covered
-            own = vacuity_of_part(self.work, self.search, usable, self.left, shown, "z3 only")
+            looked = "random executions with the real payloads" if covered is None else ""
+            own = vacuity_of_part(
+                self.work, self.search, usable, self.left, shown, "z3 only", looked
+            )
             shown |= self.search.walks.taken  # each execution here is one of the abstraction
         if covered is None:
             found = vacuity_of_whole(
@@ -326,6 +330,8 @@ class _Verification:
             found = vacuity_of_part(of.work, of.search, covered, self.left, shown)
         if of is self:
             return found
+        dead = {one.name for one in found if one.kind == "dead_action"}
+        own = tuple(one for one in own if one.kind != "unseen_action" or one.name not in dead)
         names, kinds = {one.name for one in own}, ("dead_action", "unseen_action", "redundant")
         found = (*own, *(one for one in found if one.kind in kinds and one.name not in names))
         if covered is None and notes and self.left > 0:

@@ -228,12 +228,14 @@ def vacuity_of_part(
     seconds: float,
     shown: frozenset[str] = frozenset(),
     effort: Effort = "quick",
+    looked: str = "",
 ) -> tuple[Finding, ...]:
     """Return what makes the proof of some of the properties vacuous.
 
     Only the properties in `proved` may exclude an action: the others could be false. The long
     search for executions of every action is left out, since it yields only notes. `shown` is as
-    for `vacuity_of_whole`; the solver has the `effort` for each action that is not seen.
+    for `vacuity_of_whole`; the solver has the `effort` for each action that is not seen. One
+    that stays undecided is a note only if `looked` names the search.
     """
     model = search.model
     wanted = frozenset(a.name for a in model.actions if not a.skips) - _implied(model)
@@ -250,7 +252,7 @@ def vacuity_of_part(
     answers = solve(exclusions, timeout=max(0.5, seconds), effort=effort)
     evidence = Evidence(
         seen=seen,
-        looked="random executions",
+        looked=looked or "random executions",
         inconsistent=not search.scopes and _inconsistent(work),
         dead=frozenset(
             action.name
@@ -259,7 +261,7 @@ def vacuity_of_part(
         ),
     )
     found = findings(model, search, evidence, inf)
-    return tuple(finding for finding in found if finding.kind != "unseen_action")
+    return tuple(finding for finding in found if looked or finding.kind != "unseen_action")
 
 
 def _digest(model: Model) -> str:
