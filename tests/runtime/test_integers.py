@@ -69,7 +69,6 @@ def test_round_trips(number: int) -> None:
     assert WIRE.decode(FIRST_MESSAGE, frame[4 + KIND_SIZE :]) == message
     stored = (message.keys, message.range, number)
     assert DISK.decode(DISK.encode(stored)) == stored
-    assert DISK.decode(DISK.encode_keys((number,))) == (number,)
 
 
 @pytest.mark.usefixtures("fewest_digits")

@@ -116,9 +116,7 @@ def test_data_of_an_earlier_version(tmp_path: Path, stored: dict[str, Any]) -> N
     assert how == "recover"
     module.ROLES[role](id, cluster, writes, **constants)
     codec = ValueCodec(module)
-    kept = {
-        (w.variable, codec.encode_keys(w.keys).hex(), codec.encode(w.value).hex()) for w in writes
-    }
+    kept = {(w.variable, codec.encode(w.keys).hex(), codec.encode(w.value).hex()) for w in writes}
     assert kept == {tuple(row[1:4]) for row in stored["durable"] if row[1]}
 
 

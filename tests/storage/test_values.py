@@ -48,15 +48,13 @@ def test_values_come_back_with_their_types(value: object) -> None:
 @given(st.lists(VALUES, max_size=3).map(tuple))
 def test_keys_come_back_equal(keys: tuple[object, ...]) -> None:
     codec = ValueCodec(PAXOS)
-    assert codec.decode(codec.encode_keys(keys)) == keys
+    assert codec.decode(codec.encode(keys)) == keys
 
 
-@pytest.mark.parametrize("one", [1, 1.0, True])
-def test_keys_that_are_equal_have_the_same_bytes(one: object) -> None:
+def test_equal_sets_have_the_same_bytes() -> None:
     codec = ValueCodec(PAXOS)
-    assert codec.encode_keys((one, ("a", one))) == codec.encode_keys((1, ("a", 1)))
     names = ["b", "a", "c"]
-    assert codec.encode_keys((frozenset(names),)) == codec.encode_keys((frozenset(names[::-1]),))
+    assert codec.encode((frozenset(names),)) == codec.encode((frozenset(names[::-1]),))
 
 
 @pytest.mark.parametrize("module", MODULES, ids=PATHS)

@@ -2,9 +2,9 @@
 
 A durable variable has no type that could be asked for at run time, so its value is written with the
 names of what it is made of: MessagePack, in which a tuple is an array, and sets, maps, members of
-enums, values of the module's classes and integers beyond 64 bits are extensions. Equal values have
-equal bytes, also where a set iterates in another order: the bytes of keys are compared. (Other
-values may have large parts, of which only the files are named; equal ones may have several.)
+enums, values of the module's classes and integers beyond 64 bits are extensions. Equal values of
+one type have equal bytes, also where a set iterates in another order. (A value may have large
+parts, of which only the files are named; equal ones may have several.)
 """
 
 from __future__ import annotations
@@ -29,7 +29,6 @@ _CLASS: Final = 3
 _FILE: Final = 4
 _INTEGER: Final = 5
 _MAP: Final = 6
-_SIMPLE: Final = frozenset({str, int, bytes})
 _PLAIN: Final = frozenset({str, int, bytes, bool, type(None)})
 
 
@@ -74,15 +73,6 @@ class ValueCodec:
             return self._encode(value if direct else self._plain(value, self._files))
         except (ValueError, OverflowError) as error:
             raise StoredValueError(f"{show(value):.80} cannot be stored: {error}") from None
-
-    def encode_keys(self, keys: tuple[object, ...]) -> bytes:
-        """Return the bytes of the keys of a map, the same for all that are equal."""
-        try:
-            if len(keys) == 1 and type(keys[0]) in _SIMPLE and not self._integers:
-                return self._encode(keys)  # an entry of a log, most of the time
-            return self._encode(self._plain(_same(keys), None))
-        except (ValueError, OverflowError) as error:
-            raise StoredValueError(f"{show(keys):.80} cannot be stored: {error}") from None
 
     def decode(self, data: bytes) -> Any:
         """Return the value of some bytes; `StoredValueError` if there is none."""
@@ -148,17 +138,3 @@ class ValueCodec:
 def _tuples(value: Any) -> Any:
     """Return a decoded value with tuples for its lists."""
     return tuple([_tuples(part) for part in value]) if type(value) is list else value
-
-
-def _same(value: Any) -> Any:
-    """Return one value for all that are equal to `value`: 1, 1.0 and True are one key of a map."""
-    kind = type(value)
-    if kind is bool or (kind is float and value.is_integer() and int(value) in PACKED):
-        return int(value)
-    if kind is tuple or kind is frozenset:
-        return kind([_same(part) for part in value])
-    if is_frozen_map(value):
-        return FrozenMap(map(_same, value.items()))
-    if dataclasses.is_dataclass(value):
-        return kind(*[_same(getattr(value, field.name)) for field in dataclasses.fields(value)])
-    return value
