@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import textwrap
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 
 from accordant.emit.open_roles import fixed_roles, needing_cluster
 from accordant.emit.scopes import Names, events
 from accordant.emit.simplify import executable
-from accordant.emit.text import WIDTH, literal
+from accordant.emit.text import WIDTH, dict_text, literal
 from accordant.emit.traits import needs_now
 from accordant.emit.wrap import wrap
 from accordant.typecheck import checked
@@ -130,7 +130,7 @@ def _site(protocol: checked.Protocol, call: checked.CallSite, names: Names) -> s
     clock = needs_now(executable(runs.body))
     entry |= {"keys": str(call.keys), "picks": str(picks), "clock": str(clock)}
     entry |= {kind: names.module["signature", name] for kind, name in events(call).items()}
-    return _entry(entry)
+    return dict_text(entry)
 
 
 def _task(protocol: checked.Protocol, task: checked.Task, names: Names) -> Iterator[str]:
@@ -166,12 +166,8 @@ def _task(protocol: checked.Protocol, task: checked.Task, names: Names) -> Itera
         entry = {"role": literal(task.role), "request": names.signature(event.request)}
         entry |= {"awaits": literal(awaits), "by": f"[{', '.join(by)}]"}
         entry |= {"outputs": f"[{', '.join(only)}]"}
-        yield f"{literal(f'{task.role}.{task.name}')}: {_entry(entry)}"
+        yield f"{literal(f'{task.role}.{task.name}')}: {dict_text(entry)}"
 
 
 def _parts(key: checked.Expression) -> tuple[checked.Expression, ...]:
     return key.parts if isinstance(key, checked.TupleValue) else (key,)
-
-
-def _entry(entry: Mapping[str, str]) -> str:
-    return f"{{{', '.join(f'{literal(key)}: {value}' for key, value in entry.items())}}}"

@@ -15,7 +15,7 @@ from accordant.emit.scopes import Names
 from accordant.emit.simplify import executable
 from accordant.emit.statements import Body
 from accordant.emit.text import comment, comments, docstring, source_line
-from accordant.emit.traits import needs_now
+from accordant.emit.traits import has_question, needs_now
 from accordant.emit.wrap import wrap
 from accordant.typecheck import checked
 from accordant.typecheck.questions import answer_keys
@@ -43,10 +43,6 @@ class HandlerWriter:
         self._initial = {(role.type.name, v.name): v.initial for v in role.variables}
         self._keys = answer_keys(role)
 
-    def asks(self, handler: checked.Handler) -> bool:
-        """Whether a handler asks the application."""
-        return any(isinstance(node, checked.AskValue) for node in checked.walk(handler))
-
     def reads_clock(self, handler: checked.Handler) -> bool:
         """Whether the method of a handler takes `now`."""
         return needs_now((handler.guard, executable(handler.body)))
@@ -71,7 +67,7 @@ class HandlerWriter:
             without_copies(executable(handler.body)),
         )
         parameters = ["self", *self.event_parameters(handler, body)]
-        if self.asks(handler):
+        if has_question(handler):
             parameters.append("answers: Answers")
         if self.reads_clock(handler):
             parameters.append("now: int")

@@ -25,6 +25,7 @@ from msgspec.structs import replace
 
 from accordant.emit.effects import durability, given_up
 from accordant.emit.scopes import build_names
+from accordant.emit.traits import has_question
 from accordant.typecheck import checked
 from accordant.typecheck.types import EnumType, OrderedType, QuorumType, RecordType
 from accordant.typecheck.walk import bindings, rewritten
@@ -127,16 +128,20 @@ def _code(block: Sequence[checked.Statement]) -> tuple[checked.Statement, ...]:
             case checked.Assume() | checked.Assert(executable=False) | checked.Linearize():
                 continue
             case checked.Let(pattern=pattern):
-                if used.isdisjoint(b.origin for b in bindings(pattern)) and not _asks(statement):
+                if used.isdisjoint(b.origin for b in bindings(pattern)) and not has_question(
+                    statement
+                ):
                     continue
             case checked.For():
                 statement = replace(statement, body=_code(statement.body))
-                if not statement.body and not _asks(statement):
+                if not statement.body and not has_question(statement):
                     continue
             case checked.If():
                 branches = [replace(one, body=_code(one.body)) for one in statement.branches]
                 otherwise = _code(statement.otherwise)
-                while branches and not (otherwise or branches[-1].body or _asks(branches[-1])):
+                while branches and not (
+                    otherwise or branches[-1].body or has_question(branches[-1])
+                ):
                     branches.pop()
                 if not branches:
                     continue
@@ -154,10 +159,6 @@ def _inlined(block: Sequence[checked.Statement]) -> Iterator[checked.Statement]:
             yield from _inlined(statement.body)
         else:
             yield statement
-
-
-def _asks(node: object) -> bool:
-    return any(isinstance(part, checked.AskValue) for part in checked.walk(node))
 
 
 def _used(node: object) -> set[int]:

@@ -13,6 +13,7 @@ from accordant.emit.routines import methods
 from accordant.emit.scopes import Names
 from accordant.emit.sets import holds_sets
 from accordant.emit.text import comment, comments, docstring, literal, source_line
+from accordant.emit.traits import has_question
 from accordant.emit.values import accepted_constant
 from accordant.emit.wrap import wrap
 from accordant.typecheck import checked
@@ -324,7 +325,7 @@ class RoleWriter:
     def call(self, handler: checked.Handler, arguments: str) -> str:
         """Return the call of a handler."""
         given = [arguments] if arguments else []
-        if self.handlers.asks(handler):
+        if has_question(handler):
             given.append("answers")
         if self.handlers.reads_clock(handler):
             given.append("now")

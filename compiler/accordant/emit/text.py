@@ -10,6 +10,7 @@ from __future__ import annotations
 import inspect
 import textwrap
 import unicodedata
+from collections.abc import Mapping
 from pathlib import PurePath
 
 from accordant.diagnostics import Source, Span
@@ -57,6 +58,11 @@ def visible(text: str) -> str:
 def literal(text: str) -> str:
     """Return a string literal for `text`."""
     return f'"{escaped(text)}"'
+
+
+def dict_text(entries: Mapping[str, str]) -> str:
+    """Return a dict display with string keys. The values are Python text already."""
+    return f"{{{', '.join(f'{literal(key)}: {value}' for key, value in entries.items())}}}"
 
 
 def cleaned(doc: str) -> str:

@@ -65,3 +65,8 @@ def is_simple(node: checked.Expression) -> bool:
             return node.from_end > 0 and is_simple(node.list)
         case _:
             return False
+
+
+def has_question(node: object) -> bool:
+    """Whether a part of the checked tree asks the application."""
+    return any(isinstance(part, checked.AskValue) for part in checked.walk(node))

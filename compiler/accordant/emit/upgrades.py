@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
 from accordant.emit.identity import spec_hash
-from accordant.emit.text import docstring, literal
+from accordant.emit.text import dict_text, docstring, literal
 from accordant.emit.wrap import wrap
 from accordant.syntax import digest
 from accordant.typecheck import checked
@@ -82,7 +82,7 @@ def namespace(name: str, doc: str, body: Sequence[str]) -> list[str]:
 def table(name: str, upgrades: Sequence[Previous]) -> list[str]:
     """Return the lines of the table."""
     entries = {spec_hash(previous.protocol): _entry(previous) for previous in upgrades}
-    return wrap(f"{name}: Final[Mapping[str, Mapping[str, object]]] = {_dict(entries)}", 0)
+    return wrap(f"{name}: Final[Mapping[str, Mapping[str, object]]] = {dict_text(entries)}", 0)
 
 
 def _entry(previous: Previous) -> str:
@@ -97,8 +97,8 @@ def _entry(previous: Previous) -> str:
     if previous.migration is not None:
         entry["migration"] = f"_migration_{previous.suffix}"
     for direction, moves in previous.moves.items():
-        entry[direction] = _dict({role: _move(move) for role, move in moves.items()})
-    return _dict(entry)
+        entry[direction] = dict_text({role: _move(move) for role, move in moves.items()})
+    return dict_text(entry)
 
 
 def _move(move: Move) -> str:
@@ -106,15 +106,11 @@ def _move(move: Move) -> str:
     if move.request is not None:
         entry["request"] = literal(move.request)
         for key, names in ("reads", move.reads), ("writes", move.writes):
-            entry[key] = _dict({name: literal(other) for name, other in names.items()})
+            entry[key] = dict_text({name: literal(other) for name, other in names.items()})
     if move.arms:
-        entry["arms"] = _dict({name: str(delay) for name, delay in move.arms.items()})
-    return _dict(entry)
+        entry["arms"] = dict_text({name: str(delay) for name, delay in move.arms.items()})
+    return dict_text(entry)
 
 
 def _list(names: Sequence[str]) -> str:
     return f"[{', '.join(map(literal, names))}]"
-
-
-def _dict(entries: Mapping[str, str]) -> str:
-    return f"{{{', '.join(f'{literal(key)}: {value}' for key, value in entries.items())}}}"

@@ -16,7 +16,6 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable, Sequence, Set
 from dataclasses import dataclass
-from operator import itemgetter
 from time import thread_time
 from typing import Any, Final
 
@@ -24,6 +23,7 @@ from accordant.finite.counted import is_met
 from accordant.finite.journal import Event, Journal
 from accordant.finite.live import LiveState
 from accordant.finite.ranges import computed_sorts
+from accordant.finite.rows import projection
 from accordant.finite.structure import Row
 from accordant.finite.successors import Machine
 from accordant.finite.triggers import Trigger, triggers, violation
@@ -155,7 +155,7 @@ class Properties:
             computed = computed_sorts(model)
             negated = violation(one.formula, computed)
             for trigger in triggers(negated, {d.sort for d in model.sorts if d.grows} - computed):
-                search = _Search(one, trigger, _selector(trigger.columns))
+                search = _Search(one, trigger, projection(trigger.columns))
                 self._searches.setdefault(trigger.event, []).append(search)
             one.holds = self._machine.compile(negation(negated)).function
         one.derived = one.incremental = self._journaling = True
@@ -183,9 +183,3 @@ class Properties:
                         break
                 if timed:
                     one.saved -= _STRIDE * (thread_time() - started)
-
-
-def _selector(columns: tuple[int, ...]) -> Callable[[Row], Row]:
-    if len(columns) > 1:
-        return itemgetter(*columns)
-    return itemgetter(slice(columns[0], columns[0] + 1) if columns else slice(0))

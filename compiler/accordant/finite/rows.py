@@ -6,7 +6,7 @@ indexes, so an index is never stale.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cache
 from operator import itemgetter
 from typing import Any, TypeAlias
@@ -112,6 +112,13 @@ def remove(table: Table, columns: tuple[int, ...], rows: Iterable[Row]) -> None:
             del bucket[row]
         else:
             bucket.remove(row)
+
+
+def projection(columns: Sequence[int]) -> Callable[[tuple[Any, ...]], tuple[Any, ...]]:
+    """Return a function that projects a row onto some columns."""
+    if len(columns) > 1:
+        return itemgetter(*columns)
+    return itemgetter(slice(columns[0], columns[0] + 1) if columns else slice(0))
 
 
 @cache

@@ -37,6 +37,7 @@ from accordant.model.forms import (
     transform,
     without_finite,
 )
+from accordant.model.membership import mentioned
 from accordant.model.sorts import IntegerSort, ListSort
 from accordant.model.system import Action, Axiom, Model, Update
 from accordant.model.term import (
@@ -266,14 +267,7 @@ def has_sums(term: Term) -> bool:
 
 def uses_sums(model: Model) -> bool:
     """Whether a `Sum` occurs in a property or an action."""
-    if not model.sorts_of(IntegerSort):
-        return False
-    terms = [property_.formula for property_ in model.properties]
-    for action in model.actions:
-        terms += (action.guard, *(update.value for update in action.updates))
-        terms += (content.formula for content in action.contents)
-        terms += (assertion.formula for assertion in action.assertions)
-    return any(map(has_sums, terms))
+    return bool(model.sorts_of(IntegerSort)) and any(map(has_sums, mentioned(model)))
 
 
 @lru_cache(10_000)

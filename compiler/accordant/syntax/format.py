@@ -59,7 +59,7 @@ def laid_out(source: Source, tokens: Sequence[Token]) -> str:
     comments = dict(_comments(source.text, tokens))
     lines = _code_lines(tokens, comments)
     _place_comments(lines, comments)
-    return _joined(lines, source.text)
+    return _joined(lines)
 
 
 def _comments(text: str, tokens: Sequence[Token]) -> Iterator[tuple[int, tuple[int, str]]]:
@@ -232,7 +232,7 @@ def _place_comments(lines: dict[int, _Line], comments: dict[int, tuple[int, str]
         lines[number] = _Line(max(around, default=indent), text, end=number)
 
 
-def _joined(lines: dict[int, _Line], text: str) -> str:
+def _joined(lines: dict[int, _Line]) -> str:
     """Return the whole text: lines with their comments in columns, and the empty lines between."""
     numbers = sorted(lines)
     parts: list[str] = []

@@ -142,9 +142,9 @@ class Layout(PostLex):
                 lines.depth -= 1
             lines.last = token
         if lines.last is not None:
-            yield _at_end(NEWLINE, lines.last)
+            yield at_end(NEWLINE, lines.last)
             for _ in lines.indents[1:]:
-                yield _at_end(DEDENT, lines.last)
+                yield at_end(DEDENT, lines.last)
 
     def _continues(self, tokens: list[Token], index: int, lines: _Lines) -> bool:
         """Whether the token at `index`, first of its physical line, continues the logical one."""
@@ -176,13 +176,13 @@ class Layout(PostLex):
         token = tokens[index]
         width = _column(token) - 1
         if lines.last is not None:
-            yield _at_end(NEWLINE, lines.last)
+            yield at_end(NEWLINE, lines.last)
             if width > lines.indents[-1]:
                 lines.indents.append(width)
-                yield _at_end(INDENT, lines.last)
+                yield at_end(INDENT, lines.last)
             while width < lines.indents[-1] and not _stays(tokens, index, width, lines.indents):
                 lines.indents.pop()
-                yield _at_end(DEDENT, lines.last)
+                yield at_end(DEDENT, lines.last)
         # Documentation that begins a file is that of a protocol whose first line is missing.
         if width != lines.indents[-1] and not (lines.last is None and token.type == "DOC"):
             yield Token.new_borrow_pos(Problem.DEDENT_BETWEEN, str(width), token)
@@ -333,7 +333,7 @@ def _begins_block(tokens: list[Token], index: int) -> bool:
     return can_be_name(tokens[index + 1])
 
 
-def _at_end(kind: str, token: Token) -> Token:
+def at_end(kind: str, token: Token) -> Token:
     """Return a token without width at the end of `token`."""
     line, column, position = token.end_line, token.end_column, token.end_pos
     return Token(kind, "", position, line, column, line, column, position)

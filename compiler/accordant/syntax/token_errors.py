@@ -14,7 +14,7 @@ from lark import Token
 
 from accordant.diagnostics import Code, Diagnostics, Fix, Label, Source, Span
 from accordant.syntax.foreign_syntax import BOUNDS, DRIFT, DURATIONS, IMPORTS, for_bar
-from accordant.syntax.indentation import DEDENT, INDENT, NEWLINE, Problem
+from accordant.syntax.indentation import DEDENT, INDENT, NEWLINE, Problem, at_end
 from accordant.syntax.token_names import word_of
 from accordant.syntax.words import CONDITION_TYPES, DECLARATION_WORDS, FUNCTIONS, can_be_name
 
@@ -364,10 +364,5 @@ def _close(lines: Lines) -> None:
         depth += {INDENT: 1, DEDENT: -1}.get(token.type, 0)
     last = lines.tokens[-1]
     if last.type not in {NEWLINE, INDENT, DEDENT}:
-        lines.tokens.append(_empty(NEWLINE, last))
-    lines.tokens.extend(_empty(DEDENT, last) for _ in range(depth))
-
-
-def _empty(kind: str, after: Token) -> Token:
-    line, column, position = after.end_line, after.end_column, after.end_pos
-    return Token(kind, "", position, line, column, line, column, position)
+        lines.tokens.append(at_end(NEWLINE, last))
+    lines.tokens.extend(at_end(DEDENT, last) for _ in range(depth))

@@ -8,13 +8,13 @@ claim is false after the step.
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from functools import partial
 from itertools import chain, combinations, product
-from operator import itemgetter
-from typing import Any, TypeAlias
+from typing import TypeAlias
 
 from accordant.deadline import Deadline
+from accordant.finite.rows import projection
 from accordant.finite.structure import Structure
 from accordant.inference.atoms.atom import Atom
 from accordant.inference.lemma import Lemma, Part
@@ -118,8 +118,8 @@ class StepSolver:
         variables = tuple(dict.fromkeys(part.row))
         sign, table = 1 if part.truth else -1, self._atom(part.atom, self.ground)
         if variables != part.row:
-            first = picker([part.row.index(variable) for variable in variables])
-            again = picker([part.row.index(variable) for variable in part.row])
+            first = projection([part.row.index(variable) for variable in variables])
+            again = projection([part.row.index(variable) for variable in part.row])
             table = {first(row): x for row, x in table.items() if again(row) == row}
         return variables, {row: sign * x for row, x in table.items() if sign * x != FALSE_LITERAL}
 
@@ -130,9 +130,9 @@ class StepSolver:
         while factors:
             factors.sort(key=lambda f: (len({*f[0]} - {*bound}), len(f[1])), reverse=True)
             variables, table = factors.pop()
-            old = picker([k for k, v in enumerate(variables) if v in bound])
-            new = picker([k for k, v in enumerate(variables) if v not in bound])
-            known = picker([bound.index(v) for v in old(variables)])
+            old = projection([k for k, v in enumerate(variables) if v in bound])
+            new = projection([k for k, v in enumerate(variables) if v not in bound])
+            known = projection([bound.index(v) for v in old(variables)])
             bound += new(variables)
             index: dict[Row, list[tuple[Row, Row]]] = {}
             for row, x in table.items():
@@ -369,8 +369,4 @@ class StepSolver:
         return self._solver.model
 
 
-def picker(places: Sequence[int]) -> Callable[[tuple[Any, ...]], tuple[Any, ...]]:
-    """Return a function that projects a row onto some columns."""
-    if len(places) > 1:
-        return itemgetter(*places)
-    return itemgetter(slice(places[0], places[0] + 1) if places else slice(0))
+picker = projection  # its former name
