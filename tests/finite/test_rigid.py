@@ -88,11 +88,9 @@ def test_quorum_sets() -> None:
     every = list(quorum_sets(quorum, nodes, {"Acceptor": 4}, {}))
     assert sorted(map(len, every)) == [3, 3, 3, 3, 4]
     assert quorum_number(quorum, {"Acceptor": 4}, {}) == len(every)
-    minimal = list(quorum_sets(quorum, nodes, {"Acceptor": 4}, {}, minimal=True))
-    assert minimal == every[:4]
 
 
-def test_sets_of_a_threshold_from_above_are_all_minimal_ones() -> None:
+def test_an_upper_bound_as_threshold_gives_all_small_sets() -> None:
     small = QuorumLayout(MAJORITY, ACCEPTOR, MEMBER, Comparison("<=", SIZE, Number(1)))
     sets = list(quorum_sets(small, ("a", "b"), {}, {}))
     assert sets == [frozenset(), frozenset({"a"}), frozenset({"b"})]
@@ -125,7 +123,7 @@ def test_owners_can_be_given() -> None:
     model = paxos()
     carriers = sized_carriers(model, {"Ballot": 3})
     owners: dict[Sort, dict[Value, Value]] = {BALLOT: {"Ballot1": "Proposer0"}}
-    structure = rigid_structure(model, carriers, owners=owners, minimal_quorums=True)
+    structure = rigid_structure(model, carriers, owners=owners)
     assert [structure.functions[OWNER][(b,)] for b in carriers[BALLOT]] == ["Proposer0"] * 3
     assert structure.carriers[MAJORITY] == (frozenset({"Acceptor0", "Acceptor1"}),)
 

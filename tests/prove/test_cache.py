@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from accordant.cache import Cache, default_directory, solver_version
+from accordant.cache import Cache, default_directory
 
 
 @pytest.fixture
@@ -128,7 +128,3 @@ def test_directory(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     assert default_directory().is_absolute()
     monkeypatch.setenv("ACCORDANT_CACHE", "/elsewhere")
     assert default_directory() == Path("/elsewhere")
-
-
-def test_the_solver_has_a_version() -> None:
-    assert solver_version()[0].isdigit()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from accordant.model.term import Apply, Sort, Symbol, Term, Var, conjunction, exists, forall
-from accordant.prove.fragment import adds_no_cycle, alternations, fragment, functions
+from accordant.prove.fragment import adds_no_cycle, alternation_cycles, alternations, functions
 from accordant.prove.obligations import obligations
 from accordant.prove.relational import relationalise
 
@@ -61,14 +61,13 @@ def test_adding_edges() -> None:
 
 def test_paxos_is_not_decidable_and_says_why() -> None:
     model = model_of_file("paxos.accord")
-    report = fragment(obligations(model, relationalise(model), facts_of(model)))
-    assert not report.decidable
-    causes = {edge.cause for cycle in report.cycles for edge in cycle}
+    cycles = alternation_cycles(obligations(model, relationalise(model), facts_of(model)))
+    causes = {edge.cause for cycle in cycles for edge in cycle}
     assert "last_vote_is_last" in causes
-    for cycle in report.cycles:
+    for cycle in cycles:
         for edge, following in zip(cycle, (*cycle[1:], cycle[0]), strict=True):
             assert edge.target == following.source
-    spans = {edge.cause: edge.span for edge in report.edges}
+    spans = {edge.cause: edge.span for cycle in cycles for edge in cycle}
     found = spans["last_vote_is_last"]
     assert found is not None
     assert found.source.text.splitlines()[found.line - 1].startswith("invariant last_vote_is_last")
@@ -76,9 +75,8 @@ def test_paxos_is_not_decidable_and_says_why() -> None:
 
 def test_two_phase_commit_is_decidable() -> None:
     model = model_of_file("two_phase_commit.accord")
-    report = fragment(obligations(model, relationalise(model), facts_of(model)))
-    assert report.decidable
-    assert report.cycles == ()
+    cycles = alternation_cycles(obligations(model, relationalise(model), facts_of(model)))
+    assert cycles == ()
 
 
 def test_a_function_in_a_cycle_is_named() -> None:
@@ -86,7 +84,7 @@ def test_a_function_in_a_cycle_is_named() -> None:
         "\ninvariant everyone_owns: forall p: Proposer: exists b: Ballot: b.owner = p\n"
     )
     model = model_of(text)
-    report = fragment(obligations(model, relationalise(model), facts_of(model)))
-    lines = {str(edge) for cycle in report.cycles for edge in cycle}
+    cycles = alternation_cycles(obligations(model, relationalise(model), facts_of(model)))
+    lines = {str(edge) for cycle in cycles for edge in cycle}
     assert "the function Ballot.owner leads from Ballot to Proposer" in lines
     assert "everyone_owns has an exists over Ballot under a forall over Proposer" in lines

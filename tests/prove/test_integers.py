@@ -8,7 +8,7 @@ from accordant.cache import Cache
 from accordant.model.system import Model
 from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.prove.assumed import work_of
-from accordant.prove.fragment import fragment
+from accordant.prove.fragment import alternation_cycles
 from accordant.prove.prover import Effort
 from accordant.prove.solve import solve
 from accordant.verdict import Proved
@@ -91,7 +91,7 @@ def test_a_proof_depends_on_the_invariants_that_bound_its_summands() -> None:
 
 def test_the_fragment_report_names_sums_and_arithmetic() -> None:
     def causes(text: str) -> list[str]:
-        cycles = fragment(work_of(model_of(text), ())).cycles
+        cycles = alternation_cycles(work_of(model_of(text), ()))
         return [f"{edge.kind} in {edge.cause}" for cycle in cycles for edge in cycle]
 
     bank = text_of("bank")

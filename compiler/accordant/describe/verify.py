@@ -154,12 +154,12 @@ def excluded_by(model: Model, found: object) -> list[Exclusion]:
 
 def cycles(model: Model) -> Iterator[str]:
     """Yield what takes the proof out of the decidable fragment, as the lines of a list."""
-    from accordant.prove.fragment import fragment
+    from accordant.prove.fragment import alternation_cycles
     from accordant.prove.obligations import obligations
     from accordant.prove.relational import relationalise
 
     facts = [Axiom(f.name, f.formula, "fact", f.span) for f in model.facts if f.formula is not None]
-    for cycle in fragment(obligations(model, relationalise(model), facts)).cycles:
+    for cycle in alternation_cycles(obligations(model, relationalise(model), facts)):
         for position, edge in enumerate(cycle):
             where = "" if edge.span is None else f" ({edge.span})"
             yield f"  {'-' if position == 0 else ' '} {edge}{where}"

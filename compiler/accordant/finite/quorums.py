@@ -106,21 +106,14 @@ def quorum_sets(
     nodes: Sequence[Value],
     totals: Mapping[str, int],
     parameters: Mapping[str, int],
-    minimal: bool = False,
 ) -> Iterator[frozenset[Value]]:
     """Yield the sets of `nodes` that meet the threshold, small ones first.
 
-    `minimal`: only those of which no proper subset does. For a threshold that more nodes
-    always meet, properties that speak of quorums only by their members are the same for both.
     Where there may be none, the empty set is there in any case, so that there is an element.
     """
     if quorum.met is not None and not evaluate_condition(quorum.threshold, 0, totals, parameters):
         yield frozenset()
-    meets = [
-        evaluate_condition(quorum.threshold, size, totals, parameters)
-        for size in range(len(nodes) + 1)
-    ]
-    for size, enough in enumerate(meets):
-        if enough and not (minimal and any(meets[:size])):
+    for size in range(len(nodes) + 1):
+        if evaluate_condition(quorum.threshold, size, totals, parameters):
             for chosen in combinations(nodes, size):
                 yield frozenset(chosen)

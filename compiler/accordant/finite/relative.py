@@ -32,16 +32,12 @@ class Pair(Struct, frozen=True, cache_hash=True):
 
 @dataclass(frozen=True)
 class Pairs(Sequence[Pair]):
-    """The carrier of the quorums of all sets of `nodes`, small sets first.
-
-    `minimal`: only the quorums of a set that have no smaller one in them.
-    """
+    """The carrier of the quorums of all sets of `nodes`, small sets first."""
 
     quorum: QuorumLayout
     nodes: tuple[Value, ...]
     totals: tuple[tuple[str, int], ...]
     parameters: tuple[tuple[str, int], ...]
-    minimal: bool = False
 
     @staticmethod
     def of(
@@ -49,10 +45,9 @@ class Pairs(Sequence[Pair]):
         nodes: Iterable[Value],
         totals: Mapping[str, int],
         parameters: Mapping[str, int],
-        minimal: bool = False,
     ) -> Pairs:
         """Return the carrier in an instance with these numbers."""
-        return Pairs(quorum, (*nodes,), (*totals.items(),), (*parameters.items(),), minimal)
+        return Pairs(quorum, (*nodes,), (*totals.items(),), (*parameters.items(),))
 
     @cached_property
     def sizes(self) -> tuple[tuple[int, ...], ...]:
@@ -63,7 +58,7 @@ class Pairs(Sequence[Pair]):
             totals = dict(self.totals) | {self.quorum.of.name: total}
             every = range(total + 1)
             enough = tuple(n for n in every if evaluate_condition(threshold, n, totals, parameters))
-            found.append(enough[:1] if self.minimal else enough)
+            found.append(enough)
         return tuple(found)
 
     @cached_property

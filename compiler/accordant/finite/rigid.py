@@ -81,14 +81,12 @@ def rigid_structure(
     parameters: Mapping[str, int] | None = None,
     owners: Mapping[Sort, Mapping[Value, Value]] | None = None,
     constants: Mapping[Symbol, Mapping[Row, Value] | Collection[Row]] | None = None,
-    minimal_quorums: bool = False,
 ) -> Structure:
     """Return the structure of the rigid symbols alone.
 
     `carriers`: of every role, opaque and ordered sort, ordered ones ascending with zero first.
     Enums are as declared; a quorum's elements are the sets of nodes that meet its threshold,
-    as frozensets (`minimal_quorums`: see `quorum_sets`), for the given values of the spec's
-    `parameters`; a quorum of a set is a `Pair`.
+    as frozensets, for the given values of the spec's `parameters`; a quorum of a set is a `Pair`.
     The elements of a sort of sets are frozensets of rows; if they are not given
     there is the empty set alone. `owners` gives, by ordered sort, the owner of elements; the rest
     belong to the owner role's nodes in turn, zero to the first. `constants` gives the rigid symbols
@@ -97,7 +95,7 @@ def rigid_structure(
     maps are made by `with_ranges`.
     Raises `ValueError` where a carrier is missing or empty, or a constant missing.
     """
-    full = _carriers(model, carriers, parameters or {}, minimal_quorums)
+    full = _carriers(model, carriers, parameters or {})
     relations: dict[Symbol, AbstractSet[Row]] = {}
     functions: dict[Symbol, Mapping[Row, Value]] = {}
     for declaration in model.sorts:
@@ -118,7 +116,7 @@ def rigid_structure(
             case QuorumSort(base=Symbol() as base):
                 quorum = next(q for q in model.quorums if q.sort == declaration.sort)
                 numbers = _totals(model, carriers), parameters or {}
-                pairs = Pairs.of(quorum, full[quorum.of], *numbers, minimal_quorums)
+                pairs = Pairs.of(quorum, full[quorum.of], *numbers)
                 relations[base] = PairRows(pairs, "base")
                 relations[declaration.member] = PairRows(pairs, "members")
             case QuorumSort() | SetSort():
@@ -169,7 +167,6 @@ def _carriers(
     model: Model,
     given: Mapping[Sort, Sequence[Value]],
     parameters: Mapping[str, int],
-    minimal: bool,
 ) -> dict[Sort, tuple[Value, ...]]:
     quorums = {quorum.sort: quorum for quorum in model.quorums}
     totals = _totals(model, given)
@@ -181,14 +178,14 @@ def _carriers(
                 carriers[sort] = declaration.elements
             case QuorumSort(base=Symbol()):
                 quorum = quorums[sort]
-                pairs = Pairs.of(quorum, given[quorum.of], totals, parameters, minimal)
+                pairs = Pairs.of(quorum, given[quorum.of], totals, parameters)
                 few = len(pairs.nodes) <= LISTED
                 carriers[sort] = pairs.listed if few else cast(tuple[Value, ...], pairs)
             case QuorumSort():
                 quorum = quorums[sort]
                 among = model.enums.get(quorum.of) or given[quorum.of]
                 if quorum.met is None or len(among) <= _FEW:
-                    carriers[sort] = tuple(quorum_sets(quorum, among, totals, parameters, minimal))
+                    carriers[sort] = tuple(quorum_sets(quorum, among, totals, parameters))
                 elif quorum in listed(model):
                     raise ValueError(f"{quorum.of} has too many values to list each {sort} of them")
                 else:

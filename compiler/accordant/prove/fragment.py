@@ -8,7 +8,7 @@ decides (Bernays and Schoenfinkel's class, stratified: see Ge and de Moura, Comp
 instantiation for quantified formulas in satisfiability modulo theories, 2009).
 
 With a cycle a proof may still be found, and mostly is. But where the solver gives up, the cycle
-is the place to look: `fragment` names the functions and quantifiers that close it.
+is the place to look: `alternation_cycles` names the functions and quantifiers that close it.
 
 The integers are a sort of the graph too. Arithmetic on a quantified integer makes new terms, so it
 is a cycle by itself; and so are sums, lists and maps, since the lemmas about them are not complete.
@@ -76,17 +76,8 @@ class Edge:
         return f"{self.cause} has an exists over {self.target} under a forall over {self.source}"
 
 
-@dataclass(frozen=True, slots=True)
-class FragmentReport:
-    """`decidable`: there is no cycle; else `cycles` are shortest ones, one for each sort on any."""
-
-    decidable: bool
-    edges: tuple[Edge, ...]
-    cycles: tuple[tuple[Edge, ...], ...]
-
-
-def fragment(work: Obligations) -> FragmentReport:
-    """Return whether the hypotheses and negated goals of `work` together are decidable.
+def alternation_cycles(work: Obligations) -> tuple[tuple[Edge, ...], ...]:
+    """Return a shortest cycle through each sort that is on one. Without any, `work` is decidable.
 
     Each obligation is one question to the solver, so its graph has the edges of all hypotheses
     and of its own goal only. The cycles are those of the hypotheses, then those that only
@@ -106,7 +97,6 @@ def fragment(work: Obligations) -> FragmentReport:
         for sort in symbol.arguments:
             if sort not in finite:
                 common[Edge(sort, symbol.result, "function", symbol.name)] = None
-    edges = dict(common)
     cycles: dict[tuple[Edge, ...], None] = dict.fromkeys(_cycles(common))
     for task in work.tasks:
         obligation = task.obligation
@@ -116,12 +106,10 @@ def fragment(work: Obligations) -> FragmentReport:
             for source, target in alternations(formula):
                 cause = f"the negated goal {obligation.name} after {where}"
                 own[Edge(source, target, "alternation", cause, spans.get(obligation.name))] = None
-        edges.update(own)
         if not cycles and own:
             cycles.update(dict.fromkeys(_cycles({**common, **own})))
-    loops = dict.fromkeys(_integer_loops(work))
-    cycles.update(dict.fromkeys((loop,) for loop in loops))
-    return FragmentReport(not cycles, tuple(edges | loops), tuple(cycles))
+    cycles.update(dict.fromkeys((loop,) for loop in _integer_loops(work)))
+    return tuple(cycles)
 
 
 def _integer_loops(work: Obligations) -> Iterator[Edge]:

@@ -133,7 +133,7 @@ class _Lemmas:
         depth: Depth,
     ) -> None:
         self.found: list[Term] = []
-        self._members, self._depth = members, depth
+        self._members = members
         self._numbers, self._bound = count(1), numbered("copy ")
         self._constants = set[Var]().union(*map(free_variables, own))
         self._terms: dict[Sort, dict[Term, None]] = {}

@@ -58,7 +58,6 @@ class Turns:
         enabled: bool,
     ) -> None:
         self._world, self._random, self._steps, self._end = world, random, steps, end
-        self._enabled = enabled
         self._names = {class_: name for (_, name), class_ in module.TIMERS.items()}
         self._armed: set[_Kind] = set()
         self._fired = Counter[_Kind]()
