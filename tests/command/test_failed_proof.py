@@ -83,8 +83,8 @@ def give_up(monkeypatch, reason, lemmas=(LEMMA,)):
         step = replace(result.verdict.counterexample, after=None)
         return Found(lemmas, False, reason, result.obligation.name, step)
 
-    monkeypatch.setattr("accordant.pipeline.infer.find_with_rivals", find, raising=False)
-    monkeypatch.setattr("accordant.inference.portfolio.find_with_rivals", find)
+    monkeypatch.setattr("accordant.pipeline.infer.find_in_parallel", find, raising=False)
+    monkeypatch.setattr("accordant.inference.portfolio.find_in_parallel", find)
 
 
 def test_written_invariants_that_are_not_inductive():

@@ -1,4 +1,4 @@
-"""Searches for invariants beside each other, by other chance."""
+"""The portfolio: further searches with other seeds run in parallel."""
 
 from __future__ import annotations
 
@@ -6,9 +6,9 @@ from collections.abc import Callable
 
 import pytest
 from accordant.deadline import Deadline
-from accordant.inference import portfolio as rivals
+from accordant.inference import portfolio
 from accordant.inference.find import Found, Options
-from accordant.inference.portfolio import find_with_rivals
+from accordant.inference.portfolio import find_in_parallel
 from accordant.model.system import Model
 
 from tests.inference.specimens import registration
@@ -37,13 +37,13 @@ def giving_up(
 def test_another_search_succeeds_where_the_first_does_not(
     monkeypatch: pytest.MonkeyPatch, alone: Callable[..., Found]
 ) -> None:
-    monkeypatch.setattr(rivals, "_ALONE", 0.0)
-    monkeypatch.setattr(rivals, "find", alone)
-    found = find_with_rivals(registration(), Options(seconds=120.0), 1)
+    monkeypatch.setattr(portfolio, "_DELAY", 0.0)
+    monkeypatch.setattr(portfolio, "find", alone)
+    found = find_in_parallel(registration(), Options(seconds=120.0), 1)
     assert found.complete
     assert found.invariants
 
 
-def test_a_short_search_is_alone(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(rivals, "Aside", None)
-    assert find_with_rivals(registration(), Options(), 3).complete
+def test_a_short_search_starts_no_others(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(portfolio, "Aside", None)
+    assert find_in_parallel(registration(), Options(), 3).complete

@@ -156,7 +156,7 @@ def test_a_lemma_that_an_execution_refutes_is_not_suggested(
     false = Declaration("idle", "invariant idle:\n    forall n: Node: not n.done\n")
     failed = Found((), False, "the search made no progress", nearly=(false, SECOND), exhausted=True)
     monkeypatch.setattr(lemmas, "_find", lambda *arguments: failed)
-    monkeypatch.setattr(infer, "find_with_rivals", lambda *arguments: failed)
+    monkeypatch.setattr(infer, "find_in_parallel", lambda *arguments: failed)
     options = {"search": 0.2, "infer_time": 5} if command is accordant.verify else {}
     result = command(written(tmp_path, RELAY), jobs=1, **options)
     assert [one["name"] for one in result.data["failure"]["additions"]] == ["second"]

@@ -18,7 +18,7 @@ from accordant.deadline import Deadline
 from accordant.inference.find import Found, Options, find
 from accordant.model.system import Model
 
-_ALONE = 10.0
+_DELAY = 10.0
 """The seconds after which further searches start."""
 
 _MAX_WORKERS = 3
@@ -28,7 +28,7 @@ _SEED_GAP = 1_000
 """The distance between their seeds, since a search restarts with the next seed."""
 
 
-class _Overtaken(Exception):
+class _Solved(Exception):
     """Another search has succeeded."""
 
     def __init__(self, found: Found) -> None:
@@ -37,7 +37,7 @@ class _Overtaken(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class _Question:
+class _Job:
     model: Model
     options: Options
 
@@ -46,27 +46,25 @@ class _Portfolio:
     """The further searches, once they have started."""
 
     def __init__(
-        self, model: Model, options: Options, count: int, alone: float, stack: ExitStack
+        self, model: Model, options: Options, count: int, delay: float, stack: ExitStack
     ) -> None:
         self._model, self._options, self._count = model, options, count
         self._stack = stack
-        self._deadline, self._alone = Deadline(options.seconds), Deadline(alone)
-        self._begun: list[Aside] = []
+        self._deadline, self._delay = Deadline(options.seconds), Deadline(delay)
+        self._workers: list[Aside] = []
         self.found: Found | None = None
 
     def poll(self) -> None:
-        """Start them when it is time; raise `_Overtaken` if one has succeeded."""
+        """Start them when it is time; raise `_Solved` if one has succeeded."""
         if self.found is not None:
-            raise _Overtaken(self.found)
-        if not self._begun and self._alone.remaining <= 0:
+            raise _Solved(self.found)
+        if not self._workers and self._delay.remaining <= 0:
             for number in range(1, self._count + 1):
                 seed = self._options.seed + number * _SEED_GAP
                 chosen = replace(self._options, seconds=self._deadline.remaining, seed=seed, jobs=1)
-                question = _Question(
-                    self._model, replace(chosen, swapped=number == _MAX_WORKERS - 1)
-                )
-                aside = Aside("accordant.inference.portfolio", question, self._keep)
-                self._begun.append(self._stack.enter_context(aside))
+                job = _Job(self._model, replace(chosen, swapped=number == _MAX_WORKERS - 1))
+                aside = Aside("accordant.inference.portfolio", job, self._keep)
+                self._workers.append(self._stack.enter_context(aside))
 
     def _keep(self, found: Found) -> None:
         if found.complete:
@@ -74,12 +72,12 @@ class _Portfolio:
 
     def wait(self) -> None:
         """Wait until one succeeds, all end, or time runs out."""
-        for worker in self._begun:
+        for worker in self._workers:
             while self.found is None and not worker.has_ended and self._deadline.remaining > 0:
                 worker.wait(0.1)
 
 
-def find_with_rivals(
+def find_in_parallel(
     model: Model,
     options: Options,
     others: int,
@@ -91,7 +89,7 @@ def find_with_rivals(
     `busy`: the seconds for which their cores have other work.
     """
     with ExitStack() as stack:
-        portfolio = _Portfolio(model, options, min(others, _MAX_WORKERS), max(_ALONE, busy), stack)
+        portfolio = _Portfolio(model, options, min(others, _MAX_WORKERS), max(_DELAY, busy), stack)
         last = ""
 
         def report(text: str) -> None:
@@ -106,16 +104,19 @@ def find_with_rivals(
             if not found.complete:
                 portfolio.wait()
             return portfolio.found or found
-        except _Overtaken as overtaken:
-            return overtaken.found
+        except _Solved as solved:
+            return solved.found
+
+
+find_with_rivals = find_in_parallel  # its former name
 
 
 def main() -> None:
     """Run one search, and send its result to the parent process."""
     target = pipe_for_answers()
     try:
-        question: _Question = pickle.load(sys.stdin.buffer)
-        pickle.dump(find(question.model, question.options), target)
+        job: _Job = pickle.load(sys.stdin.buffer)
+        pickle.dump(find(job.model, job.options), target)
         target.flush()
     except (EOFError, BrokenPipeError):
         return

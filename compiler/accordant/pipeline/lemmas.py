@@ -625,7 +625,7 @@ def _find(
     one: Compiled, options: VerifyOptions, progress: Progress, seconds: float, simplify: bool
 ) -> Found:
     from accordant.inference.find import Options
-    from accordant.inference.portfolio import find_with_rivals
+    from accordant.inference.portfolio import find_in_parallel
 
     name = os.path.abspath(one.source.path)
     chosen = Options(
@@ -633,7 +633,7 @@ def _find(
     )
     # One processor looks for executions; if there is no other, the portfolio waits for it.
     others, busy = (1, options.search_seconds) if options.jobs == 2 else (options.jobs - 2, 0.0)
-    return find_with_rivals(one.model, chosen, others, lambda text: progress(0, 1, text), busy)
+    return find_in_parallel(one.model, chosen, others, lambda text: progress(0, 1, text), busy)
 
 
 def _verify_with(
