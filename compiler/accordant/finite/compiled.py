@@ -135,7 +135,7 @@ class _Search:
     `outputs` are the variables that `leaf`, the code at a solution, needs. `fail` leaves the
     present point without a solution. `locked` may be bound through `determined` alone. `present`:
     see `Planner.choose`. `loops` are open in the function that is written; `end` is how it ends
-    without a solution, None if it goes on to all of them.
+    without a solution, None if it continues to all of them.
     """
 
     pending: list[Conjunct]
@@ -589,7 +589,7 @@ class Program:
             for conjuncts, variables in groups
             if not search.outputs & set(variables)
         ]
-        # A search for one solution goes on with a single group where it stands.
+        # A search for one solution continues with a single group where it stands.
         if not apart or (not search.outputs and len(groups) == 1):
             return False
         for conjuncts, variables in apart:

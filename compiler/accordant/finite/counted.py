@@ -237,7 +237,7 @@ def count(quorum: Var, met: Apply, parts: Sequence[Term]) -> tuple[Count, Term] 
 
 
 def count_of_set(quorum: Var, parts: Sequence[Term]) -> Count | None:
-    """Return `exists quorum. parts` as a count, if they give its base and speak of all members."""
+    """Return `exists quorum. parts` as a count, if they give its base and constrain all members."""
     bases, inside = [], []
     for part in parts:
         base, found = _base(part, quorum), _of_all(part, quorum)
@@ -267,7 +267,7 @@ def listed_variables(variables: Iterable[Var], parts: Iterable[Term]) -> list[Va
 
 
 def count_of_listed(quorum: Var, parts: Sequence[Term]) -> Count | None:
-    """Return `exists quorum. parts` as a count, if they only speak of all its members.
+    """Return `exists quorum. parts` as a count, if they only constrain all its members.
 
     Each node is then tested once, and not once for each quorum that it is in.
     """

@@ -48,7 +48,7 @@ class RelationIndex:
         old = last or frozenset()
         added: Iterable[Row] = rows - old
         removed = old - rows
-        # Past this point removing rows one by one costs more than starting afresh.
+        # Past this point removing rows one by one costs more than starting from scratch.
         if last is None or 2 * len(removed) > len(rows):
             self.table, self._own = {}, True
             added, removed = rows, frozenset()

@@ -48,7 +48,7 @@ class LiveState:
             for symbol, rows in start.relations.items()
         }
         self._functions = {symbol: LiveFunction(v) for symbol, v in start.functions.items()}
-        # Lists for tuples and sets for frozensets: whoever reads them sees no difference.
+        # Lists for tuples and sets for frozensets: a reader sees no difference.
         self.structure = Structure(self._carriers, self._relations, self._functions)
         self.members = {sort: _copy(set, elements) for sort, elements in start.carriers.items()}
 

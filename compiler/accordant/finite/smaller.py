@@ -1,4 +1,4 @@
-"""Structures with some elements of a sort left out."""
+"""Substructures: a structure restricted to fewer elements of one sort."""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
-"""Asking for hints (see `prover`) where obligations of a spec with histories are still open.
+"""Hypothesis selection for open obligations of a spec with histories: hints from an `Advisor`.
 
-Inferred invariants come with hints, but lose them when they are written into the spec.
+Inferred invariants come with hints (see `prover`), but lose them when they are written into the
+spec. `inference.advisor` recovers them from unsat cores in a small instance.
 """
 
 from __future__ import annotations

@@ -45,7 +45,7 @@ def work_of(
 ) -> Obligations:
     """Return all that is to be shown of a model; see `obligations`, and `counted` for that flag."""
     switched = _with_named_guards(_switched(model))
-    # A proof whose properties speak of no quorum needs its sizes as numbers, unless it has facts
+    # A proof whose properties mention no quorum needs its sizes as numbers, unless it has facts
     # about quorums that no handler uses: those can only be meant for the sizes.
     members = {quorum.member for quorum in model.quorums}
     mixed = any(not members.isdisjoint(symbols_of(p.formula)) for p in model.properties)

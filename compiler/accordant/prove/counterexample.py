@@ -193,7 +193,7 @@ class CounterexampleFinder:
             raise ReplayError(f"the step that breaks {obligation.name} is not enabled")
         if not refutes(self.context, obligation, found):
             if scope.free_quorums and any(q.met is not None for q in model.quorums):
-                # The evaluator counts things: it knows of larger quorums that this state lacks.
+                # The evaluator counts values: it knows of larger quorums that this state lacks.
                 return None
             raise ReplayError(f"a counterexample to {obligation.name} does not replay")
         found = structs.replace(found, real=not scope.free_quorums)

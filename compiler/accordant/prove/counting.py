@@ -1,32 +1,30 @@
 """Decides facts about quorums by reduction to Presburger arithmetic over Venn regions (BAPA).
 
-A fact such as "two majorities meet" speaks of sets of nodes of any size. What it says of the
-sets depends only on how many nodes lie in each region of their Venn diagram (k sets: 2^k regions),
-and thresholds are linear in those numbers. So the negated fact becomes a question of linear
-integer arithmetic: one whole number a region, their sums the sizes, `exists a: p` a region
-where `p` holds with at least one node. If there is no solution the fact holds for every
-number of nodes. A solution is a set of actual sizes, made as small as possible and then checked
-again by evaluating the fact over real sets of nodes, which uses nothing of the translation.
+A fact such as "two majorities intersect" is about sets of nodes of any size. Its truth depends only
+on the cardinalities of the 2^k regions of the Venn diagram of its k sets, and thresholds are linear
+in these. So the negated fact becomes a formula of linear integer arithmetic with one variable per
+region: a set's size is a sum of them, and `exists a: p` says that some region that satisfies `p` is
+not empty. If the formula is unsatisfiable, the fact holds for every number of nodes. Otherwise its
+solution is minimized, and checked by evaluating the fact on concrete sets, without the translation.
 
-Nodes are counted exactly, also where a fact quantifies several and compares them: a node that a
-quantifier introduces is one of those already introduced, or another one of some region, and for
-that the region must hold one more than were taken from it.
+Nodes are counted exactly, also where a fact quantifies over several and compares them. A quantified
+node is either one that is already in scope or a new one from some region, which must then have
+more elements than have been taken from it.
 
-The quorums that the negated fact asks for outermost are the sets of the diagram. One that depends
-on other sets or nodes divides each region in two, whose sizes are quantified in their turn; each
-node known by then lies in it or not.
+The outermost existential quorums of the negated fact are the sets of the diagram. A quorum that
+depends on other sets or nodes splits each region in two, and the sizes of the parts are quantified.
+Each node in scope is then either in it or not.
 
-Quorums may also be of other things. How many of these there are is not known, and there may be no
-end of them. A quorum is finite in any case, so then just the region outside all sets is without
-end: one can always take another thing from it, and any number of them for a set. A fact about such
-things has to hold both where there is some number of them and where there is no end.
+A quorum may also consist of values other than nodes, whose sort may be infinite. Quorums are
+finite, so only the region outside all sets is infinite then, and it always has further elements.
+A fact about such a sort must hold both when the sort is finite and when it is infinite.
 
 A fact may also quantify over sets of nodes, compare their sizes, and take quorums of them: see
-`counting_sets`. Regions that the negated fact says are empty, such as the members of a quorum
-outside its set, are left out of the diagram.
+`counting_sets`. Regions that are empty by the negated fact, such as the members of a quorum outside
+its set, are left out of the diagram.
 
-Deciding statements about sets and their sizes by counting regions is from Viktor Kuncak, Huu
-Hai Nguyen and Martin Rinard, Deciding Boolean Algebra with Presburger Arithmetic, 2006.
+The reduction is from Viktor Kuncak, Huu Hai Nguyen and Martin Rinard, Deciding Boolean Algebra with
+Presburger Arithmetic, 2006.
 """
 
 from __future__ import annotations
@@ -79,16 +77,16 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.prove.counting_refutations import (
+    ConcreteNodes,
     CountedSet,
-    Place,
+    Member,
     Solution,
-    World,
     are,
+    describe_quorums,
+    describe_sets,
     listed,
+    member_count,
     node_count,
-    story,
-    story_of_sets,
-    thing_count,
 )
 from accordant.prove.counting_sets import PlainSets, any_set
 from accordant.verdict import FactProved, FactRefuted, Unknown
@@ -113,10 +111,7 @@ _COMPUTE = {**COMPUTE, "//": operator.truediv}
 
 @dataclass(frozen=True, slots=True)
 class _Node:
-    """A node, or another thing, that a quantifier introduced.
-
-    It is the `number`th, and lies in exactly `region`.
-    """
+    """The `number`th node or value that a quantifier introduced, and the sets that it is in."""
 
     role: Sort
     region: frozenset[Var]
@@ -135,10 +130,10 @@ def _check(solver: Any) -> Any:
 class Counting:
     """One claim as a question of linear integer arithmetic."""
 
-    def __init__(self, model: Model, endless: frozenset[Sort] = frozenset()) -> None:
-        """`endless`: the sorts of things of which there is no end."""
+    def __init__(self, model: Model, infinite: frozenset[Sort] = frozenset()) -> None:
+        """`infinite`: the sorts that are taken to be infinite."""
         self.model = model
-        self.endless = endless
+        self.infinite = infinite
         self.any_sets = [any_set(role) for role, _ in model.role_sorts()]
         self.quorums = {layout.sort: layout for layout in (*model.quorums, *self.any_sets)}
         self.members = {layout.member: layout for layout in self.quorums.values()}
@@ -150,7 +145,7 @@ class Counting:
             for b in model.byzantine
         }
         self.met = frozenset(layout.met for layout in model.quorums if layout.met is not None)
-        # What there is to count, and how many there are if that is fixed.
+        # The counted sorts, each with its size if that is fixed.
         self.roles: dict[Sort, int | None] = {
             role: 1 if single else None for role, single in model.role_sorts()
         }
@@ -178,7 +173,7 @@ class Counting:
     # --- the four kinds of claim ---------------------------------------------------------
 
     def available(self, quorum: QuorumLayout) -> FactProved | FactRefuted | Unknown:
-        """All nodes together are a quorum; of other things enough are."""
+        """The set of all nodes is a quorum; for other values, some set is."""
         if quorum.met is not None:
             return self._attainable(quorum)
         total = self.totals[quorum.of.name]
@@ -187,12 +182,12 @@ class Counting:
             return sizes
         count = sizes.totals[quorum.of.name]
         if self.meets(quorum, count, sizes):
-            return _WRONG
+            return _SPURIOUS
         who = "a single node is" if count == 1 else f"the set of all {count} nodes is"
         return self.refuted(sizes, {}, f"{who} not a {quorum.sort}")
 
     def _attainable(self, quorum: QuorumLayout) -> FactProved | FactRefuted | Unknown:
-        """Enough things are a quorum, whatever the parameters are."""
+        """Some number of values is a quorum, whatever the parameters are."""
         size = z3.Int("size")
         possible = z3.And(size >= 0, self.condition(quorum.threshold, size))
         if quorum.number is not None:
@@ -204,7 +199,7 @@ class Counting:
         return self.refuted(sizes, {}, f"no number of {quorum.of} is a {quorum.sort}")
 
     def monotone(self, quorum: QuorumLayout) -> FactProved | FactRefuted | Unknown:
-        """A set with more nodes than a quorum is one."""
+        """Every superset of a quorum is a quorum."""
         if quorum.base is not None:
             return self._monotone_in_sets(quorum)
         fewer, more = z3.Int("fewer"), z3.Int("more")
@@ -216,8 +211,8 @@ class Counting:
             return sizes
         small, large = sizes.extra
         if not self.meets(quorum, small, sizes) or self.meets(quorum, large, sizes):
-            return _WRONG
-        few, many = thing_count(small, quorum), thing_count(large, quorum)
+            return _SPURIOUS
+        few, many = member_count(small, quorum), member_count(large, quorum)
         text = f"{few} {are(small)} a {quorum.sort} and {many} are not"
         return self.refuted(sizes, {}, text)
 
@@ -236,12 +231,12 @@ class Counting:
         count, small, large = sizes.extra
         inside = replace(sizes, totals={**sizes.totals, quorum.of.name: count})
         if not self.meets(quorum, small, inside) or self.meets(quorum, large, inside):
-            return _WRONG
+            return _SPURIOUS
         few = f"{node_count(small)} {are(small)} a {quorum.name} of a set of {count}"
         return self.refuted(sizes, {}, f"{few} and {node_count(large)} {are(large)} not")
 
     def survival(self, fact: Fact) -> FactProved | FactRefuted | Unknown:
-        """With some nodes gone (all of them, if more are said to go than there are) one is left."""
+        """The nodes that remain after the given number of crashes are a quorum."""
         assert fact.quorum is not None
         assert fact.crashes is not None
         quorum = self.quorums[fact.quorum]
@@ -256,7 +251,7 @@ class Counting:
         gone = evaluate_linear(fact.crashes, 0, sizes.totals, sizes.parameters)
         rest = max(0, count - gone)
         if gone < 0 or self.meets(quorum, rest, sizes):
-            return _WRONG
+            return _SPURIOUS
         crash = "crashes" if gone == 1 else "crash"
         remain = "no node is left" if rest == 0 else f"the {rest} left {are(rest)} not"
         remain += f" to be a {quorum.sort}" if rest == 0 else f" a {quorum.sort}"
@@ -272,8 +267,8 @@ class Counting:
             CountedSet(Var(f"any {sort}", sort), self.quorums[sort])
             for sort in fact.vacuous_without
         )
-        spoken_of = symbols_of(fact.formula)
-        sets = (*quorums, *(s for symbol, s in self.faulty.items() if symbol in spoken_of))
+        mentioned = symbols_of(fact.formula)
+        sets = (*quorums, *(s for symbol, s in self.faulty.items() if symbol in mentioned))
         self.counted |= {each.layout.of.name for each in sets}
         of_sets = any(each.layout in self.any_sets for each in sets)
         if len(sets) > (_PLAIN_SETS if of_sets else _SETS):
@@ -292,7 +287,7 @@ class Counting:
             if len(counts) > _REGIONS:
                 raise Unsupported(f"its sets overlap in more than {_REGIONS} ways")
             constraints += [count >= 0 for count in counts]
-            if role not in self.endless:
+            if role not in self.infinite:
                 constraints.append(_sum(counts) == self.totals[role.name])
         for each in sets:
             size = _sum([c for (_, r), c in self.regions.items() if each.variable in r])
@@ -301,11 +296,11 @@ class Counting:
         sizes = self.solve(constraints, ())
         if not isinstance(sizes, Solution):
             return sizes
-        if self.endless:
-            without = listed([sort.name for sort in self.endless])
+        if self.infinite:
+            without = listed([sort.name for sort in self.infinite])
             return Unknown(f"it does not hold if there are infinitely many {without}")
         if not self.recheck(sets, body, sizes):
-            return _WRONG
+            return _SPURIOUS
         names = [s.variable.name for s in sets]
         shown = {
             tuple(n for n in names if n in {v.name for v in region}): count
@@ -313,19 +308,19 @@ class Counting:
             if count and region
         }
         if of_sets:
-            text = story_of_sets(fact.name, quorums, plain.pairs, self._actual(sets, sizes)[1])
+            text = describe_sets(fact.name, quorums, plain.pairs, self._actual(sets, sizes)[1])
         else:
-            text = story(fact.name, quorums, sizes)
-        return self.refuted(sizes, shown, text + self.blame(sizes))
+            text = describe_quorums(fact.name, quorums, sizes)
+        return self.refuted(sizes, shown, text + self.faulty_note(sizes))
 
     def _is_empty(self, role: Sort, region: frozenset[Var], sets: list[Var], body: Term) -> bool:
         """Whether `body` says something of every node that is false of the nodes of a region."""
-        node, world = (role.name, 0), World({}, {}, lambda _: iter(()))
+        node, concrete = (role.name, 0), ConcreteNodes({}, {}, lambda _: iter(()))
         content = {variable: {node} if variable in region else set() for variable in sets}
         while isinstance(body, Quantified) and body.kind == "exists":
             body = body.body
         return any(
-            not world.value(part.body, {part.variables[0]: node}, content)
+            not concrete.value(part.body, {part.variables[0]: node}, content)
             for part in conjuncts(body)
             if isinstance(part, Quantified)
             and (part.kind, [v.sort for v in part.variables]) == ("forall", [role])
@@ -337,7 +332,7 @@ class Counting:
             )
         )
 
-    def blame(self, sizes: Solution) -> str:
+    def faulty_note(self, sizes: Solution) -> str:
         """Say how many nodes are faulty in a solution, if any are."""
         counts = (
             sum(count for (_, region), count in sizes.regions.items() if each.variable in region)
@@ -428,7 +423,7 @@ class Counting:
             case Apply(symbol=symbol) if symbol.kind == "parameter":
                 return self.parameters[symbol.declared]
             case terms.Sum(variables=(variable,), body=body) if (
-                variable.sort in self.roles.keys() - self.endless
+                variable.sort in self.roles.keys() - self.infinite
             ):
                 self.counted.add(variable.sort.name)
                 known = dict.fromkeys(n for n in scope.values() if n.role == variable.sort)
@@ -462,7 +457,7 @@ class Counting:
 
     def _has(self, role: Sort, region: frozenset[Var], count: Any, least: Any) -> Any:
         """Return the formula that a region, which has `count` elements, has at least so many."""
-        return z3.BoolVal(True) if role in self.endless and not region else count >= least
+        return z3.BoolVal(True) if role in self.infinite and not region else count >= least
 
     def each_quorum(
         self, universal: bool, variable: Var, body: Term, scope: Mapping[Var, _Node]
@@ -598,7 +593,7 @@ class Counting:
 
     def _actual(
         self, sets: Iterable[CountedSet], sizes: Solution
-    ) -> tuple[dict[Sort, list[Place]], dict[Var, set[Place]]]:
+    ) -> tuple[dict[Sort, list[Member]], dict[Var, set[Member]]]:
         """Return actual nodes, and the members of each set, with these sizes."""
         nodes: dict[Sort, list[tuple[str, int]]] = {role: [] for role in self.roles}
         content: dict[Var, set[tuple[str, int]]] = {each.variable: set() for each in sets}
@@ -613,7 +608,7 @@ class Counting:
     def recheck(self, sets: Sequence[CountedSet], body: Term, sizes: Solution) -> bool:
         """Whether real sets of these sizes are quorums and satisfy the negated fact `body`."""
         nodes, content = self._actual(sets, sizes)
-        world = World(nodes, sizes.parameters, self._all_quorums(sizes, nodes))
+        concrete = ConcreteNodes(nodes, sizes.parameters, self._all_quorums(sizes, nodes))
         return (
             all(
                 evaluate_condition(a.condition, 0, sizes.totals, sizes.parameters)
@@ -621,15 +616,15 @@ class Counting:
             )
             and all(len(nodes[role]) == sizes.totals[role.name] for role in self.roles)
             and all(self.meets(each.layout, len(content[each.variable]), sizes) for each in sets)
-            and bool(world.value(body, {}, content))
+            and bool(concrete.value(body, {}, content))
         )
 
     def _all_quorums(
-        self, sizes: Solution, nodes: Mapping[Sort, Sequence[Place]]
-    ) -> Callable[[Sort], Iterator[set[Place]]]:
-        """Return what goes through all quorums of a kind, of these nodes."""
+        self, sizes: Solution, nodes: Mapping[Sort, Sequence[Member]]
+    ) -> Callable[[Sort], Iterator[set[Member]]]:
+        """Return a function that enumerates the quorums of a sort among these nodes."""
 
-        def every(sort: Sort) -> Iterator[set[Place]]:
+        def every(sort: Sort) -> Iterator[set[Member]]:
             layout = self.quorums[sort]
             members = nodes[layout.of]
             for size in range(len(members) + 1):
@@ -653,7 +648,7 @@ class Counting:
         return FactRefuted({**quantities, **sizes.parameters}, regions, explanation)
 
 
-_WRONG = Unknown("the solver's sizes do not refute it when they are evaluated")
+_SPURIOUS = Unknown("the solver's sizes do not refute it when they are evaluated")
 
 
 def _sum(parts: Sequence[Any]) -> Any:

@@ -38,7 +38,7 @@ class CountedSet:
 
 @dataclass(frozen=True, slots=True)
 class Solution:
-    """A solution: whole numbers for everything that was asked."""
+    """A solution: the value of each unknown."""
 
     totals: Mapping[str, int]
     parameters: Mapping[str, int]
@@ -46,19 +46,21 @@ class Solution:
     extra: tuple[int, ...]
 
 
-Place = tuple[str, int]
+Member = tuple[str, int]
 """A node of a refutation: its role and its number."""
 
 
 @dataclass(frozen=True, slots=True)
-class World:
+class ConcreteNodes:
     """Concrete nodes on which a refutation is checked; `quorums` yields all sets of a sort."""
 
-    nodes: Mapping[Sort, Sequence[Place]]
+    nodes: Mapping[Sort, Sequence[Member]]
     parameters: Mapping[str, int]
-    quorums: Callable[[Sort], Iterator[set[Place]]]
+    quorums: Callable[[Sort], Iterator[set[Member]]]
 
-    def value(self, term: Term, scope: Mapping[Var, Place], sets: Mapping[Var, set[Place]]) -> int:
+    def value(
+        self, term: Term, scope: Mapping[Var, Member], sets: Mapping[Var, set[Member]]
+    ) -> int:
         """Evaluate a formula or an integer term."""
 
         def of(part: Term) -> int:
@@ -112,11 +114,11 @@ class World:
                 assert_never(term)
 
 
-def story_of_sets(
+def describe_sets(
     name: str,
     sets: Sequence[CountedSet],
     pairs: Mapping[Var, tuple[Var, QuorumLayout]],
-    content: Mapping[Var, set[Place]],
+    content: Mapping[Var, set[Member]],
 ) -> str:
     """Say which sets, and quorums of sets, break the fact called `name`; nodes are numbered."""
 
@@ -133,7 +135,7 @@ def story_of_sets(
     return f"{listed(parts)}, but {name} does not hold"
 
 
-def story(name: str, sets: Sequence[CountedSet], sizes: Solution) -> str:
+def describe_quorums(name: str, sets: Sequence[CountedSet], sizes: Solution) -> str:
     """Say which sets break the fact called `name`."""
     if not sets:
         return f"{name} does not hold"
@@ -151,17 +153,17 @@ def story(name: str, sets: Sequence[CountedSet], sizes: Solution) -> str:
     if len(sets) == 2 and same_role:
         first, second = counts
         other = "other " if common == 0 and first else ""
-        pair = f"{{{thing_count(first, sets[0].layout)}}}"
-        pair += f" and {{{thing_count(second, sets[1].layout, other)}}}"
+        pair = f"{{{member_count(first, sets[0].layout)}}}"
+        pair += f" and {{{member_count(second, sets[1].layout, other)}}}"
         if kinds[0] == kinds[1]:
             both = f"{pair} are both a {kinds[0]}"
         else:
             both = f"{pair} are a {kinds[0]} and a {kinds[1]}"
         if common == 0:
             return f"{both} and are disjoint"
-        return f"{both} and share {thing_count(common, sets[0].layout)}, but {name} does not hold"
+        return f"{both} and share {member_count(common, sets[0].layout)}, but {name} does not hold"
     parts = [
-        f"{{{thing_count(count, each.layout)}}} is a {kind}"
+        f"{{{member_count(count, each.layout)}}} is a {kind}"
         for count, kind, each in zip(counts, kinds, sets, strict=True)
     ]
     text = listed(parts)
@@ -176,15 +178,15 @@ def node_count(count: int, other: str = "") -> str:
     return f"{count} {other}node" if count == 1 else f"{count} {other}nodes"
 
 
-def thing_count(count: int, quorum: QuorumLayout, other: str = "") -> str:
-    """Return how many nodes or other things a quorum has, in words."""
+def member_count(count: int, quorum: QuorumLayout, other: str = "") -> str:
+    """Return how many nodes or other values a quorum has, in words."""
     if quorum.met is None:
         return node_count(count, other)
     return f"{count} {other}value" if count == 1 else f"{count} {other}values"
 
 
 def are(count: int) -> str:
-    """Return the verb for so many."""
+    """Return the singular or the plural of the verb."""
     return "is" if count == 1 else "are"
 
 

@@ -169,7 +169,7 @@ class Direct:
     def _cases(self, goal: Term) -> Iterator[list[Any]]:
         """Yield cases that cover everything: for some atoms of the goal, whether they held before.
 
-        The solver makes its instances anew in each branch of its search, so it does far better
+        The solver makes its instances again in each branch of its search, so it does far better
         with one case at a time.
         """
         closed = (c.literals for c in self._clauses[goal] if not bound_in(Or(c.literals)))
@@ -259,7 +259,7 @@ class Direct:
         return self._translator.clause(variables, body, patterns, _WITNESS if made else 1)
 
     def _new_witnesses(self, term: Term) -> set[Symbol]:
-        """Return the witnesses in a term that an instance may make anew."""
+        """Return the witnesses in a term that an instance may create."""
         return {symbol for symbol in symbols_of(term) & self._encoder.witnesses if symbol.arguments}
 
     def _is_far(self, atom: Apply) -> bool:

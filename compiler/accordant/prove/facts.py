@@ -71,7 +71,7 @@ def prove_fact(model: Model, fact: Fact, cache: Cache | None = None) -> FactResu
 
 def contradictory(model: Model) -> bool:
     """Whether no numbers of nodes meet what is assumed of the parameters."""
-    if not model.assumptions or _few_will_do(model):
+    if not model.assumptions or _has_small_solution(model):
         return False
     from accordant.prove.counting import Contradictory, Counting
 
@@ -82,7 +82,7 @@ def contradictory(model: Model) -> bool:
     return False
 
 
-def _few_will_do(model: Model) -> bool:
+def _has_small_solution(model: Model) -> bool:
     """Whether some small numbers satisfy the assumptions. This needs no solver."""
     names = [assumption.parameter for assumption in model.assumptions]
     numbers = product(range(1, _FEW + 1), *(range(_FEW + 1) for _ in names))
@@ -114,9 +114,9 @@ def _decide(
         counting = Counting(model)
         if fact is not None and fact.formula is not None:
             verdict = counting.fact(fact)
-            for endless in _endless(model, fact):
+            for infinite in _infinite_sorts(model, fact):
                 if isinstance(verdict, FactProved):
-                    verdict = Counting(model, endless).fact(fact)
+                    verdict = Counting(model, infinite).fact(fact)
         elif fact is not None:
             verdict = counting.survival(fact)
         elif kind == "available":
@@ -132,14 +132,14 @@ def _decide(
     return FactResult(kind, name, verdict, span)
 
 
-def _endless(model: Model, fact: Fact) -> Iterator[frozenset[Sort]]:
+def _infinite_sorts(model: Model, fact: Fact) -> Iterator[frozenset[Sort]]:
     """Yield each choice of which of a fact's sorts are infinite."""
     assert fact.formula is not None
     quantified = {variable.sort for variable in bound_variables(fact.formula)}
-    things = sorted(
+    candidates = sorted(
         {q.of for q in model.quorums if q.met is not None and q.number is None}
         & (quantified | {q.of for q in model.quorums if q.sort in quantified}),
         key=str,
     )
-    for count in range(1, len(things) + 1):
-        yield from map(frozenset, combinations(things, count))
+    for count in range(1, len(candidates) + 1):
+        yield from map(frozenset, combinations(candidates, count))

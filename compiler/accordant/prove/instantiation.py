@@ -50,10 +50,10 @@ HORIZON = 4
 """The greatest depth of the terms in an instance."""
 
 WORK = 60_000
-"""Terms at most in all models that are looked at for one proof; about a second."""
+"""The work budget of one proof, in terms of candidate models; about a second."""
 
-_STEPS, _LOOKED = 100, 4
-"""So many steps of the solver count as one of them, and so many instances that are looked at."""
+_STEPS, _EXAMINED = 100, 4
+"""How many of the solver's steps, and how many examined instances, count as one such term."""
 
 _SEEN, _TAKEN = 400, 30
 """The most violated instances of a rule that are examined in one model, and that are added."""
@@ -149,8 +149,8 @@ class Instantiation:
         self._hypotheses = [hypothesis for hypothesis, _ in hypotheses]
         self._solver = z3.SimpleSolver(ctx=z3.Context())
         self._solver.set("random_seed", seed, "rlimit", _BUDGET, "arith.solver", 2)
-        self._looked = 0  # at how many rules and broken instances
-        self._terms, self._hopeless = 0, False
+        self._examined = 0  # the rules and violated instances that were examined
+        self._terms, self._abandoned = 0, False
         self._numbers = count()
         self._last: Candidate | None = None
         self._constants: dict[str, Name] = {}
@@ -162,12 +162,12 @@ class Instantiation:
         self.elements = ELEMENTS
         for hypothesis, rank in hypotheses:
             if not signature.says(hypothesis):
-                self._give(hypothesis.digest, hypothesis.formula, rank)
+                self._add_hypothesis(hypothesis.digest, hypothesis.formula, rank)
         for symbol in signature.successors:
             if any(
                 symbol in h.symbols and any(s.mutable for s in h.symbols) for h, _ in hypotheses
             ):
-                self._give(total_digest(symbol), _total(symbol), _LAST, reach=1)
+                self._add_hypothesis(total_digest(symbol), _total(symbol), _LAST, reach=1)
         own = [signature.rule(formula) for formula in formulas]
         self._text = [*signature.declarations()]
         for sort in signature.sorts:
@@ -177,7 +177,7 @@ class Instantiation:
         for rule in own:
             self._add(_Active(rule, "true", tuple(self._free[v] for v in rule.given)), (), 0)
 
-    def _give(self, digest: str, formula: Term, rank: int, reach: int = 1 << 30) -> None:
+    def _add_hypothesis(self, digest: str, formula: Term, rank: int, reach: int = 1 << 30) -> None:
         atom, rule = f"h{len(self._digests)}", self._signature.rule(formula)
         self._digests[atom] = digest
         for part in rule.inner if _is_universal(rule.body) else [rule]:
@@ -187,7 +187,7 @@ class Instantiation:
     def run(self, deadline: float, horizon: int = HORIZON, work: int = WORK) -> Result:
         """Add instances until the question is settled, or until `deadline` (`time.monotonic`).
 
-        After `unknown` it may be run again, and goes on until all runs have taken `work`.
+        After `unknown` it may be run again, and continues until all runs have taken `work`.
         """
         before = self._work
         result = self._run(deadline, horizon, work)
@@ -196,22 +196,22 @@ class Instantiation:
 
     @property
     def _work(self) -> int:
-        return self._terms + self._steps // _STEPS + self._looked // _LOOKED
+        return self._terms + self._steps // _STEPS + self._examined // _EXAMINED
 
     def _run(self, deadline: float, horizon: int, work: int) -> Result:
-        while not self._hopeless and work > self._work:
+        while not self._abandoned and work > self._work:
             answer = self._check() if time.monotonic() < deadline else z3.Z3_L_UNDEF
             if answer == z3.Z3_L_FALSE:
                 return self._proof({self._digests[atom] for atom in self._core()})
             if answer != z3.Z3_L_TRUE:
-                self._hopeless = True
+                self._abandoned = True
                 break
             last = self._last = Candidate(self._signature, model_of(self._solver), self._constants)
             if sum(map(len, last.names.values())) > self.elements or last.function_rows > _ROWS:
-                self._hopeless = True
+                self._abandoned = True
                 break
             self._terms += last.terms
-            due, broken = self._due(last, horizon)
+            due, broken = self._next_instances(last, horizon)
             if not due:
                 return Result("horizon" if broken else "sat", last=last, constants=self._free)
             for one in due:
@@ -221,7 +221,7 @@ class Instantiation:
 
     @property
     def _steps(self) -> int:
-        """How many the solver has taken."""
+        """The steps that the solver has taken."""
         statistics = self._solver.statistics()
         found = re.search(
             r":rlimit-count\s+(\d+)", z3.Z3_stats_to_string(statistics.ctx.ref(), statistics.stats)
@@ -251,7 +251,7 @@ class Instantiation:
             z3.Z3_solver_check_assumptions(solver.ctx.ref(), solver.solver, len(atoms), atoms)
         )
 
-    def _due(self, model: Candidate, horizon: int) -> tuple[list[_Instance], bool]:
+    def _next_instances(self, model: Candidate, horizon: int) -> tuple[list[_Instance], bool]:
         """Return the instances to add, and whether the model violates any."""
         broken, turn = False, 1 << 30
         found: list[_Instance] = []
@@ -259,7 +259,7 @@ class Instantiation:
         for active in self._active:
             if active.rank > turn:
                 break
-            for one in self._broken(active, model):
+            for one in self._violated(active, model):
                 broken |= one.depth <= active.reach
                 if one.depth <= min(horizon, active.reach) and one.key not in self._made:
                     found.append(one)
@@ -270,15 +270,15 @@ class Instantiation:
         plain = [one for one in due if not one.active.rule.witnesses]
         return [*plain, *islice(in_turn, _NEW)], broken
 
-    def _broken(self, active: _Active, model: Candidate) -> list[_Instance]:
+    def _violated(self, active: _Active, model: Candidate) -> list[_Instance]:
         """Return the shallowest instances of a rule that are false in a model."""
         if active.atom not in model.true and active.atom not in self._digests:
             return []
         given = tuple(map(model.value, active.given))
         rows = {
-            *islice(_breaking(active.rule, self._signature.indexes)(model.state, *given), _SEEN)
+            *islice(_compiled(active.rule, self._signature.indexes)(model.state, *given), _SEEN)
         }
-        self._looked += 1 + len(rows)
+        self._examined += 1 + len(rows)
         if not rows:
             return []
         columns = [model.names[variable.sort] for variable in active.rule.variables]
@@ -347,7 +347,7 @@ def _is_universal(formula: Term) -> bool:
 
 
 @lru_cache(10_000)
-def _breaking(rule: Rule, indexes: Indexes) -> Callable[..., Iterator[Row]]:
+def _compiled(rule: Rule, indexes: Indexes) -> Callable[..., Iterator[Row]]:
     """Return a function from a state and the `given` values to the rows that violate a rule."""
     program = Program(rule.given, indexes, {})
     program.normalizer = Normalizer()  # of quorums no more is known here than the facts

@@ -322,7 +322,7 @@ class Transition:
 
         An assertion is an obligation of its own: it holds wherever the action is enabled and the
         properties hold. So what follows from it and them follows from them alone, if it is proved;
-        each assertion is shown without itself and without those behind it.
+        each assertion is shown without itself and without those after it.
         """
         named = _put_names(self.before(formula), self.conditions)
         self.guard += conjuncts(_solver_form(named, True, self.enums))
@@ -431,7 +431,7 @@ def _open(formula: Term, constant: Callable[[Var], Var]) -> list[Term]:
 
 
 def digest(formulas: Iterable[Term], enums: Mapping[Sort, tuple[Element, ...]]) -> str:
-    """Return the SHA-256 of the formulas, as a set, and of the enums they speak of."""
+    """Return the SHA-256 of the formulas, as a set, and of the enums that they mention."""
     written = [*map(_written, formulas)]
     lines = sorted(text for text, _ in written)
     used = set[Sort]().union(*(sorts for _, sorts in written))

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from accordant.prove.advice import Advisor
 
 Progress: TypeAlias = Callable[[int, int, str], None]
-"""Called with how much is done, of how much, and a word on what is being done."""
+"""Called with how much is done, of how much, and a description of the current work."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,7 +35,7 @@ class VerifyOptions:
     `sizes`: the sizes and parameters that are fixed in those instances, by their names in a scope.
     `vacuity`: false only where the caller checks a larger system for it.
     `endless`: whether the search beside inference may use all of inference's time, if that is more
-    than `search_seconds`, and go on to ever larger instances.
+    than `search_seconds`, and continue with ever larger instances.
     `advisor`: who suggests hypotheses for the obligations that the first attempts leave open.
     """
 

@@ -174,7 +174,7 @@ class Prover:
         self, task: Task, rows: list[Attempt], usable: Hypotheses, cores: Sequence[frozenset[str]]
     ) -> Iterator[tuple[Attempt, Hypotheses]]:
         """Yield each row with each of its sets of hypotheses. Adjacent rows take a core in turn."""
-        random, exhausted = Random(self._seed), False
+        rng, exhausted = Random(self._seed), False
         for (_, direct), group in groupby(
             rows, lambda row: (row.hypotheses == "cached" or object(), row.engine == "direct")
         ):
@@ -185,7 +185,7 @@ class Prover:
             )
             if selection == "random" and not exhausted:
                 continue  # fewer hypotheses help only where all of them used up the budget
-            for hypotheses in self._selector.select(selection, task, among, cores, random):
+            for hypotheses in self._selector.select(selection, task, among, cores, rng):
                 yield from ((row, hypotheses) for row in some)
             if direct and selection == "all":
                 exhausted = self._engines.direct.steps >= some[0].budget

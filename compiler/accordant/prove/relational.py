@@ -4,7 +4,7 @@
 are elements of an uninterpreted sort (`promised(n)`, a ballot) is a relation between arguments
 and value (`promised(n, b)`). In the quantifier-alternation graph a function is an edge from its
 arguments to its result, a relation is none; so with an invariant's `forall ballot exists node`
-the solver no longer runs in circles.
+the graph has no cycle, and instantiation terminates.
 
 *In formulas* a read `f(t)` is a variable `v` with `f(t, v)`. The quantifier stands at the
 smallest subformula that has all occurrences of the read in one disjunction: `forall v. f(t, v)
@@ -30,12 +30,11 @@ That a functional relation has at most one value is not assumed but an invariant
 system, `unique f`, and proved with the others; likewise for the relations that the model
 itself declares to be partial functions (`unique` > 0).
 
-Totality is never asserted: measurements showed that it alone makes proofs run away. (The prover
-may use single instances of it, see `attempts`.) With the functions of Paxos left as functions the
-same proof takes 6 to 18 s and leaves one or two obligations open, against 1.5 to 2.3 s and none
-(four seeds each). Every mutable function to an uninterpreted sort is encoded, whether or not it
-is on a cycle of the alternation graph: in Paxos all are, and so a new invariant does not change
-the encoding of all others, which would empty the cache.
+Totality is never asserted, since it would restore the edge; the prover may use single instances of
+it (see `attempts`). Without this encoding Paxos takes 6 to 18 s and leaves one or two obligations
+open, against 1.5 to 2.3 s and none (four seeds each). Every mutable function to an uninterpreted
+sort is encoded, on a cycle of the alternation graph or not. So a new invariant does not change the
+encoding of the others, which would empty the cache.
 """
 
 from __future__ import annotations
@@ -102,7 +101,7 @@ def relationalise(model: Model) -> Model:
     """Return the encoded model; its symbols, initial state, actions and properties differ.
 
     Actions keep their names and order. Properties keep theirs, and the generated ones
-    (`unique …`, `padded …`) follow. The layouts still speak of the original symbols.
+    (`unique …`, `padded …`) follow. The layouts still refer to the original symbols.
     """
     enums = members(model)
     collections = {d.sort for d in model.sorts if isinstance(d, ListSort | MapSort)}

@@ -84,7 +84,7 @@ class Selector:
         task: Task,
         usable: Hypotheses,
         cores: Sequence[frozenset[str]],
-        random: Random,
+        rng: Random,
     ) -> Iterator[Hypotheses]:
         """Yield each set of hypotheses that a selection stands for."""
         name = task.obligation.name
@@ -132,7 +132,7 @@ class Selector:
                 yield self.light(task, usable)
             case "random":
                 light = self.light(task, usable)
-                yield tuple(h for h in usable if h in light or random.random() < 0.75)
+                yield tuple(h for h in usable if h in light or rng.random() < 0.75)
             case _:
                 assert_never(selection)
 
@@ -148,9 +148,9 @@ class Selector:
         near = frozenset(symbol for symbol in task.symbols if symbol.mutable)
 
         def distance(hypothesis: Hypothesis) -> tuple[bool, int, int]:
-            spoken = frozenset(symbol for symbol in hypothesis.symbols if symbol.mutable)
+            mentioned = frozenset(symbol for symbol in hypothesis.symbols if symbol.mutable)
             own = hypothesis.name == task.obligation.name
-            return (not own, -len(spoken & near), len(spoken - near))
+            return (not own, -len(mentioned & near), len(mentioned - near))
 
         chosen = set(self._theory.axioms)
         for hypothesis in sorted(self._theory.properties, key=distance):
@@ -183,8 +183,8 @@ class Selector:
         goal = symbols_of(task.formulas[-1]) if task.formulas else frozenset()
 
         def distance(h: Hypothesis) -> tuple[bool, float]:
-            spoken = [(s in goal) + (s in task.symbols) for s in h.symbols if s.mutable]
-            return h.name != task.obligation.name, -sum(spoken) / max(1, len(spoken))
+            mentioned = [(s in goal) + (s in task.symbols) for s in h.symbols if s.mutable]
+            return h.name != task.obligation.name, -sum(mentioned) / max(1, len(mentioned))
 
         yield from ((*universal, one) for one in sorted(rest, key=distance)[:_MANY])
 

@@ -1,4 +1,4 @@
-"""The prover as inference sees it: obligations of formulas that come and go, and attempts at them.
+"""An incremental interface to the prover for inference: obligations and attempts for any formula.
 
 Inference makes thousands of attempts with hypotheses of its own choice, and many of them fail. Each
 returns an unsat core, as the digests of hypotheses, or None. All may raise `OutOfTime`.
@@ -44,7 +44,7 @@ Core: TypeAlias = frozenset[str] | None
 TURN = WORK // 6
 """The work of one kind of model-based instantiation after which it is the next one's turn."""
 
-_INSISTING = 10.0
+_FALLBACK_WORK = 10.0
 """The most work for one obligation that goes through the prover's own table."""
 
 
@@ -209,5 +209,5 @@ class Session:
     ) -> Core:
         """Go through the prover's own table, which has attempts for alternating quantifiers."""
         theory = replace(self._theory, properties=(*given, *self.work.properties))
-        finding = Prover(theory, 0).prove(task, effort, (), deadline.after_work(_INSISTING))
+        finding = Prover(theory, 0).prove(task, effort, (), deadline.after_work(_FALLBACK_WORK))
         return finding.core if finding.status == "unsat" else None

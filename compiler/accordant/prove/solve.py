@@ -1,12 +1,12 @@
-"""Solving: all tasks of a model, from the cache, in this process or in several.
+"""Schedules the tasks of a model: each is answered from the cache, in this process or by a worker.
 
-This module schedules; what is tried for one task is in `attempts`. It does not import Z3,
-so a run that is answered from the cache never loads it.
+What is tried for one task is in `attempts`. This module does not import Z3, so a run that is
+answered from the cache never loads it.
 
-Budgets count the solver's steps, and each attempt has a solver and a context of its own. So for the
-same seed what is proved does not depend on how busy the machine is, and hardly on the number of
-jobs: formulas are translated once a process, and on which side of an equation a term stands may
-differ with what was translated before it. A proof may then depend on other hypotheses.
+Budgets count the solver's steps, and each attempt has a solver and a context of its own. So for one
+seed the result does not depend on the load of the machine, and hardly on the number of jobs. Each
+process translates a formula once, and the orientation of an equation may depend on what it has
+translated before; a proof may then use other hypotheses.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ NOT_ASKED: Final = Unknown("skipped, because another obligation is not proved")
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What came of one task. `core`: the names of the axioms and properties it used.
+    """The result of one task. `core`: the names of the axioms and properties it used.
 
     A `corollary` derives the property from these in one state.
     """

@@ -1,4 +1,4 @@
-"""What a prover is given for all obligations of a model, and what it returns for each."""
+"""The prover's input that all obligations of a model share, and its result for each."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ class Theory:
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """What came of one task.
+    """The prover's result for one task.
 
     `unsat`: proved, from the hypotheses with the digests `core`. `sat`: with all hypotheses
     the solver found a state. `unknown`: it gave up; `reason` in its words. `late`: no time.

@@ -1,9 +1,9 @@
-"""Terms to Z3: the only place where the two meet, besides reading a Z3 model back.
+"""Translates the model's terms to Z3's, for the attempts that give Z3 quantified formulas.
 
-Sorts of the model are uninterpreted sorts, enums are Z3's enumerations and integers are Z3's. A
-variable is a constant of its name and sort, bound by Z3 where it is quantified, so a term is
-translated alike wherever it stands; terms of one task and of the hypotheses use different names
-(see `obligations`). Z3 has no sums: see `sums`.
+Sorts of the model become uninterpreted sorts, enums Z3's enumerations, and integers Z3's. A
+variable is a constant of its name and sort, which Z3 binds where it is quantified. So a term has
+the same translation wherever it occurs; a task and the hypotheses use different names (see
+`obligations`). Sums must be abstracted first: see `sums`.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ class Translator:
     def __init__(self, members: Mapping[Sort, Sequence[Element]]) -> None:
         """`members` are the elements of the enum sorts."""
         self.context = z3.Context()
-        self.label = ""  # what quantifiers are called, where someone counts how often each is used
+        self.label = ""  # the name of new quantifiers, under which a profile counts their instances
         self._members = members
         self._sorts: dict[Sort, Any] = {BOOL: z3.BoolSort(self.context)}
         self._elements: dict[Element, Any] = {}
@@ -96,8 +96,8 @@ class Translator:
     def _application(self, symbol: Symbol, arguments: Sequence[Any]) -> Any:
         """Return a symbol applied to translated arguments.
 
-        The arguments have the right sorts, since the model was checked, and Z3's Python would look
-        at that again each time, which takes longer than it all.
+        The arguments have the right sorts, since the model was checked, so this bypasses the check
+        in Z3's Python API, which would take most of the time.
         """
         made = z3.Z3_mk_app(self.context.ref(), self.symbol(symbol).ast, *_array(arguments))
         return (z3.BoolRef if symbol.result == BOOL else z3.ExprRef)(made, self.context)
