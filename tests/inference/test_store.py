@@ -44,8 +44,8 @@ def test_a_guided_search_drops_a_lemma_that_the_walks_of_another_source_refute()
     steps, proofs = StepSolver(MODEL, scope, deadline), Proofs(MODEL, deadline)
     search = Search(steps, proofs, evidence(store, sampled=False), 0)
     search.argument.lemmas[NEVER] = None
-    assert not search._hunt(NEVER, 1)
+    assert not search._falsify(NEVER, 1)
     walks = Walks(MODEL, scope, (0, 1), 0)
     store.add("another source", walks, walks.states(5, deadline))
-    assert search._hunt(NEVER, 1)
+    assert search._falsify(NEVER, 1)
     assert NEVER not in search.argument.lemmas

@@ -105,7 +105,7 @@ class _Guided(Source):
         search = self.search
         assert search is not None
         with suppress(OutOfTime):
-            search.fewer(max(MINIMIZING, self.work / 3))
+            search.minimize(max(MINIMIZING, self.work / 3))
         self._remember(search)
         needs = search.argument.needs
         return self._declarations(search.proofs, {c: needs[c] for c in search.argument.needed()})
@@ -192,7 +192,7 @@ class General(_Guided):
             search = self._begin(*self._sampled())
             for seed in range(self.options.seed + 1, self.options.seed + 1 + _RESTARTS):
                 if search.run() is None:
-                    search.fewer()
+                    search.minimize()
                     break
                 search.restart(seed)
         if self.search is None:
@@ -212,8 +212,8 @@ class General(_Guided):
             return atoms
         steps = StepSolver(self.model, scope, self.deadline)
         return tuple(
-            structs.replace(w, cost=w.cost + _NOT_FADING) if w.fading and steps.arises(w) else w
-            for w in atoms
+            structs.replace(a, cost=a.cost + _NOT_FADING) if a.fading and steps.arises(a) else a
+            for a in atoms
         )
 
 

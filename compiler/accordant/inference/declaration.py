@@ -1,4 +1,4 @@
-"""An invariant as text."""
+"""The result of inference as source text: named declarations to append to a spec."""
 
 from __future__ import annotations
 

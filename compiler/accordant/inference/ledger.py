@@ -1,4 +1,8 @@
-"""The obligations of claims, and the unsat cores of those that are discharged."""
+"""Bookkeeping for proofs: the obligations of each claim, and the unsat cores of those discharged.
+
+The cores are a dependency graph. A set of claims is inductive if all their obligations are
+discharged and it is closed under that graph, which `self_supporting` finds as a greatest fixpoint.
+"""
 
 from __future__ import annotations
 

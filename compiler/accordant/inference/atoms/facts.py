@@ -69,7 +69,7 @@ def _given(
     }
     correct = {row[0]: i for i, (atom, row) in enumerate(facts) if atom in saying}
     places = [
-        [k for k, v in enumerate(w.formals) if v in byzantine_nodes(model, w.term)] for w in atoms
+        [k for k, v in enumerate(a.formals) if v in byzantine_nodes(model, a.term)] for a in atoms
     ]
     return {
         i: tuple(correct[row[k]] for k in places[atom])

@@ -32,7 +32,7 @@ def of_reports(model: Model, atoms: Sequence[Atom]) -> Iterator[Atom]:
     for message, place, variable in dict.fromkeys(_reported(model)):
         less = model.orders.get(variable.result)
         quorums = [q for q in of_all_nodes(model) if q.of == variable.arguments[0]]
-        answers = [w for w in atoms if message in symbols_of(w.term) and _is_bare(model, w)]
+        answers = [a for a in atoms if message in symbols_of(a.term) and _is_bare(model, a)]
         if less is None or not quorums or not answers:
             continue
         answer = max(answers, key=lambda atom: _cases(model, atom))

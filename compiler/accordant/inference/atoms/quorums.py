@@ -31,28 +31,28 @@ _MAX_VARIABLES = 3
 
 def of_quorums(model: Model, atoms: Sequence[Atom]) -> Iterator[Atom]:
     """Yield the atoms about quorums of all nodes, with P built from the given atoms."""
-    lasting = growing(model)
+    monotone = growing(model)
     for quorum in of_all_nodes(model):
         member = Var("m", quorum.of)
         about = about_members(model, atoms, member)
         for term, rest, atom in about:
             if len(rest) <= _MAX_VARIABLES:
                 yield from _of_all_members(quorum, member, term, rest, atom)
-        bounds = [(t, rest) for t, rest, w in about if w.kind == "above" and len(rest) == 1]
+        bounds = [(t, rest) for t, rest, a in about if a.kind == "above" and len(rest) == 1]
         applications = [
             one for one in about if one[2].kind == "atom" and len(one[1]) <= _MAX_VARIABLES
         ]
         for (bound, (least,)), (term, rest, atom) in product(bounds, applications):
-            if not rest:  # who is closed has nothing above
+            if not rest:  # all members are in some state, on one side of a bound
                 for either in (bound, negation(bound)):
                     both = some_quorum(quorum, member, conjunction((term, either)))
                     yield Atom((least,), both, atom.cost + 8, neg_cost=EXISTS)
             for value in (v for v in rest if v.sort == least.sort):
                 passed = instantiate(bound, {least: value})
-                if symbols_of(term) <= lasting:  # each has voted so, or still can
+                if symbols_of(term) <= monotone:  # each member has voted so, or still can
                     both = some_quorum(quorum, member, disjunction((negation(passed), term)))
                     yield Atom(rest, both, atom.cost + 4, neg_cost=2 * EXISTS, fading=True)
-                elif len(rest) < _MAX_VARIABLES:  # each has this, or something later
+                elif len(rest) < _MAX_VARIABLES:  # each member has this, or a later value
                     both = some_quorum(quorum, member, disjunction((passed, term)))
                     yield Atom(rest, both, atom.cost + 8, neg_cost=EXISTS)
 
@@ -68,7 +68,7 @@ def about_members(
     model: Model, atoms: Sequence[Atom], member: Var
 ) -> list[tuple[Term, tuple[Var, ...], Atom]]:
     """Return atoms applied to a quorum's member, each with its other variables and itself."""
-    atoms = [w for w in atoms if w.kind in ("atom", "above") and _hides_little(model, w)]
+    atoms = [a for a in atoms if a.kind in ("atom", "above") and _hides_little(model, a)]
     return [(term, rest, atom) for atom in atoms for term, rest in _of_member(atom, member)]
 
 
@@ -83,10 +83,10 @@ def _hides_little(model: Model, atom: Atom) -> bool:
 
 def some_quorum(quorum: QuorumLayout, member: Var, body: Term, others: Sequence[Var] = ()) -> Term:
     """Return that there are a quorum and `others` such that a formula holds for each member."""
-    several = Var("q", quorum.sort)
-    inside = Apply(quorum.member, (member, several))
+    variable = Var("q", quorum.sort)
+    inside = Apply(quorum.member, (member, variable))
     every = Quantified("forall", (member,), Implies(inside, body))
-    return exists((several, *others), every)
+    return exists((variable, *others), every)
 
 
 def _of_all_members(

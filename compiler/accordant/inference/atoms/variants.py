@@ -24,9 +24,9 @@ from accordant.model.term import BOOL, Apply, Term, Var, conjunction, equal
 
 def of_variants(model: Model) -> Iterator[Atom]:
     """Yield the atoms of symbols with tag columns, and of variables that are unions."""
-    lasting = growing(model)
+    monotone = growing(model)
     for symbol, shape in argument_shapes(model).items():
-        cost = PART + (symbol.mutable and symbol not in lasting)
+        cost = PART + (symbol.mutable and symbol not in monotone)
         for case in cases_of(shape, formals_for(leaves(shape), "y")) if has_variant(shape) else ():
             atom = Apply(symbol, case)
             if symbol.result != BOOL:
@@ -34,8 +34,8 @@ def of_variants(model: Model) -> Iterator[Atom]:
                 yield from _atoms(model, equal(atom, value), (*variables(case), value))
             elif symbol.kind == "member":
                 yield from (
-                    Atom(w.formals, w.term, 6, "member")
-                    for w in _atoms(model, atom, variables(case))
+                    Atom(a.formals, a.term, 6, "member")
+                    for a in _atoms(model, atom, variables(case))
                 )
             else:
                 yield from of_relation(model, atom, cost)

@@ -1,9 +1,9 @@
-"""Atoms for the witnesses that the spec's claims ask for: "some correct node was told".
+"""Atoms for the witnesses that the spec's claims ask for: "some correct node got the request".
 
 A property such as validity or unforgeability concludes that a witness exists. Its proof carries
 that conclusion backwards: each message that leads to the premise must imply it too. So the
 existential part of a claim is an atom, even if it has no free variables, reads only constants, or
-speaks of the state of a Byzantine role.
+reads the state of a Byzantine role.
 
 The atom must not depend on how the claim was written. Quantifiers are therefore pushed inwards
 first, and a term that the witness is only compared with (`m.input = n.value`) becomes a variable.

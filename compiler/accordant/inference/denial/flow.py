@@ -1,4 +1,8 @@
-"""A data-flow analysis: which columns of the state a handler or a property relates."""
+"""A data-flow analysis: which columns of the state a handler or a property relates.
+
+Two columns are related if one term occurs in both, or if their terms are compared. A literal that
+compares unrelated columns costs more.
+"""
 
 from __future__ import annotations
 
@@ -11,15 +15,15 @@ from accordant.model.forms import branches
 from accordant.model.system import Model, Update
 from accordant.model.term import BOOL, TRUE, Apply, Symbol, Term, subterms
 
-Place = tuple[Symbol, int]
+Column = tuple[Symbol, int]
 """An argument of a symbol, or its `RESULT`."""
 
 RESULT = -1
 
 
-def near_places(model: Model) -> set[tuple[Place, Place]]:
-    """Return the pairs of places that are near, in both orders."""
-    found: set[tuple[Place, Place]] = set()
+def related_columns(model: Model) -> set[tuple[Column, Column]]:
+    """Return the pairs of columns that are related, in both orders."""
+    found: set[tuple[Column, Column]] = set()
     for action in model.actions:
         contents = (content.formula for content in action.contents)
         found.update(_pairs(model, [*terms_of(action), *contents], action.updates))
@@ -30,15 +34,15 @@ def near_places(model: Model) -> set[tuple[Place, Place]]:
 
 def _pairs(
     model: Model, terms: Sequence[Term], updates: Iterable[Update]
-) -> Iterator[tuple[Place, Place]]:
-    places: defaultdict[Term, set[Place]] = defaultdict(set)
-    beside: defaultdict[Term, set[Term]] = defaultdict(set)
+) -> Iterator[tuple[Column, Column]]:
+    columns: defaultdict[Term, set[Column]] = defaultdict(set)
+    compared: defaultdict[Term, set[Term]] = defaultdict(set)
     pairs = [(left, right) for left, right, _ in comparisons(terms)]
     for update in updates:
         for number, formal in enumerate(update.formals):
-            places[formal].add((update.symbol, number))
+            columns[formal].add((update.symbol, number))
         for value in _cases(update.value) if update.symbol.result != BOOL else ():
-            places[value].add((update.symbol, RESULT))
+            columns[value].add((update.symbol, RESULT))
     for term in {part for whole in terms for part in subterms(whole) if isinstance(part, Apply)}:
         if term.symbol in model.counters.values():
             pairs += [
@@ -46,15 +50,15 @@ def _pairs(
                 (term.arguments[1], term.arguments[0]),
             ]
         elif term.symbol.kind not in ("less", "zero"):
-            places[term].add((term.symbol, RESULT))
+            columns[term].add((term.symbol, RESULT))
             for number, argument in enumerate(term.arguments):
-                places[argument].add((term.symbol, number))
+                columns[argument].add((term.symbol, number))
     for left, right in pairs:
         for one in _cases(left):
-            beside[one].update(_cases(right))
-    for value in [*places, *beside]:
+            compared[one].update(_cases(right))
+    for value in [*columns, *compared]:
         if not (isinstance(value, Apply) and value.symbol.kind == "zero"):
-            group = places[value].union(*(places[other] for other in beside[value]))
+            group = columns[value].union(*(columns[other] for other in compared[value]))
             yield from product(group, repeat=2)
 
 

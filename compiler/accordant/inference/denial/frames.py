@@ -1,7 +1,8 @@
-"""Frames: one or two records, and the literals over their columns.
+"""Frames: the quantifier prefix of a lemma (one or two records), and the literals over its columns.
 
 A binding of a frame in a state is reduced to a *mask*, the set of its true literals. A lemma of the
-frame is a small set of literals that no mask of a reachable state includes.
+frame is a small set of literals that no mask of a reachable state includes; hitting.c finds it.
+This is the discovery of denial constraints from evidence sets. The frames are not those of IC3.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from math import prod
 from accordant.inference.atoms.atom import canonicalize, constants, occurrences, positive
 from accordant.inference.denial.acknowledgements import terms_of
 from accordant.inference.denial.clauses import denial
-from accordant.inference.denial.flow import Place
+from accordant.inference.denial.flow import Column
 from accordant.inference.denial.records import ABSENT, Record, Records
 from accordant.inference.denial.states import Row, State
 from accordant.inference.lemma import Lemma
@@ -149,8 +150,8 @@ class Frame:
         values: list[Term] = [*part.columns, *found]
         for term in dict.fromkeys(values):
             owner = owners.get(term.sort)
-            places = product([(owner, 0)], self._records.places(part, term))
-            if owner is not None and not self._records.near.isdisjoint(places):
+            places = product([(owner, 0)], self._records.state_columns(part, term))
+            if owner is not None and not self._records.related.isdisjoint(places):
                 yield Apply(owner, (term,))
 
     def _extra(self, *terms: Term) -> int:
@@ -202,7 +203,7 @@ class Frame:
     def _add(
         self, formula: Term, price: int, weight: int = PLAIN, guard: bool = False, joins: int = 0
     ) -> int:
-        """Add a literal and return its bit; 0 if there is no room."""
+        """Add a literal and return its bit; 0 if there are too many."""
         if len(self.literals) + 1 >= _LITERALS:
             return 0
         price += max(0, weight - PLAIN)
@@ -212,16 +213,16 @@ class Frame:
         )
         return 1 << len(self.literals) - 1
 
-    def places(self, term: Term) -> set[Place]:
-        """Return where the state has the value of a term."""
+    def state_columns(self, term: Term) -> set[Column]:
+        """Return the columns of the state that hold the value of a term."""
         part = next((part for part in self._parts if term in part.columns), self._parts[0])
-        return self._records.places(part, term)
+        return self._records.state_columns(part, term)
 
     def _comparisons(self) -> Iterator[tuple[Term, Term, int, int, int]]:
         """Yield two terms, and the masks for the first being less, equal and greater."""
         model = self._model
         skipped = {BOOL, *model.singles, *(one.sort for one in model.sorts_of(SetSort))}
-        places = {term: self.places(term) for term in self.terms}
+        places = {term: self.state_columns(term) for term in self.terms}
         fields = {v for part in self._parts if not part.held for v in part.columns}
         for left, right in combinations(self.terms, 2):
             sort = left.sort
@@ -237,7 +238,7 @@ class Frame:
                 other = self._add(Not(equal), more + 4, PLAIN, True)
                 yield left, right, other, same, other
                 continue
-            near = not self._records.near.isdisjoint(product(places[left], places[right]))
+            near = not self._records.related.isdisjoint(product(places[left], places[right]))
             weight = PLAIN if near or {left, right} <= fields else FAR if inner else ODD
             guard = near and less is not None and self._is_bound(left, right)
             joins = SAME_VALUE * (weight == PLAIN and not inner)

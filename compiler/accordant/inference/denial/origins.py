@@ -53,8 +53,8 @@ class Origins:
             sum(
                 1 << i
                 for i, (variable, term) in enumerate(self._pairs)
-                if not records.near.isdisjoint(
-                    product(records.places(origin, variable), frame.places(term))
+                if not records.related.isdisjoint(
+                    product(records.state_columns(origin, variable), frame.state_columns(term))
                 )
             )
             & self._informative

@@ -20,7 +20,7 @@ from accordant.inference.denial.acknowledgements import (
     received,
     terms_of,
 )
-from accordant.inference.denial.flow import RESULT, Place, near_places
+from accordant.inference.denial.flow import RESULT, Column, related_columns
 from accordant.inference.denial.states import Compiler, Row, State
 from accordant.inference.records import cone, records
 from accordant.model.forms import instantiate
@@ -161,7 +161,7 @@ class Records:
         self.model, self.compiler, self._states = model, Compiler(model), states
         self.hidden = part.hidden
         self.symbols = [symbol for symbol in cone(model) if symbol not in part.hidden]
-        self.near = near_places(model)
+        self.related = related_columns(model)
         self._below = cache(self._find_below)
         self._requests = cache(lambda reply: [*self._find_requests(reply)])
         every = acknowledgements(model, self._is_bounded) if part.joins else []
@@ -181,8 +181,8 @@ class Records:
         origins = [*map(self._as_origin, self._plain.values()), *stored, *certificates]
         self.origins = origins if part.joins else []
 
-    def places(self, record: Record, term: Term) -> set[Place]:
-        """Return where the state has the value of a term of a record."""
+    def state_columns(self, record: Record, term: Term) -> set[Column]:
+        """Return the columns of the state that hold the value of a term of a record."""
         if isinstance(term, Apply):
             return {(term.symbol, RESULT)}
         atoms = [

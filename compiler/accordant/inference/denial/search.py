@@ -1,9 +1,8 @@
-"""The search for lemmas in the bounded language.
+"""The IC3-style loop of `search.loop` over the finite language of `language`, with Houdini's rule.
 
-It is the loop of `search.loop` with another answer to a counterexample to induction. If no lemma of
-the language excludes the state before the step, both states are taken for reachable, and the lemmas
-that they refute are dropped, as in the Houdini algorithm. No lemma of an inductive invariant in the
-language is ever refuted that way.
+If no lemma of the language excludes the state before the step of a counterexample to induction,
+both states are assumed reachable, and the lemmas that they refute are dropped. No lemma of an
+inductive invariant in the language is ever refuted that way.
 
 There are three instances. Most lemmas are found in the first, and the rest in one with longer
 orders. A large one is asked only about the obligations that the prover leaves undecided.
@@ -43,16 +42,16 @@ LEVELS = 3
 _UNDECIDED = 6
 """How often the prover may leave a claim undecided before it is given up."""
 
-_SPARED = 2
+_REPLACED = 2
 """How often a lemma may be dropped as redundant and then found again."""
 
 _SHORTCUTS = 16
 """The most lemmas that are added to shorten the proof of one obligation."""
 
-_GIVEN = 40
+_MAX_GIVEN = 40
 """The number of hypotheses at which no more are added one at a time."""
 
-_HUNT = 4
+_EFFORT = 4
 """The most effort spent on refuting a lemma before it is supported with another."""
 
 
@@ -73,7 +72,7 @@ def compares_logs(model: Model) -> bool:
     return False
 
 
-def _fewest(
+def _minimal_core(
     ask: Callable[[Sequence[Claim]], Sequence[Claim] | None],
     needs: Sequence[Claim],
     free: Sequence[Claim] = (),
@@ -101,21 +100,21 @@ class DenialSearch(Search):
         """`schema`: candidates about a log, of which the bounded language then says nothing."""
         super().__init__(steps, proofs, evidence, seed, log)
         self._level, self._schema = 0, schema
-        self._guesses = self._language = self._tiers()
+        self._explainer = self._language = self._tiers()
         self._is_real = False  # whether the prover's last counterexample satisfies all hypotheses
         self._hard: defaultdict[Claim, dict[Action, StepSolver]] = defaultdict(dict)
         self._kept: list[Claim] = []  # what was needed when the argument was last made smaller
-        self._showing = steps  # the instance that has just shown a step
+        self._cti_source = steps  # the instance that has just shown a step
 
     def run(self) -> Stuck | None:
         """See `Search`."""
         if self._schema is not None:
             self.argument.lemmas |= dict.fromkeys(self._schema.lemmas)
-        while (broken := self._broken()) is not None:
+        while (broken := self._next_open()) is not None:
             claim, found = broken
             if isinstance(claim, Lemma):
-                self._support(claim, found)
-            elif found is None or not self._exclude(claim, found):
+                self._block_or_drop(claim, found)
+            elif found is None or not self._block(claim, found):
                 return Stuck(claim.name, found)
         return None
 
@@ -125,8 +124,8 @@ class DenialSearch(Search):
         self._drop([lemma for lemma in self.argument.lemmas if lemma not in kept])
         self._level += 1
         self._language = self._tiers()
-        self._guesses, self._prepared = self._language, False
-        self._records.clear()
+        self._explainer, self._prepared = self._language, False
+        self._supports.clear()
         self._attempts.undecided.clear()
 
     def _tiers(self) -> Tiers:
@@ -154,20 +153,20 @@ class DenialSearch(Search):
         basic = [*dict.fromkeys((*known, *filter(self._is_basic, argument.lemmas)))]
         return [known, *[basic] * (len(basic) > len(known)), argument.claims]
 
-    def _settle(self, claim: Claim) -> bool:
+    def _check_induction(self, claim: Claim) -> bool:
         """Look for a step that breaks a claim: thoroughly in the first instance, briefly in others.
 
         To show that a greater instance has no such step takes longer than the proof for all sizes,
         so it is asked only about the actions for which the prover has failed.
         """
         argument, first, pools = self.argument, self._instances.first, self._pools()
-        self._showing = first
+        self._cti_source = first
         needs: Sequence[Claim] | None = argument.needs.pop(claim, None)
         if needs is None and self._is_implied(claim, pools):
             return True
         for some in pools if needs is None else ():
             if (needs := first.needed(claim, some)) is not None:
-                needs = _fewest(partial(first.needed, claim, soon=True), needs, pools[0])
+                needs = _minimal_core(partial(first.needed, claim, soon=True), needs, pools[0])
                 break
         if needs is None:
             return False
@@ -178,9 +177,9 @@ class DenialSearch(Search):
                 if not steps.has_step:
                     break
             else:
-                self._showing = steps
+                self._cti_source = steps
                 return False
-            more = () if used is None else _fewest(ask, used, [*pools[0], *needs])
+            more = () if used is None else _minimal_core(ask, used, [*pools[0], *needs])
             needs = [*dict.fromkeys((*needs, *more))]
         argument.needs[claim] = tuple(needs)
         return True
@@ -192,7 +191,7 @@ class DenialSearch(Search):
         lemmas = [[other for other in pool if isinstance(other, Lemma)] for pool in pools]
         ask = partial(self._longer.implying, claim)
         core = next((found for some in lemmas if (found := ask(some)) is not None), None)
-        needs = None if core is None else self.proofs.follows(claim, _fewest(ask, core))
+        needs = None if core is None else self.proofs.follows(claim, _minimal_core(ask, core))
         if needs is None:
             self.proofs.forget(claim)
             return False
@@ -200,8 +199,8 @@ class DenialSearch(Search):
         self.argument.proved.add(claim)
         return True
 
-    def _breaking(self, claim: Claim) -> CTI:
-        return self._showing.breaking(claim, others=False)
+    def _instance_cti(self, claim: Claim) -> CTI:
+        return self._cti_source.breaking(claim, others=False)
 
     @cached_property
     def _longer(self) -> StepSolver:
@@ -220,8 +219,8 @@ class DenialSearch(Search):
                 self._sample(sizes.deep(first.model, first.transition.scope))
             self._instances.grow_to(self.steps)
 
-    def _look_further(self) -> None:
-        """Take no further samples: hunts and counterexamples to induction refute false lemmas."""
+    def _resample(self) -> None:
+        """Take no further samples: falsification and counterexamples to induction refute lemmas."""
 
     # --- the prover ---------------------------------------------------------------------------
 
@@ -229,9 +228,11 @@ class DenialSearch(Search):
         """Try one action with a minimal core from an instance: more hypotheses slow the prover."""
         ask = partial(steps.needed, claim, soon=True, by=action)
         core = ask(self._attempts.given(claim))
-        return core is not None and self.proofs.prove_step(claim, action, _fewest(ask, core), work)
+        return core is not None and self.proofs.prove_step(
+            claim, action, _minimal_core(ask, core), work
+        )
 
-    def _progresses(self, claim: Claim) -> bool:
+    def _try_proof(self, claim: Claim) -> bool:
         """Prove a claim, or one more of its obligations; False if a step seems to break it."""
         argument, attempts, proofs = self.argument, self._attempts, self.proofs
         self._log(f"{len(argument.lemmas)} invariants found, {len(argument.proved)} proved")
@@ -243,7 +244,7 @@ class DenialSearch(Search):
                 continue
             if action not in hard:
                 hard[action] = self.steps
-                if not self._settle(claim):
+                if not self._check_induction(claim):
                     return True
             if not self._proves_step(claim, action, hard[action], WORK):
                 break
@@ -254,14 +255,14 @@ class DenialSearch(Search):
             return False
         # A new solver is much quicker than one that has seen all lemmas.
         steps = self._instance(self.steps.transition.scope)
-        given = self._least(claim, action, steps)
+        given = self._core_for_step(claim, action, steps)
         while not proofs.again(claim, given, ()):
             if proofs.undecided is not None or (found := proofs.breaking()) is None:
                 break
             lacking = next(self._language.against(found, given), None)
             if lacking is None:
                 return False
-            if len(given) >= _GIVEN:
+            if len(given) >= _MAX_GIVEN:
                 break
             given.append(lacking)
         else:
@@ -274,7 +275,7 @@ class DenialSearch(Search):
             return True
         if hard.get(action) is not self._large:
             hard[action] = self._large
-            if not self._settle(claim):
+            if not self._check_induction(claim):
                 return True
         # A finite instance may do without a lemma that a proof needs.
         settled = [other for other in argument.claims if other in argument.needs]
@@ -313,7 +314,7 @@ class DenialSearch(Search):
         self._attempts.hints[claim] += used
         return True
 
-    def _least(self, claim: Claim, action: Action, steps: StepSolver) -> list[Claim]:
+    def _core_for_step(self, claim: Claim, action: Action, steps: StepSolver) -> list[Claim]:
         """Return a small core for an action and a claim, with few existential lemmas."""
         needs = self._attempts.given(claim)
         plain = [other for other in self.argument.plain if other in self.argument.needs]
@@ -349,26 +350,26 @@ class DenialSearch(Search):
             found = replace(steps.breaking(claim, others=False), plain=True)
             if (lemma := next(self._language.against(found, given), None)) is None:
                 return None
-            if not self._evidence.hunt(lemma, _HUNT):
+            if not self._evidence.hunt(lemma, _EFFORT):
                 given.append(lemma)
         return None
 
-    def _failure(self, claim: Claim) -> CTI | None:
+    def _prover_cti(self, claim: Claim) -> CTI | None:
         self._attempts.undecided[claim] += not self._is_real
         return self.proofs.breaking() if self._attempts.undecided[claim] <= _UNDECIDED else None
 
     # --- finding lemmas -----------------------------------------------------------------------
 
-    def _support(self, lemma: Lemma, found: CTI | None) -> None:
-        asked = len(self._records[lemma].asked)
+    def _block_or_drop(self, lemma: Lemma, found: CTI | None) -> None:
+        asked = len(self._supports[lemma].asked)
         # That an instance can do without a lemma says little once the prover needs it.
         doubtful = found is None or (asked > 0 if found.whole else not self._is_real)
-        is_due = asked % _HUNT == (_HUNT - 1 if self._is_basic(lemma) else 0)
-        if is_due and self._hunt(lemma, min(1 + asked, _HUNT)):
+        is_due = asked % _EFFORT == (_EFFORT - 1 if self._is_basic(lemma) else 0)
+        if is_due and self._falsify(lemma, min(1 + asked, _EFFORT)):
             return
-        if doubtful and self._spare(lemma):
+        if doubtful and self._replace(lemma):
             return
-        if found is not None and self._exclude(lemma, found):
+        if found is not None and self._block(lemma, found):
             return
         refuted = []
         if found is not None and (found.whole or self._is_real):
@@ -382,10 +383,10 @@ class DenialSearch(Search):
     def _is_basic(self, lemma: Lemma) -> bool:
         return self._schema is not None and self._schema.is_basic(lemma)
 
-    def _spare(self, lemma: Lemma) -> bool:
+    def _replace(self, lemma: Lemma) -> bool:
         """Drop a lemma and all that need it, unless that would drop a wanted claim."""
-        argument, record = self.argument, self._records[lemma]
-        if record.spared >= _SPARED or self._is_basic(lemma):
+        argument, support = self.argument, self._supports[lemma]
+        if support.replaced >= _REPLACED or self._is_basic(lemma):
             return False
         gone, needs = {lemma: None}, dict(argument.needs)
         order = [claim for claim in argument.needed()[::-1] if claim in needs]
@@ -398,7 +399,7 @@ class DenialSearch(Search):
                 gone[claim] = None
             else:
                 return False
-        record.spared += 1
+        support.replaced += 1
         argument.proved -= {claim for claim in needs if needs[claim] != argument.needs[claim]}
         argument.needs = needs
         self._drop(gone)

@@ -26,7 +26,7 @@ class Tier(Protocol):
     """A finite language of lemmas."""
 
     def against(self, found: CTI, known: Collection[object]) -> Iterator[Lemma]:
-        """Yield lemmas that exclude the state before a step, but for `known` ones."""
+        """Yield lemmas that exclude the state before a step, except `known` ones."""
 
     def avoid(self, lemma: Lemma) -> None:
         """Never offer a lemma again."""

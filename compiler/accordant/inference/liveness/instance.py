@@ -79,7 +79,7 @@ class Instance:
         self, model: Model, fairness: Fairness, known: Sequence[Term], scope: Scope, seed: int
     ) -> None:
         """`model` has the proof's constants among its symbols. `known` holds in every state."""
-        self._random, self._deadline = Random(seed), Deadline(time_left())
+        self._rng, self._deadline = Random(seed), Deadline(time_left())
         self.gates, self._solver, self._defined = Gates(), Solver(), set[int]()
         before = self.before = Grounder(model, scope, self.gates)
         self.served = {s: replace(s, name=f"served {s}") for s in fairness.symbols}
@@ -258,17 +258,17 @@ class Instance:
         """Return initial states, with random values of the constants."""
         found, share = dict.fromkeys(self.inputs, 0), 8
         for number in range(RUNS // share):
-            wanted = [self._random.choice((cell, -cell)) for cell in self._rigid]
-            self._random.shuffle(wanted)
+            wanted = [self._rng.choice((cell, -cell)) for cell in self._rigid]
+            self._rng.shuffle(wanted)
             while (core := self.core([self.initial, *wanted])) is not None and core & {*wanted}:
-                wanted.remove(self._random.choice(sorted(core & {*wanted})))
+                wanted.remove(self._rng.choice(sorted(core & {*wanted})))
             for cell in self._solver.model.intersection(self.inputs):
                 found[cell] |= (1 << share) - 1 << number * share
         return values_of(found, (1 << RUNS) - 1)
 
     def run(self, first: Values, tail: bool, lasts: Literal) -> list[Values]:
         """Return snapshots of executions, each of which ends before `lasts` becomes false."""
-        bits, gates, values = self._random.getrandbits, self.gates, dict(first)
+        bits, gates, values = self._rng.getrandbits, self.gates, dict(first)
         every, ghosts = values[TRUE_LITERAL], self.before.relations
         served = {cell for symbol in self.served.values() for cell in ghosts[symbol].values()}
         moves = [
@@ -278,7 +278,7 @@ class Instance:
         ]
         rarely = {move.action: 0 for move, *_ in moves}
         snapshots, check, order = [first], gates.cone([lasts]), moves * _SWEEPS
-        self._random.shuffle(order)
+        self._rng.shuffle(order)
         for part in range(SNAPSHOTS - 1):
             self._deadline.check()
             if part % 12 == 0:  # for a while each run omits some actions, so that others get far
@@ -300,7 +300,7 @@ class Instance:
     def among(self, snapshots: Sequence[Values], condition: Literal) -> Values:
         """Return for each run a state in which a condition holds, if it has one."""
         found, every = dict.fromkeys(self.inputs, 0), 0
-        for values in self._random.sample(snapshots, len(snapshots)):
+        for values in self._rng.sample(snapshots, len(snapshots)):
             runs = self.holds(condition, values) & values[TRUE_LITERAL] & ~every
             found = {cell: value | values[cell] & runs for cell, value in found.items()}
             every |= runs

@@ -245,7 +245,9 @@ class Search:
         parts = dict(sorted(parts.items(), key=lambda x: (-x[0] in same) - (x[0] in same)))
         ends = instance.gates.disjunction((served, -stays))
         cone = instance.gates.cone([pending, *parts])
-        return _Event([w.symbol for w in row], variables, atom, pending, ends, parts, cone)
+        return _Event(
+            [witness.symbol for witness in row], variables, atom, pending, ends, parts, cone
+        )
 
     def _goals(self) -> list[Term]:
         return [self._goal] * (self._claim.always and self._atoms.can_express(self._goal))

@@ -39,7 +39,7 @@ class Frame:
         ]
         self._seen = set[int]()
         self._least = dict[tuple[int, int], int]()  # how many literals it takes to exclude a row
-        self._random = Random(0)
+        self._rng = Random(0)
 
     def rows(self, state: Values) -> list[tuple[int, int]]:
         """Return the rows of the first of some states, each with the atoms on which all agree."""
@@ -87,7 +87,7 @@ class Frame:
     def _nearest(self, row: int, among: int, atoms: Sequence[int]) -> int | None:
         """Return a sampled row that agrees with a row on some atoms, and on many `among` others."""
         samples = self._samples
-        for literals in self._random.sample(self._table, len(self._table)):
+        for literals in self._rng.sample(self._table, len(self._table)):
             agree = (samples[literals[n] if row >> n & 1 else -literals[n]] for n in atoms)
             if states := reduce(and_, agree, samples[TRUE_LITERAL]):
                 for n in _bits(among):

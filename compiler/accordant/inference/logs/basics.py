@@ -1,4 +1,4 @@
-"""Candidate lemmas about a log in maps and its history alone, whatever the messages are."""
+"""Templates of lemmas about a log in maps and its history variables, without any message."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ from accordant.inference.denial.acknowledgements import tallies
 from accordant.inference.logs.formulas import Family, Formulas
 from accordant.inference.logs.log import OPEN, some
 from accordant.inference.logs.maps import MapLog
-from accordant.inference.logs.places import Place
+from accordant.inference.logs.subjects import Subject
 from accordant.model.forms import replace
 from accordant.model.term import (
     BOOL,
@@ -31,7 +31,7 @@ from accordant.model.term import (
 
 
 class Meanings:
-    """The meanings of one place.
+    """The meanings of one subject.
 
     `holds` says whether the samples satisfy some lemma of a family; `offer` also keeps these.
     """
@@ -39,51 +39,55 @@ class Meanings:
     def __init__(
         self,
         f: Formulas[MapLog],
-        place: Place,
+        subject: Subject,
         holds: Callable[[Family], bool],
         offer: Callable[[Family], bool],
     ) -> None:
-        self._f, self._log, self._place, self._holds = f, f.log, place, holds
+        self._f, self._log, self._subject, self._holds = f, f.log, subject, holds
         self._keep = offer
-        self._nodes, self._stamps = place.of(f.log.node.sort), place.of(f.epochs)
-        if place.node is not None:
-            self._stamps = self._stamps or [v for v in f.scalars(place.node) if v.sort == f.epochs]
+        self._nodes, self._stamps = subject.of(f.log.node.sort), subject.of(f.epochs)
+        if subject.node is not None:
+            self._stamps = self._stamps or [
+                v for v in f.scalars(subject.node) if v.sort == f.epochs
+            ]
         self._epochs = [e for e in self._stamps if all(self._is_below(x, e) for x in self._stamps)]
 
     def offer(self) -> None:
-        """Offer the lemmas. The epoch of a place is the greatest among its values."""
-        f, place = self._f, self._place
-        if place.premises and self._keep(Family(place.premises, FALSE)):
+        """Offer the lemmas. The epoch of a subject is the greatest among its values."""
+        f, subject = self._f, self._subject
+        if subject.premises and self._keep(Family(subject.premises, FALSE)):
             return
-        end = place.node and Apply(self._log.end, (place.node,))
-        indexes = [index for index in place.of(f.indexes) if index != end]
+        end = subject.node and Apply(self._log.end, (subject.node,))
+        indexes = [index for index in subject.of(f.indexes) if index != end]
         for epoch in self._epochs[:1]:
-            started = epoch in place.values and place.symbol and self._offer(f.reached(epoch))
-            leaders = [n for n in self._nodes if not place.node and self._offer(f.led(n, epoch))]
-            by_leader = bool(leaders) and place.values[0] == leaders[0]
+            started = epoch in subject.values and subject.symbol and self._offer(f.reached(epoch))
+            leaders = [n for n in self._nodes if not subject.node and self._offer(f.led(n, epoch))]
+            by_leader = bool(leaders) and subject.values[0] == leaders[0]
             for more, index in self._positions(indexes, by_leader):
                 self._names(more, epoch, index, by_leader)
             for index in indexes:
                 self._prefix(epoch, index, leaders)
-            if place.symbol in tallies(f.model) if place.node else not started:
+            if subject.symbol in tallies(f.model) if subject.node else not started:
                 self._vote(epoch, indexes)
-        is_sent = place.symbol is not None and place.symbol.kind == "sent"
+        is_sent = subject.symbol is not None and subject.symbol.kind == "sent"
         for index in indexes:
-            if place.node is None and not (is_sent and self._epochs):
+            if subject.node is None and not (is_sent and self._epochs):
                 self._decided(index)
-            elif place.node is not None and place.node in self._nodes:
-                self._stored(place.node, index)
+            elif subject.node is not None and subject.node in self._nodes:
+                self._stored(subject.node, index)
 
     def _is_below(self, low: Term, high: Term) -> bool:
-        return low == high or self._holds(Family(self._place.premises, self._f.at_most(low, high)))
+        return low == high or self._holds(
+            Family(self._subject.premises, self._f.at_most(low, high))
+        )
 
     def _offer(self, conclusion: Term, *more: Term, guards: Sequence[Term] = ()) -> bool:
-        """Offer that the place and `more` imply a conclusion, and of a set also the converse."""
-        place = self._place
-        tests = tuple(dict.fromkeys((*place.guards, *guards)))
-        found = self._keep(Family((*place.premises, *more), conclusion, tests))
-        stored = place.symbol is not None and not place.symbol.is_history
-        for row in place.premises if found and stored and not more else ():
+        """Offer that the subject and `more` imply a conclusion, and of a set also the converse."""
+        subject = self._subject
+        tests = tuple(dict.fromkeys((*subject.guards, *guards)))
+        found = self._keep(Family((*subject.premises, *more), conclusion, tests))
+        stored = subject.symbol is not None and not subject.symbol.is_history
+        for row in subject.premises if found and stored and not more else ():
             if free_variables(row) <= free_variables(conclusion):
                 self._keep(Family((conclusion,), row, tuple(guards)))
         return found
@@ -92,22 +96,23 @@ class Meanings:
         self, indexes: Sequence[Term], by_leader: bool
     ) -> Iterator[tuple[tuple[Term, ...], Term]]:
         """Yield the indexes and their neighbours, each with the premises that define it."""
-        f, place = self._f, self._place
+        f, subject = self._f, self._subject
         successor, beside = f.model.counters.get(f.indexes), Var("beside", f.indexes)
         yield from (((), index) for index in indexes)
-        if successor is None or place.node or not (by_leader or self._log.exclusive):
+        if successor is None or subject.node or not (by_leader or self._log.exclusive):
             return
         pairs = permutations(indexes, 2)
-        if any(self._keep(Family(place.premises, Apply(successor, pair))) for pair in pairs):
+        if any(self._keep(Family(subject.premises, Apply(successor, pair))) for pair in pairs):
             return
         for index in indexes if len(self._stamps) > 1 else ():
             for pair in ((index, beside), (beside, index)):
                 yield (Apply(successor, pair),), beside
 
     def _rows(self, open_: Sequence[Term], given: dict[int, Term]) -> Iterator[tuple[Term, ...]]:
-        """Yield a row with some columns `given` and values of the place in all others, or none."""
+        """Yield a row with some columns `given` and the subject's values in all others, or none."""
         full = [
-            [given[n]] if n in given else self._place.of(x.sort) or [x] for n, x in enumerate(open_)
+            [given[n]] if n in given else self._subject.of(x.sort) or [x]
+            for n, x in enumerate(open_)
         ]
         bare = tuple(given.get(n, column) for n, column in enumerate(open_))
         return iter(dict.fromkeys((*product(*full), bare)))
@@ -116,7 +121,7 @@ class Meanings:
         return self._rows(self._log.entry(OPEN), {self._log.stamp: stamp})
 
     def _names(self, more: tuple[Term, ...], epoch: Term, index: Term, by_leader: bool) -> None:
-        """The place names an entry of the leader's log, or else of an earlier log and a node's."""
+        """The subject names an entry of the leader's log, or of an earlier log and a node's."""
         f, real = self._f, (self._f.positive(index),)
         others = [stamp for stamp in self._stamps if stamp != epoch]
 
@@ -131,8 +136,8 @@ class Meanings:
             self._offer(f.reached(epoch, index), guards=real)
         for stamp in stamps:
             self._created(more, stamp, index)
-        if (node := self._place.node) is not None and node in self._nodes:
-            for stamp in self._place.of(f.epochs) if self._place.symbol else others:
+        if (node := self._subject.node) is not None and node in self._nodes:
+            for stamp in self._subject.of(f.epochs) if self._subject.symbol else others:
                 self._offer(self._log.has_own(node, stamp, index), guards=real)
             return
         for stamp in () if stamps and by_leader else others:
@@ -145,15 +150,15 @@ class Meanings:
                 self._offer(self._log.has_own(node, stamp, index), *more, current, guards=guards)
 
     def _contents(self, stamp: Term, index: Term) -> Iterator[list[Term]]:
-        """Yield for each further map of the log what the place may say of its entry."""
-        place = self._place
+        """Yield for each further map of the log what the subject may say of its entry."""
+        subject = self._subject
         for part, created in self._f.histories.created.items():
             columns = part.named(f"{OPEN} content")
             rows = [row for row in self._rows(columns, {}) if row != columns or not columns]
             found = [some(Apply(created, (stamp, index, *row)), row) for row in rows]
-            if not found and part.symbol.unique and place.symbol is not None:
-                cases = (s for s in self._f.symbols if s.declared == place.symbol.declared)
-                if place.node is None and any(columns[0].sort in c.arguments for c in cases):
+            if not found and part.symbol.unique and subject.symbol is not None:
+                cases = (s for s in self._f.symbols if s.declared == subject.symbol.declared)
+                if subject.node is None and any(columns[0].sort in c.arguments for c in cases):
                     found = [negation(exists(columns, Apply(created, (stamp, index, *columns))))]
             yield found
 
@@ -163,52 +168,52 @@ class Meanings:
                 self._offer(formula, *more)
 
     def _prefix(self, epoch: Term, index: Term, leaders: Sequence[Term]) -> None:
-        """The place says that a prefix of the leader's log is at some node, or is committed."""
-        f, log, place, k = self._f, self._log, self._place, Var("k", self._f.indexes)
-        guards = (*place.guards, f.positive(index))
+        """The subject says that a prefix of the leader's log is at some node, or is committed."""
+        f, log, subject, k = self._f, self._log, self._subject, Var("k", self._f.indexes)
+        guards = (*subject.guards, f.positive(index))
         inside, entry, real = log.within(k, index), log.entry("e"), (f.positive(k),)
-        if not self._holds(Family(place.premises, f.reached(epoch, index), guards)):
+        if not self._holds(Family(subject.premises, f.reached(epoch, index), guards)):
             stamps = [stamp for stamp in self._stamps if stamp != epoch]
             if (
-                place.node
+                subject.node
                 or not stamps
-                or not self._holds(Family(place.premises, f.reached(epoch)))
+                or not self._holds(Family(subject.premises, f.reached(epoch)))
             ):
                 return
             inside = conjunction((inside, f.had(epoch, index, log.entry("last", stamps[0]))))
         for node in (node for node in self._nodes if node not in leaders):
-            if node != place.node and place.values[0] not in leaders:
+            if node != subject.node and subject.values[0] not in leaders:
                 own = f.had(epoch, k, log.entry("e", epoch))
                 self._offer(f.held(node, epoch, k), inside, own)
-            if node != place.node or place.symbol is None:
+            if node != subject.node or subject.symbol is None:
                 had, now = f.had(epoch, k, entry), f.epoch(node)
                 current = equal(epoch, now)
                 keeps = self._offer(log.has(node, k, entry), inside, had, current, guards=real)
                 if keeps and current != TRUE:
                     self._offer(f.at_most(epoch, now), guards=(f.positive(index),))
-        if place.node is None:
+        if subject.node is None:
             had = f.had(epoch, k, entry)
             self._offer(f.committed(epoch, k, entry), inside, had, guards=real)
 
     def _stored(self, node: Term, index: Term) -> None:
-        """The place is an index in the node's log, up to which that may be committed, or from which
-        on it has entries of the node's own epoch."""
+        """The subject is an index in the node's log, up to which that may be committed, or from
+        which on it has entries of the node's own epoch."""
         f, k, end = self._f, Var("k", self._f.indexes), Apply(self._log.end, (node,))
-        if self._place.symbol is None:
+        if self._subject.symbol is None:
             has, entry = self._log.stored(node, k, "e")
             self._offer(equal(entry[self._log.stamp], f.epoch(node)), has, f.at_most(index, k))
         successor, before = f.model.counters.get(f.indexes), Var("before", f.indexes)
         if successor is not None and not self._holds(
-            Family(self._place.premises, f.at_most(index, end))
+            Family(self._subject.premises, f.at_most(index, end))
         ):
             self._offer(f.at_most(before, end), Apply(successor, (before, index)))
-        if self._offer(f.at_most(index, end)) and self._place.symbol not in tallies(f.model):
+        if self._offer(f.at_most(index, end)) and self._subject.symbol not in tallies(f.model):
             has, entry = self._log.stored(node, k, "e")
             committed = f.committed(f.epoch(node), k, entry)
             self._offer(committed, self._log.within(k, index), has, guards=(f.positive(k),))
 
     def _decided(self, index: Term) -> None:
-        """The place says that the entry at an index is committed."""
+        """The subject says that the entry at an index is committed."""
         f, real = self._f, (self._f.positive(index),)
         any_, done = self._log.entry(OPEN), set[object]()
         for epoch in self._stamps:
@@ -225,17 +230,17 @@ class Meanings:
                     done.add(by)
 
     def _vote(self, epoch: Term, indexes: Sequence[Term]) -> None:
-        """The place says that a log has what a voter held and can still be committed.
+        """The subject says that a log has what a voter held and can still be committed.
 
-        It is the log of a candidate, or the one that ends at a position in the place. Without a
-        voter, the place appoints a leader whose log has all such entries.
+        It is the log of a candidate, or the one that ends at a position in the subject. Without a
+        voter, the subject appoints a leader whose log has all such entries.
         """
-        f, place, log = self._f, self._place, self._log
+        f, subject, log = self._f, self._subject, self._log
         t, k = Var("t", f.epochs), Var("k", f.indexes)
         earlier, own = (f.less(t, epoch), f.possible(t, k)), log.entry(OPEN, t)
-        voters = [node for node in self._nodes if node != place.node]
-        if place.node is None:
-            voters = [node for node in voters if node == place.values[0]]
+        voters = [node for node in self._nodes if node != subject.node]
+        if subject.node is None:
+            voters = [node for node in voters if node == subject.values[0]]
         held = [f.held(voter, t, k) for voter in voters[:1]]
         for stamp, index in product(
             (s for s in self._stamps if s != epoch), indexes if held else ()
@@ -246,9 +251,9 @@ class Meanings:
             premises = equal(epoch, f.epoch(candidate)), *held, *earlier
             guards = (*f.states(candidate), negation(f.reached(epoch)))
             self._offer(self._log.has_own(candidate, t, k), *premises, guards=guards)
-            if place.node is None:
-                fixed = {*voters, epoch, *place.of(BOOL)}
-                others = {v: Var(f"other {n}", v.sort) for n, v in enumerate(place.values)}
+            if subject.node is None:
+                fixed = {*voters, epoch, *subject.of(BOOL)}
+                others = {v: Var(f"other {n}", v.sort) for n, v in enumerate(subject.values)}
                 again = {value: other for value, other in others.items() if value not in fixed}
-                second = (replace(premise, again) for premise in place.premises)
+                second = (replace(premise, again) for premise in subject.premises)
                 self._offer(equal(candidate, again[candidate]), *second)

@@ -1,7 +1,7 @@
-"""The candidate lemmas about a replicated log that the samples allow.
+"""Template-based candidates about a replicated log in maps, filtered by the samples.
 
-They have the shape that proofs of such protocols have (see `basics` and `meanings`). Each family
-gives the lemmas with the fewest guards. Like all candidates, they count only once they are proved.
+The templates are in `basics` and `meanings`. Each is a `Family` with optional guards, and gives the
+lemmas with the fewest guards that no sample refutes. They count only once they are proved.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ from accordant.inference.logs.formulas import Family, Formulas
 from accordant.inference.logs.histories import Histories
 from accordant.inference.logs.maps import MapLog
 from accordant.inference.logs.meanings import Meanings
-from accordant.inference.logs.places import Place, places
 from accordant.inference.logs.slices import slices
+from accordant.inference.logs.subjects import Subject, subjects
 from accordant.inference.printing.formulas import FormulaPrinter
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.search.cti import CTI
@@ -48,7 +48,7 @@ class Schema:
         self._compiled = cache(_compiled)
         self._found: dict[Family, list[Lemma]] = {}
         self._avoided: set[Lemma] = set()
-        self._offered: dict[Lemma, tuple[Place | None, Family]] = {}
+        self._offered: dict[Lemma, tuple[Subject | None, Family]] = {}
 
     def restart(self) -> None:
         """Offer all lemmas that the evidence allows, also those that have failed before."""
@@ -56,8 +56,8 @@ class Schema:
             known.clear()
         for family in basics(self._formulas):
             self._offer(None, family)
-        for place in places(self._formulas):
-            self._read(place)
+        for subject in subjects(self._formulas):
+            self._read(subject)
 
     @property
     def lemmas(self) -> list[Lemma]:
@@ -77,13 +77,13 @@ class Schema:
     def avoid(self, lemma: Lemma) -> None:
         """Offer the next weaker lemmas in place of one that has failed."""
         if lemma in self._offered:
-            place, family = self._offered.pop(lemma)
+            subject, family = self._offered.pop(lemma)
             self._avoided.add(lemma)
             self._found.pop(family, None)
-            if place is None:
+            if subject is None:
                 self._offer(None, family)
             else:
-                self._read(place)
+                self._read(subject)
 
     def suppose(self, states: Collection[Structure], lemmas: Collection[Lemma]) -> list[Lemma]:
         """Return those of some lemmas that exclude one of some states, and avoid them."""
@@ -94,7 +94,7 @@ class Schema:
         return refuted
 
     def against(self, found: CTI, known: Collection[object]) -> Iterator[Lemma]:
-        """Yield the lemmas that exclude the state before a step, but for `known` ones."""
+        """Yield the lemmas that exclude the state before a step, except `known` ones."""
         seen, state = {*known}, found.state
         while waiting := [lemma for lemma in self._offered if lemma not in seen]:
             seen.update(waiting)
@@ -104,14 +104,16 @@ class Schema:
                 else:
                     self.avoid(lemma)
 
-    def _read(self, place: Place) -> None:
-        offer = partial(self._offer, place)
-        Meanings(self._formulas, place, lambda family: bool(self._strongest(family)), offer).offer()
+    def _read(self, subject: Subject) -> None:
+        offer = partial(self._offer, subject)
+        Meanings(
+            self._formulas, subject, lambda family: bool(self._strongest(family)), offer
+        ).offer()
 
-    def _offer(self, place: Place | None, family: Family) -> bool:
+    def _offer(self, subject: Subject | None, family: Family) -> bool:
         lemmas = self._strongest(family)
         for lemma in lemmas:
-            self._offered.setdefault(lemma, (place, family))
+            self._offered.setdefault(lemma, (subject, family))
         return bool(lemmas)
 
     def _strongest(self, family: Family) -> list[Lemma]:
@@ -122,7 +124,7 @@ class Schema:
         enough: list[tuple[Term, ...]] = []
         for count in range(_GUARDS + 1):
             for guards in combinations(family.guards, count):
-                if count > len({*map(_subject, guards)}) or any(_imply(guards, g) for g in enough):
+                if count > len({*map(_tested, guards)}) or any(_imply(guards, g) for g in enough):
                     continue
                 premises = (*family.premises, *guards)
                 lemma = clause(premises, family.conclusion)
@@ -144,7 +146,7 @@ def _compiled(lemma: Lemma) -> Callable[[Structure], object]:
     return program.build()[1]
 
 
-def _subject(guard: Term) -> Term:
+def _tested(guard: Term) -> Term:
     """Return the value that a guard tests."""
     test = positive(guard)
     return test.left if isinstance(test, Equal) else test
@@ -152,9 +154,9 @@ def _subject(guard: Term) -> Term:
 
 def _imply(guards: Sequence[Term], others: Sequence[Term]) -> bool:
     """Whether each of the other guards is among some, or excludes another member of an enum."""
-    fixed = {_subject(one) for one in guards if isinstance(one, Equal)}
+    fixed = {_tested(one) for one in guards if isinstance(one, Equal)}
     return all(
         other in guards
-        or (isinstance(other, Not) and _subject(other) in fixed and other.operand not in guards)
+        or (isinstance(other, Not) and _tested(other) in fixed and other.operand not in guards)
         for other in others
     )

@@ -1,4 +1,8 @@
-"""The lemmas of the schema that all samples satisfy, each under its widest conditions."""
+"""Dynamic invariant detection for a log that is a list: the templates that all samples satisfy.
+
+Each conclusion about a record is tested under all small sets of guards at once, and is kept under
+the weakest ones.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +48,7 @@ _ROWS = 4
 class Candidate:
     """A lemma. It is `written` with abbreviations, and `formula` is what that means.
 
-    `about` are the relations whose rows it speaks of. It is needed only if all that are `stronger`
+    `about` are the relations whose rows it mentions. It is needed only if all that are `stronger`
     have been dropped.
     """
 
@@ -77,7 +81,7 @@ class Candidate:
         )
 
     @property
-    def is_awake(self) -> bool:
+    def is_active(self) -> bool:
         """Whether it is not dropped, and all stronger variants are."""
         return not self.dropped and all(one.dropped for one in self.stronger)
 
@@ -93,7 +97,7 @@ class _Trial:
     useful: int = 0
 
 
-class _Sheet:
+class _Tester:
     """Tests the conclusions about one record under all of its guards."""
 
     def __init__(self, f: Records, record: Record, known: dict[Term, Candidate]) -> None:
@@ -272,7 +276,7 @@ def candidates(
     """Return the lemmas that hold in some states. Raises `OutOfTime`."""
     rng = random.Random(seed)
     known: dict[Term, Candidate] = {}
-    sheets = [_Sheet(f, record, known) for record in f.every()]
+    sheets = [_Tester(f, record, known) for record in f.every()]
     found = [*_core(f)]
     tests = {one: machine(f.model).compile(one.formula) for one in found}
     for state in states:

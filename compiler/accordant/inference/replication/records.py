@@ -1,4 +1,4 @@
-"""Records: the places that can hold an epoch, a position, an entry or a log.
+"""Records: the rows that can hold an epoch, a position, an entry or a log.
 
 A record is a node, two nodes with what one has noted about the other, or a row of a relation such
 as a sent message. A row comes once for each of its nodes, whose variables it is compared with.
@@ -51,7 +51,7 @@ class Record:
     """The values of `variables` of which the `rows` hold.
 
     `own` are the terms that it adds to the variables of its `node`, if it has one. `member` is the
-    node that it speaks for: a sender, or the key of a tally. `conditions` may restrict a lemma.
+    node that it is about: a sender, or the key of a tally. `conditions` may restrict a lemma.
     """
 
     name: str

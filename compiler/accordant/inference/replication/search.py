@@ -81,7 +81,7 @@ class LogSelection(Selection[Candidate]):
         """The relations whose rows a lemma may say to exist."""
         self._recorded = [self._session.hypothesis(p.formula) for p in f.histories.invariants]
         """That each formula implies its history. The verifier proves these by itself."""
-        self._hoped = [one for one in pool if one.is_core and one.is_awake]
+        self._standard = [one for one in pool if one.is_core and one.is_active]
         """These are proved in any case. They bring in the election, which all else needs."""
         self._rng = random.Random(0)
         for claim in f.model.properties:
@@ -92,7 +92,7 @@ class LogSelection(Selection[Candidate]):
         try:
             super().select(log)
         finally:
-            self._hoped.clear()
+            self._standard.clear()
 
     def declarations(self, proved: Collection[_Claim]) -> list[Declaration]:
         """Return the lemmas among some proved claims, with their histories and with hints."""
@@ -118,10 +118,10 @@ class LogSelection(Selection[Candidate]):
     def _drop(self, claim: _Claim, task: Task | None) -> None:
         super()._drop(claim, task)
         if isinstance(claim, Candidate):
-            claim.dropped = True  # which wakes its weaker variants
+            claim.dropped = True  # which activates its weaker variants
 
     def _roots(self) -> Iterable[_Claim]:
-        return (*self.wanted, *self._hoped)
+        return (*self.wanted, *self._standard)
 
     def _price(self, lemma: Candidate) -> tuple[int, ...]:
         return lemma.price
@@ -198,8 +198,8 @@ class LogSelection(Selection[Candidate]):
         symbols: set[Symbol] = {*self._relations, *symbols_of(question.goal)}
         if question.action is not None:
             symbols.update(*map(symbols_of, question.action.unfolded(question.action.guard)))
-        awake = (one for one in self._pool if one.is_awake)
-        return (one for one in awake if all(s in symbols or s.holder for s in one.about))
+        active = (one for one in self._pool if one.is_active)
+        return (one for one in active if all(s in symbols or s.holder for s in one.about))
 
 
 def _is_about_logs(claim: _Claim) -> bool:

@@ -28,7 +28,7 @@ class Attempts:
         self.hints: defaultdict[Claim, list[Lemma]] = defaultdict(list)
         self.undecided: Counter[Claim] = Counter()
         self._earlier: defaultdict[Claim, list[Claim]] = defaultdict(list)
-        self._plain = False  # whether the prover was last asked without what exists
+        self._plain = False  # whether the prover was last given no existential lemmas
 
     def given(self, claim: Claim) -> list[Claim]:
         """Return the likely hypotheses of a claim."""
@@ -57,10 +57,10 @@ class Attempts:
         argument, proofs, self._plain = self._argument, self._proofs, False
         if proofs.undecided is None:
             return False
-        if self.undecided[claim]:  # what others have needed meanwhile
+        if self.undecided[claim]:  # add the hints that other claims have needed since
             others = (lemma for some in self.hints.values() for lemma in some if lemma.existential)
             self.hints[claim] += [lemma for lemma in others if lemma in argument.proved]
-        if proofs.again(claim, self._least(claim, proofs.undecided, steps), argument.plain):
+        if proofs.again(claim, self._minimal_core(claim, proofs.undecided, steps), argument.plain):
             return True
         if proofs.insist(long=claim in argument.wanted):
             return True
@@ -78,7 +78,7 @@ class Attempts:
         found = self._proofs.breaking(nearer=self._plain or claim in self._argument.wanted)
         return found and replace(found, plain=self._plain)
 
-    def _least(self, claim: Claim, action: Action, steps: StepSolver) -> list[Claim]:
+    def _minimal_core(self, claim: Claim, action: Action, steps: StepSolver) -> list[Claim]:
         """Return a minimal core for an action and a claim in an instance, and the hints."""
         plain, given = self._argument.plain, self.given(claim)
         needs = steps.needed(claim, [*given, *plain], by=action) or []

@@ -36,8 +36,8 @@ from accordant.model.term import Apply, Sort, subterms
 _TRIES, _SLACK = 4, 10
 """The most explanations that are tried, and how much more than the cheapest they may cost."""
 
-_TRUTH = bytes(look & HOLDS for look in range(256))
-_FOLLOWING = bytes(FOLLOWS * bool(look & ALIKE) for look in range(256))
+_TRUTH = bytes(flag & HOLDS for flag in range(256))
+_FOLLOWING = bytes(FOLLOWS * bool(flag & ALIKE) for flag in range(256))
 
 
 class Explainer(Protocol):
@@ -69,7 +69,7 @@ class Generalizer:
     def avoid(self, lemma: Lemma) -> None:
         """Never guess a lemma again, and prefer other atoms."""
         self._avoided.add(lemma)
-        self._prices.dislike(lemma)
+        self._prices.penalize(lemma)
 
     def against(self, found: CTI, known: Collection[object] = ()) -> Iterator[Lemma]:
         """Yield lemmas that exclude the state before a step, the cheapest first.
@@ -80,44 +80,46 @@ class Generalizer:
         near = {sort: min(seen, found.near.get(sort, 1)) for sort, seen in evidence.sizes.items()}
         while sum(near.values()) > ELEMENTS and max(near.values()) > 1:
             near[max(near, key=near.__getitem__)] -= 1
-        by, firsts = self._finder(frozenset(near.items()))
-        looks = evidence.tabulate(found.worlds(model, self._rng)).look(near)
-        truth, places = looks.translate(_TRUTH), [*map(add, firsts, looks)]
+        solver, firsts = self._finder(frozenset(near.items()))
+        flags = evidence.tabulate(found.worlds(model, self._rng)).look(near)
+        truth, places = flags.translate(_TRUTH), [*map(add, firsts, flags)]
         if found.others:
             others = evidence.tabulate(sample_of(model, [found.state, *found.others]))
             places = [*map(add, places, others.look(near).translate(_FOLLOWING))]
-        banned = [i for i, given in by.facts.given.items() if not all(truth[j] for j in given)]
+        banned = [i for i, given in solver.facts.given.items() if not all(truth[j] for j in given)]
         if found.plain:
-            asking = [atom.hides for atom in evidence.atoms]
+            existential = [atom.hides for atom in evidence.atoms]
             banned += [
-                i for i, fact in enumerate(by.facts.facts) if asking[fact.atom] and not truth[i]
+                i
+                for i, fact in enumerate(solver.facts.facts)
+                if existential[fact.atom] and not truth[i]
             ]
 
-        def ask(whom: Finder, focus: Focus, left_out: Iterable[int] = ()) -> Finder:
+        def ask(search: Finder, focus: Focus, left_out: Iterable[int] = ()) -> Finder:
             cost = array("i", map(self._prices.of(focus).__getitem__, places))
-            for fact in (*by.facts.empty, *banned, *left_out):
+            for fact in (*solver.facts.empty, *banned, *left_out):
                 cost[fact] = NEVER
-            whom.ask(truth, cost)
-            return whom
+            search.ask(truth, cost)
+            return search
 
         seen, annotations = {*known, *self._avoided}, list[Lemma]()
-        for left_out in self._all_but_one_kind(by.facts, looks) if model.tasks else ():
-            one = self._guesses(ask(by, ANNOTATION, left_out), None, truth, ANNOTATION, seen)
+        for left_out in self._all_but_one_kind(solver.facts, flags) if model.tasks else ():
+            one = self._guesses(ask(solver, ANNOTATION, left_out), None, truth, ANNOTATION, seen)
             annotations += islice(one, 1)
         if annotations:
             self.gave_up = False
             yield from sorted(annotations, key=lambda lemma: lemma.price)
             return
         for focus in FOCUSES:
-            wider = ask(by.another(), WIDER) if focus.beside == NEVER else None
-            guesses = self._guesses(ask(by, focus), wider, truth, focus, seen)
-            first, self.gave_up = next(guesses, None), by.gave_up
+            wider = ask(solver.another(), WIDER) if focus.beside == NEVER else None
+            guesses = self._guesses(ask(solver, focus), wider, truth, focus, seen)
+            first, self.gave_up = next(guesses, None), solver.gave_up
             if first is not None:
                 yield first
                 yield from guesses
                 return
 
-    def _all_but_one_kind(self, facts: Facts, looks: bytes) -> Iterator[list[int]]:
+    def _all_but_one_kind(self, facts: Facts, flags: bytes) -> Iterator[list[int]]:
         """Yield for each task, and each kind of row that the step reads, all other true rows.
 
         What is left says what one task, delayed call or output implies of the services. A lemma
@@ -125,25 +127,25 @@ class Generalizer:
         annotations, and needs one more for each site that either has come from.
         """
         kinds: dict[object, list[int]] = {}
-        for number in compress(range(len(looks)), looks.translate(_TRUTH)):
+        for number in compress(range(len(flags)), flags.translate(_TRUTH)):
             kinds.setdefault(self._kinds[facts.facts[number].atom], []).append(number)
         kinds.pop(None, None)
         for kind, own in kinds.items():
-            if kind in self._tasks or (kind != "tie" and any(looks[n] & ALIKE for n in own)):
+            if kind in self._tasks or (kind != "tie" and any(flags[n] & ALIKE for n in own)):
                 yield [number for other in kinds if other != kind for number in kinds[other]]
 
     def _guesses(
-        self, by: Finder, wider: Finder | None, truth: bytes, focus: Focus, seen: set[object]
+        self, solver: Finder, wider: Finder | None, truth: bytes, focus: Focus, seen: set[object]
     ) -> Iterator[Lemma]:
-        facts, most, patience = by.facts, focus.most, float(focus.patience)
+        facts, most, patience = solver.facts, focus.most, float(focus.patience)
         for _ in range(_TRIES):
             self._deadline.check()
-            best = by.next(self._evidence.tables, most, patience)
-            spend(0.02 + 0.3 * patience * by.gave_up)
+            best = solver.next(self._evidence.tables, most, patience)
+            spend(0.02 + 0.3 * patience * solver.gave_up)
             if best is None:
                 return
             better = best if wider is None else wider.cheapened(self._evidence.tables, best)
-            general = generalised(self._evidence, wider or by, better.facts, truth)
+            general = generalised(self._evidence, wider or solver, better.facts, truth)
             guess = self._lemma(facts, general, truth)
             if guess in seen and {*general} != {*best.facts}:
                 guess = self._lemma(facts, best.facts, truth)
@@ -153,7 +155,7 @@ class Generalizer:
                 seen.add(guess)
                 yield guess
             changing = [i for i in best.facts if not facts.atoms[facts.facts[i].atom].rigid]
-            by.ban(self._rng.choice(changing))
+            solver.ban(self._rng.choice(changing))
 
     def _lemma(self, facts: Facts, numbers: Sequence[int], truth: bytes) -> Lemma:
         return self._strengthener.strengthened(

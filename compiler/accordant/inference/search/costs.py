@@ -56,7 +56,7 @@ FOCUSES: Final = (
     Focus(most=ANY_COST, effect=0, cause=3, beside=8, exists=6, special=8, patience=3),
 )
 
-_ASKING = 6
+_EXISTS = 6
 """The extra cost of an irrelevant condition that makes the lemma existential."""
 
 _TWICE, _PENALTY = 4, 3
@@ -75,15 +75,15 @@ class Prices:
         self._penalties: Counter[Atom] = Counter()
         self._known: dict[Focus, list[int]] = {}
 
-    def dislike(self, lemma: Lemma) -> None:
+    def penalize(self, lemma: Lemma) -> None:
         """Penalize the atoms of a lemma."""
         self._penalties.update(part.atom for part in lemma.parts if not part.atom.rigid)
         self._known.clear()
 
     def of(self, focus: Focus) -> list[int]:
-        """Return the prices of each atom, for each of the `LOOKS`."""
+        """Return the prices of each atom, for each combination of flags."""
         if focus not in self._known:
-            self._known[focus] = [price for w in self._atoms for price in self._of_atom(w, focus)]
+            self._known[focus] = [price for a in self._atoms for price in self._of_atom(a, focus)]
         return self._known[focus]
 
     def _of_atom(self, atom: Atom, focus: Focus) -> list[int]:
@@ -92,21 +92,21 @@ class Prices:
         ghost &= max(focus.beside, atom.neg_cost) < NEVER
         special = self._is_special(atom, False), self._is_special(atom, True)
         prices = []
-        for look in range(LOOKS):
-            holds = look & HOLDS
+        for flags in range(LOOKS):
+            holds = flags & HOLDS
             price = atom.cost + atom.neg_cost * (not holds) + _PENALTY * self._penalties[atom]
-            price += focus.special * special[holds] + _TWICE * bool(row and look & TWICE)
+            price += focus.special * special[holds] + _TWICE * bool(row and flags & TWICE)
             barred = atom.hides and not holds and focus.exists == NEVER
             if ghost and not barred:  # a ghost was written for the proof
                 price += focus.beside // 3 * (not holds)
-            elif look & ALIKE:
+            elif flags & ALIKE:
                 price += focus.effect * (row and holds)
-            elif look & FOLLOWS and (holds or not row):
+            elif flags & FOLLOWS and (holds or not row):
                 price += focus.cause + 2 * (not row)
             else:
                 more = focus.exists if atom.neg_cost > SENDER or focus.exists == NEVER else 0
                 price += focus.beside + more * (not holds and atom.hides)
-                price += _ASKING * (atom.kind == "whole" and needs_witness(atom.term, bool(holds)))
+                price += _EXISTS * (atom.kind == "whole" and needs_witness(atom.term, bool(holds)))
             prices.append(price)
         return prices
 

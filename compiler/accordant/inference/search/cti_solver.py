@@ -35,10 +35,10 @@ Row: TypeAlias = tuple[int, ...]
 _OTHERS = 6
 """The further states that are drawn to estimate what a step's core implies."""
 
-_SOON = 3_000
+_CONFLICTS = 3_000
 """The conflict limit for showing that a claim does not need another."""
 
-_AT_ONCE = 300
+_BATCH_CONFLICTS = 300
 """The conflict limit for finding a step that breaks any of several claims."""
 
 
@@ -97,7 +97,7 @@ class StepSolver:
     def _as_lemma(self, claim: Property | Lemma) -> Lemma:
         return claim if isinstance(claim, Lemma) else Lemma.saying(claim.formula)
 
-    def _switch(self, claim: Claim) -> Literal:
+    def _activation(self, claim: Claim) -> Literal:
         """Return the activation literal that asserts a claim before the step."""
         on = self._on.get(claim)
         if on is None:
@@ -111,7 +111,7 @@ class StepSolver:
 
     def _clauses(self, claim: Property | Lemma) -> Iterable[Iterable[Literal]]:
         lemma = self._as_lemma(claim)
-        return self._never([self._factor(part) for part in lemma.parts])
+        return self._join([self._factor(part) for part in lemma.parts])
 
     def _factor(self, part: Part) -> tuple[Row, dict[Row, Literal]]:
         """Return the variables of a part, and its literal for those places where it can hold."""
@@ -123,7 +123,7 @@ class StepSolver:
             table = {first(row): x for row, x in table.items() if again(row) == row}
         return variables, {row: sign * x for row, x in table.items() if sign * x != FALSE_LITERAL}
 
-    def _never(self, factors: list[tuple[Row, dict[Row, Literal]]]) -> Iterable[Iterable[Literal]]:
+    def _join(self, factors: list[tuple[Row, dict[Row, Literal]]]) -> Iterable[Iterable[Literal]]:
         """Return the ground clauses of "not all factors hold", by a hash join."""
         bound: list[int] = []
         rows: list[tuple[Row, Row]] = [((), ())]
@@ -249,26 +249,26 @@ class StepSolver:
         """
         known: dict[Literal, Claim]
         if isinstance(claim, Assertion):
-            known = {self._switch(c): c for c in given if not isinstance(c, Assertion)}
+            known = {self._activation(c): c for c in given if not isinstance(c, Assertion)}
         else:
-            known = {self._switch(c): c for c in (claim, *given)}
+            known = {self._activation(c): c for c in (claim, *given)}
         off = [-on for on in self._on.values() if on not in known]
         taken = [] if by is None else [self.transition.taken[by.name]]
         self._asked = [*off, *taken, *self._breaks(claim), *known]
-        if self._solver.solve(self._asked, self.deadline, _SOON if soon else None):
+        if self._solver.solve(self._asked, self.deadline, _CONFLICTS if soon else None):
             return None
         core = set(self._solver.core())
         return [other for on, other in known.items() if on in core and other != claim]
 
     def implying(self, claim: Property | Lemma, given: Iterable[Claim]) -> list[Claim] | None:
         """Return which of the `given` claims imply a property in one state; None if not soon."""
-        known = {self._switch(c): c for c in given if not isinstance(c, Assertion)}
+        known = {self._activation(c): c for c in given if not isinstance(c, Assertion)}
         lemma = self._as_lemma(claim)
         numbers = list(counted(lemma.sorts))
         parts = ((p, self._part(p.atom, tuple(numbers[i] for i in p.row))[0]) for p in lemma.parts)
         false = [literal if part.truth else -literal for part, literal in parts]
         off = [-on for on in self._on.values() if on not in known]
-        if self._solver.solve([*off, *false, *known], self.deadline, _SOON):
+        if self._solver.solve([*off, *false, *known], self.deadline, _CONFLICTS):
             return None
         core = set(self._solver.core())
         return [other for on, other in known.items() if on in core]
@@ -279,12 +279,12 @@ class StepSolver:
 
     def broken_among(self, claims: Sequence[Claim], given: Iterable[Claim]) -> Claim | None:
         """Return one of some claims that a step is soon found to break, where the `given` hold."""
-        known = dict.fromkeys(map(self._switch, (*claims, *given)))
+        known = dict.fromkeys(map(self._activation, (*claims, *given)))
         off = [-on for on in self._on.values() if on not in known]
         chosen = {self._chooses(claim): claim for claim in claims}
         some = self._circuit.variable()
         self._solver.add([[-some, *chosen]])
-        found = self._solver.solve([*off, *known, some], self.deadline, _AT_ONCE)
+        found = self._solver.solve([*off, *known, some], self.deadline, _BATCH_CONFLICTS)
         true = self._solver.model if found else ()
         self._solver.add([[-some]])
         return next((claim for literal, claim in chosen.items() if literal in true), None)
@@ -312,7 +312,7 @@ class StepSolver:
         `others`: whether to add further states from which the step breaks the claim.
         """
         true = self._solver.model
-        true = self._least(true, self._core(claim, true))
+        true = self._minimized(true, self._core(claim, true))
         core, step = self._core(claim, true), self.transition.step(true)
         state, cells = self.transition.structure(true), self.transition.cells(core, true)
         question = [*self._asked, *self._chosen(true), *core]
@@ -321,9 +321,9 @@ class StepSolver:
         return CTI(state, cells, step, self.sizes, others=more, blocks=blocks)
 
     def _blocks(self, question: Clause, lemma: Lemma) -> bool:
-        is_new, on = lemma not in self._on, self._switch(lemma)
+        is_new, on = lemma not in self._on, self._activation(lemma)
         possible = self._solver.solve(
-            [*(x for x in question if x != -on), on], self.deadline, _SOON
+            [*(x for x in question if x != -on), on], self.deadline, _CONFLICTS
         )
         if possible and is_new:
             self.forget(lemma)
@@ -354,7 +354,7 @@ class StepSolver:
             roots += [x if x in true else -x for other, x in cases if true.isdisjoint(other)]
         return self._circuit.reasons(roots, true, self.transition.state)
 
-    def _least(self, true: frozenset[Literal], core: frozenset[Literal]) -> frozenset[Literal]:
+    def _minimized(self, true: frozenset[Literal], core: frozenset[Literal]) -> frozenset[Literal]:
         """Return a model with the same step and few rows: extra ones mislead generalization."""
         fixed = [
             *self._asked,

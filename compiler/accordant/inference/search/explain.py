@@ -203,20 +203,20 @@ class _PlainFinder(Finder):
                 if model is None or solver.cost >= most:
                     return None
                 guess = [x - 1 for x in model if x - 1 in self._cost]
-                objection = self._objection(tables, guess)
-                if objection is None:
+                violated = self._violated_clause(tables, guess)
+                if violated is None:
                     return Explanation(tuple(guess), solver.cost)
-                clauses = [objection]
+                clauses = [violated]
         self.gave_up = True
         return None
 
-    def _objection(self, tables: Sequence[Table], guess: Sequence[int]) -> list[int] | None:
+    def _violated_clause(self, tables: Sequence[Table], guess: Sequence[int]) -> list[int] | None:
         """Return a clause that every explanation meets and a guess does not; None if it is one."""
         facts = self.facts
         literals = [(*facts.facts[n], bool(self._truth[n])) for n in guess]
-        lonely = idle(((facts.atoms[atom], row, truth) for atom, row, truth in literals))
-        if lonely is not None:
-            about = [n for n in self._cost if lonely in facts.facts[n].row]
+        unpinned = idle(((facts.atoms[atom], row, truth) for atom, row, truth in literals))
+        if unpinned is not None:
+            about = [n for n in self._cost if unpinned in facts.facts[n].row]
             return [-n - 1 if n in guess else n + 1 for n in about]
         for table in tables:
             assert isinstance(table, PlainTable)

@@ -21,28 +21,31 @@ _MORE = 10
 """The most extra cost of a fact over the one that it replaces."""
 
 
-def generalised(evidence: Evidence, by: Finder, numbers: Sequence[int], truth: bytes) -> list[int]:
+def generalised(
+    evidence: Evidence, finder: Finder, numbers: Sequence[int], truth: bytes
+) -> list[int]:
     """Return a finder's last explanation, with weaker facts wherever the samples allow."""
-    facts, found = by.facts, [*numbers]
+    facts, found = finder.facts, [*numbers]
 
     def atom(fact: int) -> Atom:
         return facts.atoms[facts.facts[fact].atom]
 
-    def asks(fact: int) -> bool:
+    def has_exists(fact: int) -> bool:
         return needs_witness(atom(fact).term, bool(truth[fact]))
 
     def follows(then: int, given: int, rest: Sequence[int]) -> bool:
         """Whether one fact implies another in the samples, given all but one of the `rest`."""
         for some in combinations(rest, max(0, len(rest) - 1)):
-            said = {**{fact: truth[fact] for fact in (*some, given)}, then: not truth[then]}
-            if evidence.allows(Lemma.of(facts, said, said)):
+            literals = {**{fact: truth[fact] for fact in (*some, given)}, then: not truth[then]}
+            if evidence.allows(Lemma.of(facts, literals, literals)):
                 return True
         return False
 
     for place, first in enumerate(numbers):
-        for new in () if atom(first).rigid else by.instead(evidence.tables, first, _MORE):
+        for new in () if atom(first).rigid else finder.instead(evidence.tables, first, _MORE):
             old, rest = found[place], found[:place] + found[place + 1 :]
-            if asks(new) <= asks(old) and follows(new, old, rest) and not follows(old, new, rest):
+            no_harder = has_exists(new) <= has_exists(old)
+            if no_harder and follows(new, old, rest) and not follows(old, new, rest):
                 lemma = Lemma.of(facts, [*rest, new], truth)
                 if evidence.allows(lemma) and not lemma.has_idle():
                     found[place] = new
@@ -59,8 +62,8 @@ def _tied(facts: Facts, numbers: list[int], truth: bytes) -> list[int]:
         return facts.atoms[fact.atom].at([Var(f"e{e}", facts.elements[e][0]) for e in fact.row])
 
     chosen = [facts.facts[number] for number in numbers]
-    hoped = [e for fact in chosen if facts.atoms[fact.atom].fading for e in fact.row[-1:]]
-    for element, (place, old) in product(hoped, enumerate(chosen)):
+    choosable = [e for fact in chosen if facts.atoms[fact.atom].fading for e in fact.row[-1:]]
+    for element, (place, old) in product(choosable, enumerate(chosen)):
         if truth[numbers[place]] and facts.atoms[old.atom].hides and element not in old.row:
             row = sorted((*old.row, element))
             for number, new in compress(enumerate(facts.facts), truth):

@@ -44,10 +44,8 @@ class Proofs(Selection[Lemma]):
         super().__init__(model, deadline)
         self._model = self._session.model
         self._likely: Mapping[Claim, Collection[Claim]] = {}
-        self._kinds: list[type[Instantiation]] = [
-            Instantiation,
-            BlockingInstantiation,
-        ]  # the luckier first
+        self._kinds: list[type[Instantiation]] = [Instantiation, BlockingInstantiation]
+        """The one that last found a proof comes first."""
         self._failed: tuple[Task, Mapping[Claim, int], Result] | None = None
 
     def needed(

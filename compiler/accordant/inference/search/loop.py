@@ -32,20 +32,20 @@ from accordant.modelcheck.scope import Scope
 MINIMIZING = 8.0
 """The work budget for removing redundant lemmas."""
 
-_TRIED = 40
+_RESAMPLE = 40
 """The excluded counterexamples between two tests of all lemmas on new samples."""
 
 _LARGE = 100
 """The excluded counterexamples after which instances with long counters are sampled."""
 
-_FIRST = 270
+_RESTART = 270
 """The excluded counterexamples before the first restart: early lemmas are special cases."""
 
-_SITE = 30
+_PER_CALL = 30
 """The further ones allowed per call in a task, since each call site needs its own lemmas."""
 
-_DOUBT, _HUNT = 3, 8
-"""A lemma is retested whenever it has needed `_DOUBT` more lemmas, with an effort up to `_HUNT`."""
+_RETEST, _EFFORT = 3, 8
+"""After how many further supporting lemmas a lemma is retested, and the most effort for that."""
 
 _SHORT, _MAX_PENALTY = 40, 70
 """A lemma is abandoned when its supporting lemmas' costs above `_SHORT` sum to more than
@@ -67,12 +67,12 @@ class Stuck:
 
 
 @dataclass(slots=True)
-class _Record:
-    """The lemmas `asked` for to support a claim; `spared`: how often it was found redundant."""
+class _Support:
+    """The lemmas `asked` for to support a claim; `replaced`: how often it was redundant."""
 
     asked: list[Lemma] = field(default_factory=list)
     penalty: int = 0
-    spared: int = 0
+    replaced: int = 0
 
 
 class Search:
@@ -89,14 +89,14 @@ class Search:
         self.steps, self.proofs, self.argument = steps, proofs, Argument(steps.model)
         self._evidence, self._log = evidence, log
         self.is_plausible: Callable[[Lemma], bool] = evidence.others_allow
-        self._guesses: Explainer = Generalizer(evidence, seed, steps.deadline)
+        self._explainer: Explainer = Generalizer(evidence, seed, steps.deadline)
         self._instances, self._attempts = Instances(steps), Attempts(self.argument, proofs)
-        self._records: defaultdict[Claim, _Record] = defaultdict(_Record)
+        self._supports: defaultdict[Claim, _Support] = defaultdict(_Support)
         self._stale: set[Claim] = set()  # inductive in a smaller instance
         self._origins: dict[Lemma, None] = {}
         self._necessary: dict[Lemma, tuple[Claim, frozenset[Claim]]] = {}
         self._sampled: set[Scope] = set()
-        self._enough, self._unproved = _FIRST + _SITE * len(steps.model.calls), 0
+        self._restart_at, self._unproved = _RESTART + _PER_CALL * len(steps.model.calls), 0
         self._slow = False  # whether the prover is faster than the instance
         self._max_penalty, self._excluded, self._prepared = _MAX_PENALTY, 0, False
 
@@ -104,14 +104,14 @@ class Search:
         """Find lemmas until all that is wanted is proved; None if it is. Raises `OutOfTime`."""
         self._origins = dict.fromkeys(origins(self._evidence))
         self.argument.lemmas |= self._origins
-        while (broken := self._broken()) is not None:
+        while (broken := self._next_open()) is not None:
             claim, found = broken
-            if self._excluded >= self._enough:
+            if self._excluded >= self._restart_at:
                 return Stuck("", None)
             if isinstance(claim, Lemma):
-                self._support(claim, found)
-            elif found is None or not self._exclude(claim, found):
-                return Stuck(claim.name, None if self._guesses.gave_up else found)
+                self._block_or_drop(claim, found)
+            elif found is None or not self._block(claim, found):
+                return Stuck(claim.name, None if self._explainer.gave_up else found)
         return None
 
     def restart(self, seed: int) -> None:
@@ -120,43 +120,43 @@ class Search:
         kept = {lemma for lemma in self.argument.closed() if not lemma.existential}
         self._drop([lemma for lemma in self.argument.lemmas if lemma not in kept])
         self._drop(self._evidence.look_further([*self.argument.lemmas]))
-        self._guesses = Generalizer(self._evidence, seed, self.steps.deadline)
-        self._records.clear()
+        self._explainer = Generalizer(self._evidence, seed, self.steps.deadline)
+        self._supports.clear()
         self._attempts = Attempts(self.argument, self.proofs)
-        self._enough = self._excluded + max(_FIRST, self._excluded) * 2 // 3
+        self._restart_at = self._excluded + max(_RESTART, self._excluded) * 2 // 3
         self._max_penalty, self._prepared = self._max_penalty + _MAX_PENALTY // 2, False
 
     # --- what is open -------------------------------------------------------------------------
 
-    def _broken(self) -> tuple[Claim, CTI | None] | None:
+    def _next_open(self) -> tuple[Claim, CTI | None] | None:
         """Return the next claim that is not inductive, and a counterexample if one is known."""
         argument = self.argument
         while waiting := [claim for claim in argument.needed() if claim not in argument.proved]:
             stale = () if self._slow else self._stale
             if unsettled := [c for c in waiting if c not in argument.needs or c in stale]:
-                claim = min(unsettled, key=self._turn)
-                if not self._settle(claim):
-                    return claim, self._breaking(claim)
+                claim = min(unsettled, key=self._priority)
+                if not self._check_induction(claim):
+                    return claim, self._instance_cti(claim)
             elif not (self._prepared or self._slow):
                 self._prepare_proofs()
-            elif not self._progresses(
+            elif not self._try_proof(
                 claim := min(waiting, key=self._attempts.undecided.__getitem__)
             ):
-                return claim, self._failure(claim)
+                return claim, self._prover_cti(claim)
         return None
 
     def _prepare_proofs(self) -> None:
         """Prepare for the prover, now that no step of the instance breaks a claim."""
         self._prepared = True
-        self.fewer()
+        self.minimize()
 
-    def _breaking(self, claim: Claim) -> CTI:
+    def _instance_cti(self, claim: Claim) -> CTI:
         return self.steps.breaking(claim)
 
-    def _failure(self, claim: Claim) -> CTI | None:
+    def _prover_cti(self, claim: Claim) -> CTI | None:
         return self._attempts.breaking(claim)
 
-    def _progresses(self, claim: Claim) -> bool:
+    def _try_proof(self, claim: Claim) -> bool:
         """Prove a claim, or part of it, or find an instance in which it fails; else return False.
 
         A claim that is undecided for the first time is postponed: others' lemmas may help it too.
@@ -167,13 +167,13 @@ class Search:
             return True
         waits = attempts.undecided[claim] == 1 and self.proofs.undecided is not None
         if waits and isinstance(claim, Lemma):
-            self._spare(claim)
+            self._replace(claim)
         return waits
 
-    def _turn(self, claim: Claim) -> int:
-        return max(map(price, (claim, *self._records[claim].asked)))
+    def _priority(self, claim: Claim) -> int:
+        return max(map(price, (claim, *self._supports[claim].asked)))
 
-    def _settle(self, claim: Claim) -> bool:
+    def _check_induction(self, claim: Claim) -> bool:
         """Find a claim's hypotheses in the instance; False if a step breaks it."""
         self._stale.discard(claim)
         before = self.argument.needs.pop(claim, None)
@@ -217,74 +217,74 @@ class Search:
 
     # --- finding lemmas -----------------------------------------------------------------------
 
-    def _support(self, lemma: Lemma, found: CTI | None) -> None:
+    def _block_or_drop(self, lemma: Lemma, found: CTI | None) -> None:
         """Exclude a counterexample to induction of a lemma, or drop a false or useless lemma."""
-        record = self._records[lemma]
-        doubts, since = divmod(len(record.asked), _DOUBT)
-        if not since and (self._spare(lemma) or self._hunt(lemma, min(1 + doubts, _HUNT))):
+        support = self._supports[lemma]
+        retests, since = divmod(len(support.asked), _RETEST)
+        if not since and (self._replace(lemma) or self._falsify(lemma, min(1 + retests, _EFFORT))):
             return
-        if record.penalty > self._max_penalty:
+        if support.penalty > self._max_penalty:
             found = None
-        if (found is not None and self._exclude(lemma, found)) or self._hunt(lemma, _HUNT):
+        if (found is not None and self._block(lemma, found)) or self._falsify(lemma, _EFFORT):
             return
-        if found is not None and found.whole and not self._guesses.gave_up:
+        if found is not None and found.whole and not self._explainer.gave_up:
             # The state looks reachable, so its successor is assumed reachable too.
             step, steps = found.step, machine(self.steps.model)
             self._evidence.suppose(steps.apply(step.action, found.state, step.arguments))
         else:
-            self._guesses.avoid(lemma)
+            self._explainer.avoid(lemma)
         self._drop([lemma, *self._evidence.refuted([*self.argument.lemmas])])
 
-    def _hunt(self, lemma: Lemma, effort: int) -> bool:
+    def _falsify(self, lemma: Lemma, effort: int) -> bool:
         """Drop a lemma if a state is found that violates it; return whether one is."""
         refuted = self._evidence.hunt(lemma, effort)
         if refuted:
             self._drop(self._evidence.refuted([*self.argument.lemmas]))
         elif refuted := not self.is_plausible(lemma):
-            self._guesses.avoid(lemma)
+            self._explainer.avoid(lemma)
             self._drop([lemma])
         return refuted
 
-    def _exclude(self, claim: Claim, found: CTI) -> bool:
+    def _block(self, claim: Claim, found: CTI) -> bool:
         """Add a lemma that excludes the state before a step; return whether there is one."""
-        argument, record, hints = self.argument, self._records[claim], self._attempts.hints[claim]
+        argument, support, hints = self.argument, self._supports[claim], self._attempts.hints[claim]
         known = argument.lemmas.keys() & {claim, *argument.needs.get(claim, ()), *hints}
-        guesses = []
-        for guess in self._guesses.against(found, known):
-            guesses.append(guess)
-            if guess in argument.needs or self._settle(guess):
+        candidates = []
+        for candidate in self._explainer.against(found, known):
+            candidates.append(candidate)
+            if candidate in argument.needs or self._check_induction(candidate):
                 break
-        if not guesses:
+        if not candidates:
             return False
-        chosen = guesses.pop(-1 if guesses[-1] in argument.needs else 0)
-        for other in guesses:
+        chosen = candidates.pop(-1 if candidates[-1] in argument.needs else 0)
+        for other in candidates:
             self.steps.forget(other)
         argument.lemmas[chosen] = None
-        record.asked.append(chosen)
-        record.penalty += max(0, chosen.price - _SHORT) // (1 + (chosen in argument.needs))
+        support.asked.append(chosen)
+        support.penalty += max(0, chosen.price - _SHORT) // (1 + (chosen in argument.needs))
         hints += [chosen] * (not found.whole)
         self._excluded += 1
         self._log(
             f"{len(argument.lemmas)} invariants found, {self._excluded} counterexamples to "
             "induction excluded"
         )
-        self._look_further()
+        self._resample()
         return True
 
-    def _look_further(self) -> None:
+    def _resample(self) -> None:
         """Take more samples periodically, and drop the lemmas that they refute."""
         if self._excluded == _LARGE:
             self._sample(sizes.long_runs(self.steps.model, self.steps.transition.scope))
-        if self._excluded % _TRIED == 0:
+        if self._excluded % _RESAMPLE == 0:
             lemmas = [*self.argument.lemmas]
-            early = self._excluded == _TRIED
+            early = self._excluded == _RESAMPLE
             self._drop(
                 self._evidence.deepen(lemmas) if early else self._evidence.look_further(lemmas)
             )
 
-    # --- doing without ------------------------------------------------------------------------
+    # --- minimization -------------------------------------------------------------------------
 
-    def fewer(self, work: float = MINIMIZING) -> None:
+    def minimize(self, work: float = MINIMIZING) -> None:
         """Remove redundant lemmas from the argument, existential and costly ones first."""
         deadline, half = (self.steps.deadline.after_work(some) for some in (work, work / 2))
         argument, self._unproved = self.argument, 0
@@ -293,34 +293,37 @@ class Search:
             if isinstance(claim, Lemma) and deadline.remaining > 0 and self._unproved < _UNPROVED:
                 cheap = done or argument.proved.isdisjoint(argument.dependents(claim))
                 if cheap:
-                    self._do_without(claim, argument.needed())
+                    self._eliminate(claim, argument.needed())
         self._slow = half.remaining <= 0
 
     def _weight(self, claim: Claim) -> int:
         return min(_ORIGIN, weight(claim)) if claim in self._origins else weight(claim)
 
-    def _spare(self, lemma: Lemma) -> bool:
+    def _replace(self, lemma: Lemma) -> bool:
         """Replace an open lemma by others that are no harder; return whether that is possible."""
-        argument, record, turn = self.argument, self._records[lemma], self._turn(lemma)
+        argument, support, priority = self.argument, self._supports[lemma], self._priority(lemma)
         needed = argument.needed()
         open_ = [c for c in argument.lemmas if c not in argument.needs and c != lemma]
-        sure = [*argument.wanted, *(c for c in open_ if c in needed or self._turn(c) < turn)]
+        sure = [
+            *argument.wanted,
+            *(c for c in open_ if c in needed or self._priority(c) < priority),
+        ]
         others = [*needed, *sure, *argument.closed(sure)]
-        spared = record.spared < _DOUBT and self._do_without(lemma, others)
-        record.spared += spared
-        return spared
+        replaced = support.replaced < _RETEST and self._eliminate(lemma, others)
+        support.replaced += replaced
+        return replaced
 
-    def _do_without(self, lemma: Lemma, among: Iterable[Claim]) -> bool:
+    def _eliminate(self, lemma: Lemma, among: Iterable[Claim]) -> bool:
         """Reprove the dependents of a lemma from other claims; return whether that is possible."""
         others = [claim for claim in among if claim != lemma]
         first, steps = self._instances.first, self.steps
         found: dict[Claim, list[Claim]] = {}
         dependents = self.argument.dependents(lemma)
-        dependents.sort(key=lambda claim: lemma not in self._records[claim].asked)
+        dependents.sort(key=lambda claim: lemma not in self._supports[claim].asked)
         if self._is_necessary(lemma, dependents, others):
             return False
         for claim in dependents:
-            hint = claim in self.argument.proved  # the prover has the last word
+            hint = claim in self.argument.proved  # the prover decides below
             needed = (first if hint else steps).needed(claim, others, soon=True)
             if needed is None:
                 return False

@@ -36,15 +36,15 @@ _Column: TypeAlias = tuple[Symbol, int]
 def origins(evidence: Evidence) -> Iterator[Lemma]:
     """Yield, for each kind of row and state of a node, the strongest causes in the samples."""
     model = evidence.model
-    atoms = [w for w in evidence.atoms if not w.rigid and not byzantine_nodes(model, w.term)]
+    atoms = [a for a in evidence.atoms if not a.rigid and not byzantine_nodes(model, a.term)]
     outputs = {history.symbol for output in model.outputs for history in output.histories}
     ghosts = _symbols(model.ghosts.variables)
-    lasting = growing(model) - outputs | ghosts
-    causes = [atom for atom in atoms if any(a.symbol in lasting for a in _rows(atom.term))]
-    causes = sorted((w for w in causes if w.neg_cost < NEVER), key=lambda atom: len(atom.formals))
+    monotone = growing(model) - outputs | ghosts
+    causes = [atom for atom in atoms if any(row.symbol in monotone for row in _rows(atom.term))]
+    causes = sorted((a for a in causes if a.neg_cost < NEVER), key=lambda atom: len(atom.formals))
     variables = (v for role in model.roles for v in role.variables)
     control = _symbols(v for v in variables if v.kind == "control" and v.name != "phase")
-    states = [w for w in atoms if w.kind == "atom" and control & symbols_of(w.term)]
+    states = [a for a in atoms if a.kind == "atom" and control & symbols_of(a.term)]
     zeros = {Apply(d.zero, ()) for d in model.sorts_of(OrderedSort)}
     for atom in atoms:
         if atom.kind == "atom" and not bound_variables(atom.term):
@@ -62,7 +62,7 @@ def _one_value(atom: Atom, atoms: Sequence[Atom]) -> Iterator[Lemma]:
     """Yield that the last column of a relation is a function of the others."""
     sorts, last = [formal.sort for formal in atom.formals], len(atom.formals) - 1
     if last > 0 and isinstance(atom.term, Apply) and not atom.term.symbol.unique:
-        for equal in (w for w in atoms if w.kind == "equal" and w.formals[0].sort == sorts[last]):
+        for equal in (a for a in atoms if a.kind == "equal" and a.formals[0].sort == sorts[last]):
             other = Part(atom, (*range(last), last + 1), True)
             parts = (Part(equal, (last, last + 1), False), _whole(atom), other)
             yield Lemma.numbered([*sorts, sorts[last]], parts)
@@ -85,7 +85,7 @@ class _Effect:
             number: Part(atom, (*range(len(atom.formals) - 1), number), True)
             for number, atom in enumerate(values, len(formals))
         }
-        self._sorts = [formal.sort for formal in (*formals, *(w.formals[-1] for w in values))]
+        self._sorts = [formal.sort for formal in (*formals, *(a.formals[-1] for a in values))]
         self._never: set[tuple[_Column, int]] = set()
 
     def lemmas(self, causes: Sequence[Atom]) -> Iterator[Lemma]:
@@ -94,13 +94,13 @@ class _Effect:
             return  # an effect that is never seen implies everything
         own = self._term(self._effect)
         found = {part: self._term(part) for atom in causes for part in self._always(atom)}
-        vaguer = [part for part, term in found.items() if entails(own, term)]
-        vaguer.sort(key=lambda part: (len(part.row), -len(_rows(part.atom.term))))
-        for cause in _fullest({p: term for p, term in found.items() if p not in vaguer}):
+        weaker = [part for part, term in found.items() if entails(own, term)]
+        weaker.sort(key=lambda part: (len(part.row), -len(_rows(part.atom.term))))
+        for cause in _maximal({p: term for p, term in found.items() if p not in weaker}):
             if self._state and not self._needs_state(cause):
                 continue
             used = {i for part in self._with_values(*self._state, cause) for i in part.row}
-            effects = [Part(p.atom, p.row, True) for p in vaguer if used <= {*p.row, *self._values}]
+            effects = [Part(p.atom, p.row, True) for p in weaker if used <= {*p.row, *self._values}]
             lemmas = (self._lemma(one, *self._state, cause) for one in (*effects, self._effect))
             yield next(filter(self._allows, lemmas))
 
@@ -142,7 +142,7 @@ class _Effect:
         return part.atom.at([Var(f"v{i}", self._sorts[i]) for i in part.row])
 
 
-def _fullest(causes: Mapping[Part, Term]) -> Iterator[Part]:
+def _maximal(causes: Mapping[Part, Term]) -> Iterator[Part]:
     """Yield the maximal causes, by entailment and by the variables that they mention."""
     informative = {part: term for part, term in causes.items() if _is_specific(part.atom)}
     for cause, term in informative.items():

@@ -25,7 +25,7 @@ class Strengthener:
     def __init__(self, model: Model, atoms: Sequence[Atom]) -> None:
         self._model = model
         self._members = Members(model, atoms)
-        # Of what a node has is said together with it that it is correct, where some are not.
+        # A Byzantine role keeps its variable too, which the premise that it is correct shares.
         self._alone = keys(model) | {byzantine.role for byzantine in model.byzantine}
         self._orders = model.orders
         self._atoms = {atom.term: atom for atom in atoms if atom.neg_cost < NEVER}

@@ -1,4 +1,4 @@
-"""The messages, outputs and variables that a lemma may relate to a replicated log."""
+"""The subjects of lemmas about a replicated log: the rows of messages, outputs and variables."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from accordant.model.term import BOOL, Sort, Symbol, Term, Var
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
+class Subject:
     """Some `values` that belong together where the `premises` hold: a row of a `symbol`.
 
     `node`: whose variables they are. `guards`: tests of its state, or of the fields of a message.
@@ -29,7 +29,7 @@ class Place:
         return [value for value in self.values if value.sort == sort]
 
 
-def places(f: Formulas[MapLog]) -> Iterator[Place]:
+def subjects(f: Formulas[MapLog]) -> Iterator[Subject]:
     """Yield the nodes, the entries of their maps and sets, the messages and the outputs.
 
     A node that keeps no log itself may keep the position of another's in its other variables.
@@ -37,7 +37,7 @@ def places(f: Formulas[MapLog]) -> Iterator[Place]:
     own = {*f.log.symbols, *f.histories.bodies}
     for role in dict.fromkeys(action.node.sort for action in f.model.actions):
         node = Var("node", role)
-        yield Place(None, (), (node, *f.scalars(node)), f.states(node), node)
+        yield Subject(None, (), (node, *f.scalars(node)), f.states(node), node)
     symbols = (symbol for symbol in f.symbols if symbol not in own and symbol.kind != "requested")
     for atom in records(f.model, symbols, lambda i, sort: Var(f"field{i}", sort)):
         symbol, row = atom.symbol, atom.arguments
@@ -45,7 +45,7 @@ def places(f: Formulas[MapLog]) -> Iterator[Place]:
         premises = (atom,) if symbol.result == BOOL else ()
         values: tuple[Term, ...] = free if premises else (*free, atom)
         if not symbol.holder:
-            yield Place(symbol, premises, values, f.tests(free))
+            yield Subject(symbol, premises, values, f.tests(free))
         elif len(row) > 1:
             more = f.scalars(row[0]) if row[0].sort != f.log.node.sort else []
-            yield Place(symbol, premises, (*values, *more), f.states(row[0]), row[0])
+            yield Subject(symbol, premises, (*values, *more), f.states(row[0]), row[0])
