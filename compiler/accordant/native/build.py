@@ -1,7 +1,6 @@
-"""Compiling the C text of an instance, once for each text.
+"""Compiles C source to a shared library and loads it. Libraries are cached by their source.
 
-The compiler is the first that works of `cc`, `gcc`, `clang` and the package `ziglang`. What was
-compiled is kept beside the proofs.
+The compiler is the first that works of `cc`, `gcc`, `clang` and the package `ziglang`.
 """
 
 from __future__ import annotations
@@ -38,7 +37,7 @@ def cores() -> int:
 
 @contextmanager
 def using_cores(count: int | None) -> Iterator[None]:
-    """Let the body use so many cores at most; all if None."""
+    """Limit the body to `count` cores; all if None."""
     token = _cores.set(count)
     try:
         yield
@@ -91,7 +90,7 @@ def load(texts: Sequence[str], quick: bool = False, level: str = "-O1") -> ctype
     command = (*command, "-O0" if quick else level, *_FLAGS)
     key, store = "\0".join((platform_name(), *command, *texts)), Store()
     with tempfile.TemporaryDirectory(prefix="accordant-") as own:
-        # What a visit has found is in its library: two of them must not share one.
+        # A search keeps its states in the library's globals, so each needs a copy.
         library = Path(own) / "instance.so"
         if (content := store.read("native", key)) is not None:
             library.write_bytes(content)

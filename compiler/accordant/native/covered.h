@@ -1,6 +1,6 @@
 /* States whose zone lies inside that of an earlier state with the same other words. Such a state has
    no execution that the earlier one lacks, nor a shorter one, so it is left out. The order in which
-   states are found then decides their number, so a visit with zones has one worker. */
+   states are found then decides their number, so a search with zones uses one core. */
 
 #define BOUNDS (W - ZONE - 1)
 

@@ -1,4 +1,4 @@
-"""The interface to the breadth-first search of a compiled instance (search.h).
+"""Explicit-state model checking of a compiled instance, by the breadth-first search of search.h.
 
 A search runs for a given amount of work and can then be continued. It has memory of its own, and a
 thread for each core that it may use. With one thread it always stops at the same state.
@@ -22,7 +22,7 @@ from accordant.native.source import Program
 
 _U64 = ctypes.c_uint64
 _HITS = 32
-"""How many broken states of one claim are told; the same number as in states.h."""
+"""The most violating states that are reported per claim; as in states.h."""
 
 _GIGABYTE = 1 << 30
 
@@ -30,7 +30,7 @@ _STATE_TICKS = 3
 """The ticks that expanding a state counts, besides those of its steps."""
 
 _UNOPTIMIZED = 3.5
-"""A `quick` program is so many times slower, and compiles in half the time."""
+"""A `quick` program is slower by this factor, and compiles in half the time."""
 
 BY_RANGE, BY_OFFSETS, BY_INSTANTS = 1, 2, 4
 """As in steps.h."""
@@ -64,12 +64,12 @@ class Limits:
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """How far a search is.
+    """The statistics of a search.
 
     `states`: found so far, each counted once. `steps`: taken. `depth`: of the present level, which
     has `level` states. `waiting`: states found on the next one. `memory` and `disk` in bytes.
     `all_states`: with those of a symmetric instance that are permutations of these.
-    `dropped`: whether states were left behind, on levels that were too wide or past broken claims.
+    `dropped`: whether states were not expanded, on too wide a level or after a violation.
     `narrowed`: whether there were such levels, so that later ones may have states reached earlier.
     `limited`: `BY_RANGE` if a step was not taken because it would store a value outside its range,
     plus `BY_OFFSETS` if readings of different clocks were compared as if these were far apart, plus
@@ -91,19 +91,19 @@ class Progress:
 
 @dataclass(frozen=True, slots=True)
 class Hit:
-    """A claim is broken in the state with a fingerprint, to which an action led.
+    """A violation of a claim: the fingerprint of the state, and the action that led to it.
 
-    Of an assertion it is the state before the step of this action. `action` is None for the
+    For an assertion it is the state before the step of this action. `action` is None for the
     initial state.
     """
 
     claim: str
-    print: int
+    fingerprint: int
     action: int | None
 
 
 class Engine:
-    """One compiled instance. Use it in a `with` statement, which gives back its memory."""
+    """One compiled instance. Use it in a `with` statement, which frees its memory."""
 
     def __init__(self, program: Program, limits: Limits | None = None) -> None:
         """Compile the instance and begin a search. Raises `NoCompiler`."""
@@ -125,7 +125,7 @@ class Engine:
             self.limits.states,
             self.limits.width,
         )
-        # Also where nobody closes it: what a visit has found can be very much.
+        # The states may take gigabytes, so they are freed even if nobody closes the engine.
         self._finish = finalize(self, _finish, self._library, self._file)
         if not begun:
             self._finish()
@@ -148,9 +148,9 @@ class Engine:
         self._finish()
 
     def run(self, work: float, hurry: bool = False) -> Stop:
-        """Spend about so much work in each thread; that of the busiest one counts.
+        """Spend about `work` in each thread; that of the busiest one counts.
 
-        Where a claim is broken the level is finished, unless in a `hurry`.
+        After a violation the level is finished, unless `hurry` is set.
         """
         tick = self.program.tick * (_UNOPTIMIZED if self.limits.quick else 1.0)
         ticks = 1 + int(min(work / tick, 2.0**60))
@@ -161,19 +161,19 @@ class Engine:
         return stop
 
     def set_deadline(self, seconds: float) -> None:
-        """Let every later `run` end after so long, even among the steps of one state."""
+        """End every later `run` within `seconds` from now, even among the steps of one state."""
         self._library.set_deadline(seconds)
 
     @property
     def progress(self) -> Progress:
-        """How far the search is."""
+        """The statistics of the search so far."""
         numbers = (_U64 * 11)()
         self._library.numbers(numbers)
         return Progress(*numbers)
 
     @property
     def hits(self) -> tuple[Hit, ...]:
-        """The broken claims, in their order, with some of the states each."""
+        """The violations so far: a few states for each claim, in their order."""
         actions = len(self.program.layout.model.actions)
         found = []
         for number, claim in enumerate(self.program.claims):
@@ -184,18 +184,18 @@ class Engine:
             ]
         return tuple(found)
 
-    def go_on(
+    def resume(
         self,
         ignored: Collection[str] = (),
-        told: Collection[str] = (),
+        reported: Collection[str] = (),
         ends: Collection[str] = (),
     ) -> None:
-        """Forget the broken states, and look at `ignored` claims no more.
+        """Clear the hits, and stop checking the `ignored` claims.
 
-        What breaks one of those `told` is not told again. No execution goes on from where one of
-        `ends` is broken.
+        The `reported` claims give no further hits. A state that violates one of `ends` is not
+        expanded.
         """
-        self._library.go_on(self._bits(ignored), self._bits(told), self._bits(ends))
+        self._library.resume(self._bits(ignored), self._bits(reported), self._bits(ends))
 
     def _bits(self, claims: Collection[str]) -> ctypes.Array[ctypes.c_uint64]:
         words = (_U64 * (len(self.program.claims) // WORD + 2))()
@@ -245,7 +245,7 @@ class Engine:
             raise ValueError("the saved states are not whole")
 
     def keep_all(self) -> int:
-        """Keep all states that were found, and return how many; the visit can't go on after it."""
+        """Keep all states that were found, and return how many; this ends the search."""
         count: int = self._library.keep_all()
         return count
 
@@ -273,7 +273,7 @@ def _power(size: int) -> int:
 
 
 def _typed(library: ctypes.CDLL) -> ctypes.CDLL:
-    """Say what the functions of search.h take and return."""
+    """Declare the signatures of the functions in search.h."""
     words, whole = ctypes.POINTER(_U64), ctypes.c_int
     few = ctypes.POINTER(ctypes.c_uint32)
     types: dict[str, tuple[object, ...]] = {
@@ -286,7 +286,7 @@ def _typed(library: ctypes.CDLL) -> ctypes.CDLL:
         "print_of": (_U64, words),
         "state_before": (_U64, _U64),
         "hits_of": (ctypes.c_uint32, ctypes.c_uint32, words, few),
-        "go_on": (None, words, words, words),
+        "resume": (None, words, words, words),
         "successors": (_U64, words, words, few, _U64, _U64),
         "save": (whole, whole),
         "restore": (whole, whole),

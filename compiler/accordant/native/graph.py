@@ -1,4 +1,8 @@
-"""The labelled state graph of an instance, built and searched by graph.h."""
+"""The labelled state graph of an instance for liveness checking; graph.h builds and searches it.
+
+The graph is built breadth first. Fair cycles are found among its strongly connected components
+(Tarjan's algorithm), and `possible` goals by backward reachability.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-/* Taking steps, and visiting what they lead to. */
+/* The main loop of the breadth-first search, and the functions that engine.py calls. */
 
 void broken(Worker *w, u64 print, u32 claim) {
     w->at_wall |= walls[claim >> 6] >> (claim & 63) & 1;
@@ -32,7 +32,7 @@ INLINE void settle(Worker *w, const u64 *t, u64 print, u64 from, u64 names, u32 
             return;
         }
     }
-    if (goes_on(t, print)) store(w, t, print, words);
+    if (is_in_beam(t, print)) store(w, t, print, words);
 }
 
 static void settle_next(Worker *w) {
@@ -40,9 +40,9 @@ static void settle_next(Worker *w) {
     settle(w, next->state, next->print, next->from, next->names, next->action, next->words);
 }
 
-static void other_use(Worker *w, const u64 *t, u64 print, u32 action);
+static void list_successor(Worker *w, const u64 *t, u64 print, u32 action);
 
-/* The fingerprint of the state after a step; 0 if it is known to have been met. */
+/* The fingerprint of the state after a step; 0 if it is known to be visited. */
 static u64 print_after(Worker *w, const u64 *t, u64 *names) {
     u64 raw = w->raw;
 #if SMALL
@@ -103,11 +103,11 @@ void successor(Worker *w, u64 *t, u32 action) {
     u64 names = 1, print = print_after(w, t, &names);
     w->generated++;
     if (w->mode != SEARCH) {
-        other_use(w, t, print, action);
+        list_successor(w, t, print, action);
     } else if (print && print != w->print && !COVERED(w, t)) {
         u64 level = E.depth + 1 < LAST_TAG ? E.depth + 1 : LAST_TAG;
         u64 from = level << TAG_SHIFT | (w->print & FROM);
-        if (QUEUED) {                           /* its slot is on the way from memory meanwhile */
+        if (QUEUED) {                           /* its slot is prefetched meanwhile */
             __builtin_prefetch(&E.table[print & E.mask], 1);
             if (w->tail - w->head == WAITING) settle_next(w);
             Waiting *last = &w->waiting[w->tail++ % WAITING];
@@ -123,8 +123,8 @@ void successor(Worker *w, u64 *t, u32 action) {
 
 static u64 empty_print;                         /* of the state whose words are all zero */
 
-/* Compute of `s` what the fingerprints of its successors start from. */
-static void sum_up(Worker *w) {
+/* Prepare the incremental fingerprints of the successors of `s`. */
+static void prepare_hash(Worker *w) {
     w->raw = !SYMMETRIC ? w->print : SMALL ? fingerprint(w->s) : empty_print;
     if (SYMMETRIC && !SMALL) EACH_WORD(i, &w->held) w->raw ^= of_word(0, i) ^ of_word(w->s[i], i);
 #if SYMMETRIC
@@ -137,14 +137,14 @@ static void sum_up(Worker *w) {
 /* Take all steps that are possible in `s`. */
 static void take_all(Worker *w) {
     w->begun = w->ticks;
-    sum_up(w);
+    prepare_hash(w);
     for (u32 i = 0; i < FUNCTIONS; i++) {
         w->action = actions[i].number;
         actions[i].take(w);
     }
 }
 
-/* --- the search --- */
+/* --- the search ------------------------------------------------------------------------- */
 
 static Block *next_block(void) {
     u64 i = __atomic_fetch_add(&E.taken, 1, __ATOMIC_RELAXED);
@@ -227,7 +227,7 @@ static void next_level(void) {
     if (E.level_states) E.depth++;
 }
 
-/* Let no later `run` go on for longer than until so many seconds from now. */
+/* End every later `run` at most `time` seconds from now. */
 void set_deadline(double time) { E.deadline = seconds() + time; }
 
 /* The ticks of the last run: those of its busiest worker, less the quota. */
@@ -240,8 +240,8 @@ Int overrun(void) {
     return most;
 }
 
-/* Go on for so many ticks; return why it stopped. After HIT the level is complete, unless it is
-   to `hurry`. */
+/* Search for `ticks` more; return why it stopped. After HIT the level is complete, unless
+   `hurry` is set. */
 int run(u64 ticks, u64 per_state, int hurry) {
     for (int i = 0; i < E.threads; i++) E.workers[i]->quota = E.workers[i]->ticks + ticks;
     E.per_state = per_state, E.hurry = hurry;
@@ -259,7 +259,7 @@ int run(u64 ticks, u64 per_state, int hurry) {
     }
 }
 
-static void look_at_first(void) {
+static void check_initial(void) {
     E.workers[0]->action = ACTIONS;
     judge(E.workers[0], first_state, E.first, asked[ACTIONS]);
 }
@@ -302,7 +302,7 @@ int begin(u64 table_memory, u64 frontier_memory, int threads, int file, int keep
     no_words(&w->dirty);
     E.count = 1;
     w->found = 0;
-    look_at_first();
+    check_initial();
     next_level();
     E.depth = 0;
     return 1;
@@ -329,7 +329,7 @@ void end(void) {
     memset(&E, 0, sizeof E);
 }
 
-/* --- what is asked from outside --- */
+/* --- queries ----------- */
 
 void numbers(u64 *to) {
     u64 generated = 0, found = 0, all = 0;
@@ -350,7 +350,7 @@ u64 print_of(const u64 *s) {
     return print_of_state(s, &names);
 }
 
-/* The state before, as far as its fingerprint is kept; 0 for the first one or an unknown one. */
+/* The parent's fingerprint; 0 for the initial state or an unknown one. */
 u64 state_before(u64 print) {
     for (u64 i = print & E.mask; E.table[i].print; i = (i + 1) & E.mask)
         if (E.table[i].print == print) {
@@ -371,19 +371,19 @@ u32 hits_of(u32 claim, u64 *prints, u32 *by) {
     return count;
 }
 
-/* Forget the hits; `ignored` claims (one bit each) are not looked at any more, `told` ones not told
-   again. No execution goes on from where one of `ends` is broken. */
-void go_on(const u64 *ignored, const u64 *told, const u64 *ends) {
-    memcpy(known, told, sizeof known);
+/* Clear the hits. `ignored` claims (one bit each) are no longer checked, and `reported` ones give
+   no more hits. A state that violates one of `ends` is not expanded. */
+void resume(const u64 *ignored, const u64 *reported, const u64 *ends) {
+    memcpy(known, reported, sizeof known);
     memcpy(walls, ends, sizeof walls);
     memset(E.hits, 0, sizeof E.hits);
     E.hit = 0;
     for (u32 a = 0; a <= ACTIONS; a++)
         for (u32 i = 0; i < CW; i++) asked[a][i] &= ~ignored[i];
-    if (!E.workers[0]->generated) look_at_first();
+    if (!E.workers[0]->generated) check_initial();
 }
 
-static void other_use(Worker *w, const u64 *t, u64 print, u32 action) {
+static void list_successor(Worker *w, const u64 *t, u64 print, u32 action) {
     if (w->wanted && print != w->wanted) return;
     if (w->seen < w->room) {
         memcpy(w->list + w->seen * W, t, W * 8);
@@ -400,7 +400,7 @@ static void set_state(Worker *w, const u64 *s) {
         if (!SMALL) set_word(w->t, i, s[i]);
         if (s[i]) add_word(&w->held, i);
     }
-    sum_up(w);
+    prepare_hash(w);
 }
 
 /* The states after each step from `s`, with the numbers of the actions; how many there are. If a

@@ -43,7 +43,7 @@ from accordant.native.zones import Zones
 _CLOCKS = "this search has no clocks"
 """Why a model in which time passes is not compiled as it is: it has to become `Zones` first."""
 
-_PARTS = ("states.h", "symmetry.h", "covered.h", "search.h", "kept.h")
+_PARTS = ("states.h", "symmetry.h", "covered.h", "search.h", "checkpoint.h")
 """The headers of the explicit-state search, in the order of their dependencies."""
 
 _WORDS = 1 << 14

@@ -1,11 +1,10 @@
-/* Where the states of a visit are.
+/* The visited set and the frontier of a parallel breadth-first search with hash compaction.
 
-   States are visited breadth first, level by level. Workers take blocks of the present level, write
-   the state after each step and look its fingerprint up in one table, which they share without
-   locks: a slot is taken by exchanging its zero for a fingerprint. A slot also holds by which state
-   its own was reached, so an execution is read backwards, and the least of several such states on
-   the level before, so that it is the same one in every run. States themselves are only in the
-   blocks, and blocks go to a file once they are too many. */
+   Workers take blocks of the current level, compute each state's successors, and insert their
+   fingerprints into one lock-free hash table: a slot is claimed by compare-and-swap. A slot also
+   holds the parent state, so that a trace is read backwards. Among the parents on the previous level
+   it keeps the least, so that the trace is the same in every run. Whole states are stored only in
+   the blocks of the frontier, which spill to a file when they exceed their memory. */
 
 #define PAIRS(n) (2 + (n) + ((n) + 1) / 2)      /* words of a sparse state of which n are not zero */
 #define RECORD (SMALL ? W + 1 : SPARSE ? PAIRS(W) : W + D + 1) /* words of a state in a block at most */
@@ -16,9 +15,9 @@
 #define TAG_SHIFT 52
 #define LAST_TAG 4095
 #define FROM ((1ull << TAG_SHIFT) - 1)
-#define APART __attribute__((aligned(128)))     /* what one worker writes and another reads */
+#define APART __attribute__((aligned(128)))     /* keeps shared fields on their own cache line */
 
-typedef struct { u64 print, from; } Slot;       /* from: the level, and the state before */
+typedef struct { u64 print, from; } Slot;       /* from: the level, and the parent */
 typedef struct { u64 print; u32 claim; u32 action; } Hit;
 typedef u32 __attribute__((may_alias)) Number;  /* of a word, in a block */
 struct Block { u64 used, size, states, at; int64_t place; u64 *data; };
@@ -39,14 +38,14 @@ static struct {
     APART volatile int stop; int full, problem, hit;
     APART u64 count;
     APART u64 taken, in_memory;
-    u64 *met, width, spread, begun, dropped, narrowed;   /* see `goes_on` */
+    u64 *met, width, spread, begun, dropped, narrowed;   /* see `is_in_beam` */
     u64 limited;                                /* why steps were left out: see `note_limit` */
     pthread_mutex_t lock;
     Hit hits[CLAIMS + 1][KEPT_HITS];
 } E;
 
 u64 asked[ACTIONS + 1][CW];
-static u64 walls[CW], known[CW];                /* claims past whose violation nothing goes on; not to tell */
+static u64 walls[CW], known[CW];                /* claims whose violation ends a path; reported ones */
 
 /* --- the table ------------------------------------------------------------------------------- */
 
@@ -98,7 +97,7 @@ static int grow(void) {
     return 1;
 }
 
-/* Enter a state; whether it is new. `from` has the level and the state before. */
+/* Insert a state; return whether it is new. `from` has the level and the parent. */
 INLINE int enter(u64 print, u64 from) {
     u64 i = print & E.mask;
     for (;;) {
@@ -149,7 +148,7 @@ static void make_room(Block *block, u64 words) {
     block->data = malloc(block->size * 8);
 }
 
-/* Put a full block to the next level; to the file, if there are too many in memory. */
+/* Add a full block to the next level, and spill it if memory is short. */
 static void finish_block(Block *block) {
     pthread_mutex_lock(&E.lock);
     add_block(&E.next, block);
@@ -250,10 +249,10 @@ static const u64 *load(Worker *w, const u64 *from) {
     return from;
 }
 
-/* Whether a new state is to be on the next level. Of a level that is wider than allowed only some
-   states go on: those that differ in what `telling` bits say, the variables of nodes that are no
-   sets, so that what is reached for the first time is not lost among what was seen often. */
-static int goes_on(const u64 *t, u64 print) {
+/* Beam search: whether a new state joins the next level. A level that is too wide keeps one state
+   per valuation of the `telling` bits (the variables of nodes, except sets), so that rare
+   valuations are not crowded out by frequent ones. */
+static int is_in_beam(const u64 *t, u64 print) {
     if (!E.width || E.count - E.begun < E.width / 2) return 1;
     u64 key = print % E.spread;
     for (u32 i = 0; (i = next_word(telling, i, W)) < W; i++)

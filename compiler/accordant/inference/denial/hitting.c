@@ -3,7 +3,7 @@
    A row is a set of literals, as bits. A set of literals is refuted by each row that includes it. The
    search runs on the few rows that have refuted an earlier answer, and then looks for a further one.
 
-   Before this text stands table.c. */
+   This file is compiled after table.c. */
 
 enum { MASK = 32, KEPT = 512, CHOSEN = 12 }; /* words of a row; rows that have refuted; literals */
 

@@ -1,4 +1,4 @@
-/* Explanations: the cheapest set of facts of a state that are never together in a sampled state.
+/* Explanations: the cheapest set of facts of a state that no sampled state satisfies together.
 
    A fact is an atom at some elements of the small instance. In a sample each of these elements may
    stand for any element of its sort. So a counterexample to a guess is a sample, an assignment and a
@@ -7,15 +7,15 @@
    tested on the samples, which gives the next row or the answer (implicit hitting sets: Karp and
    Moreno-Centeno, 2013).
 
-   Before this text stands table.c. The caller keeps all arrays alive that it hands over. */
+   This file is compiled after table.c. The caller keeps alive all arrays that it passes. */
 
 enum { LITERALS = 12, WORDS = 16, ROWS = 64 * WORDS };
-enum { DEAREST = 128 };                 /* a fact that costs so much is in no explanation */
+enum { MAX_COST = 128 };                 /* a fact of this cost is in no explanation; NEVER in atom.py */
 enum { ONE_MORE = 2, THIRD = 8 };       /* what an element costs; a third node mostly makes a special case */
 enum { NEAR = 64 };                     /* words of states among which the nearest one is looked for */
 enum { STRIDE = 4 };                    /* by how much the cost is raised that is allowed */
 enum { FOUND, NONE, TOO_MANY };
-enum { NOTHING = 1 << 30 };             /* what costs so much is not there */
+enum { NOTHING = 1 << 30 };             /* an infinite cost */
 
 typedef struct {
     Part part;
@@ -32,16 +32,16 @@ typedef struct {
     u64 *hits[WORDS];                   /* of each fact: the rows that it is in */
     Table **table;                      /* the last that refuted comes first */
     int *row[ROWS], length[ROWS];       /* the facts of a row, cheap ones first */
-    u64 dearer[DEAREST][WORDS];         /* the rows that have no fact which costs less than so much */
-    u64 unheld[DEAREST];                /* the elements that no such fact pins or ties */
-    int *due;                           /* room for all facts */
+    u64 costlier[MAX_COST][WORDS];         /* the rows that have no fact which costs less than the index */
+    u64 unheld[MAX_COST];                /* the elements that no such fact pins or ties */
+    int *due;                           /* scratch space for all facts */
     u8 *differs;
     Join join;
     Guess pick, best;
-    int below, beyond;                  /* what a solution may not cost; whether that has ruled one out */
+    int below, beyond;                  /* the bound on the cost; whether it has pruned a branch */
     int floor;                          /* no explanation costs less */
-    int end;                            /* why there is no use in going on, if not FOUND */
-    long effort;                        /* what is left of it */
+    int end;                            /* why the search has ended, if not FOUND */
+    long effort;                        /* the remaining budget */
 } Finder;
 
 static void add_row(Finder *f) {
@@ -52,7 +52,7 @@ static void add_row(Finder *f) {
     f->row[r] = memcpy(malloc(sizeof(int) * (count + 1)), f->due, sizeof(int) * count);
     f->length[r] = count;
     if (!count) f->end = NONE;
-    for (int c = 0; count && c <= f->fact[f->due[0]].cost; c++) f->dearer[c][r / 64] |= 1ull << r % 64;
+    for (int c = 0; count && c <= f->fact[f->due[0]].cost; c++) f->costlier[c][r / 64] |= 1ull << r % 64;
 }
 
 /* Begin with a state. Of each fact: `parts` has its atom and elements, `truth` whether it holds, `cost`.
@@ -62,14 +62,14 @@ Finder *open_finder(int facts, const Part *parts, const u8 *truth, const int *co
                     const u8 *pins, const u64 *alike, int elements, u64 seed) {
     Finder *f = calloc(1, sizeof *f);
     f->elements = elements, f->alike = alike, f->join.random = seed;
-    int next[DEAREST + 1] = {0};
+    int next[MAX_COST + 1] = {0};
     for (int i = 0; i < facts; i++)
-        if (cost[i] < DEAREST) next[cost[i] + 1]++, f->facts++;
-    for (int c = 0; c < DEAREST; c++) next[c + 1] += next[c];
+        if (cost[i] < MAX_COST) next[cost[i] + 1]++, f->facts++;
+    for (int c = 0; c < MAX_COST; c++) next[c + 1] += next[c];
     f->fact = calloc(f->facts + 1, sizeof(Fact));
     f->due = calloc(f->facts + 1, sizeof(int)), f->differs = calloc(f->facts + 1, 1);
     for (int i = 0; i < facts; i++) {
-        if (cost[i] >= DEAREST) continue;
+        if (cost[i] >= MAX_COST) continue;
         Fact *x = f->fact + next[cost[i]]++;
         x->part = parts[i], x->part.truth = truth[i], x->number = i, x->cost = cost[i];
         x->mentions = mentions(&x->part);
@@ -80,7 +80,7 @@ Finder *open_finder(int facts, const Part *parts, const u8 *truth, const int *co
         }
     }
     u64 unheld = ~0ull;
-    for (int c = 0, i = 0; c < DEAREST; c++)
+    for (int c = 0, i = 0; c < MAX_COST; c++)
         for (f->unheld[c] = unheld; i < f->facts && f->fact[i].cost == c; i++) unheld &= ~(f->fact[i].pins | f->fact[i].ties);
     int kept = 0;
     for (int i = 0; i < f->facts; i++)
@@ -105,7 +105,7 @@ void ban(Finder *f, int number) {
 /* --- the next row: a state as near as possible to the one to be explained --- */
 
 /* Give an element the place at which fewest of the `count` facts that are due differ in a state. */
-static void suit(Finder *f, Table *t, int element, int count, const Some *state) {
+static void assign_nearest(Finder *f, Table *t, int element, int count, const Some *state) {
     const Part *first = &f->fact[f->due[0]].part;
     int k = 0, *place = f->join.place, best = 0;
     while (first->at[k] != element) k++;
@@ -136,7 +136,7 @@ static void nearest(Finder *f, Table *t) {
             u64 these = f->fact[i].mentions;
             if (!(these & ~bound) && (element < 0 || these >> element & 1)) f->due[count++] = i;
         }
-        if (element >= 0 && count) suit(f, t, element, count, states);
+        if (element >= 0 && count) assign_nearest(f, t, element, count, states);
         else if (element >= 0) f->join.place[element] = 0;
         for (int j = 0; j < count; j++) {
             const Part *part = &f->fact[f->due[j]].part;
@@ -157,9 +157,9 @@ static void nearest(Finder *f, Table *t) {
     }
 }
 
-/* Hold a guess against the samples. If its facts are together in one, that gives a row of what is not,
-   and the answer is 1. */
-static int met(Finder *f, const Guess *guess) {
+/* Test a guess on the samples. If one satisfies it, add the row of facts that are false there, and
+   return 1. */
+static int is_refuted(Finder *f, const Guess *guess) {
     Part parts[LITERALS];
     for (int i = 0; i < guess->count; i++) parts[i] = f->fact[guess->fact[i]].part;
     int by = 0;
@@ -192,7 +192,7 @@ static int idle(const Finder *f, const Guess *guess) {
 static int open_rows(const Finder *f, const Guess *guess, u64 *open) {
     int shortest = -1;
     for (int w = 0; w * 64 < f->rows; w++) {
-        u64 x = f->dearer[0][w];
+        u64 x = f->costlier[0][w];
         for (int i = 0; i < guess->count; i++) x &= ~f->hits[w][guess->fact[i]];
         for (open[w] = x; x; x &= x - 1) {
             int r = 64 * w + __builtin_ctzll(x);
@@ -214,10 +214,10 @@ static int price_with(const Finder *f, const Fact *x, u64 elements) {
 /* Add facts to those that are picked until each row has one and no sample has them all, at a cost less
    than `below`, which is that of the `best` from then on. A fact that was tried is not tried again
    beside those after it. What was ruled out stays so when rows are added. */
-static void choose(Finder *f, int cost, u64 elements) {
+static void branch(Finder *f, int cost, u64 elements) {
     u64 open[WORDS];
     int depth = f->pick.count, shortest, lonely = -1;
-    while ((shortest = open_rows(f, &f->pick, open)) < 0 && met(f, &f->pick))
+    while ((shortest = open_rows(f, &f->pick, open)) < 0 && is_refuted(f, &f->pick))
         if (f->end != FOUND) return;
     if (shortest < 0 && (lonely = idle(f, &f->pick)) < 0) {
         f->best = f->pick, f->below = f->best.price = cost;
@@ -239,16 +239,16 @@ static void choose(Finder *f, int cost, u64 elements) {
         }
         if (x->banned || (!among && !((x->pins | x->ties | (x->mentions & held)) >> lonely & 1))) continue;
         int sum = cost + price_with(f, x, elements), left = f->below - sum;
-        if (left >= DEAREST) w = words;
+        if (left >= MAX_COST) w = words;
         else if (left > 0 && (elements | x->mentions) & ~(held | x->pins | x->ties) & f->unheld[left]) left = 0;
-        while (left > 0 && w < words && !(open[w] & f->dearer[left][w] & ~f->hits[w][i])) w++;
+        while (left > 0 && w < words && !(open[w] & f->costlier[left][w] & ~f->hits[w][i])) w++;
         x->banned = depth + 1;
         if (w < words) {
             f->beyond = 1;
             continue;
         }
         f->pick.fact[f->pick.count++] = i;
-        choose(f, sum, elements | x->mentions);
+        branch(f, sum, elements | x->mentions);
         f->pick.count--;
     }
     while (k--) {
@@ -278,7 +278,7 @@ static int cover(Finder *f, Guess *guess) {
 }
 
 /* Make the best explanation cheaper, by other facts in place of one or two of its own. */
-static void polish(Finder *f) {
+static void local_search(Finder *f) {
     for (int before = NOTHING; f->best.price < before;) {
         Guess old = f->best;
         before = f->below = old.price;
@@ -291,7 +291,7 @@ static void polish(Finder *f) {
                 const Fact *x = f->fact + (f->pick.fact[f->pick.count++] = old.fact[i]);
                 cost += price_with(f, x, elements), elements |= x->mentions;
             }
-            if (other < old.count && f->effort >= 0 && f->end == FOUND) choose(f, cost, elements);
+            if (other < old.count && f->effort >= 0 && f->end == FOUND) branch(f, cost, elements);
         }
     }
 }
@@ -300,18 +300,18 @@ static void polish(Finder *f) {
 static void greedily(Finder *f, long effort) {
     Guess guess;
     for (f->effort = effort; !f->best.count && f->effort-- >= 0 && f->end == FOUND;) {
-        if (!cover(f, &guess) || met(f, &guess)) continue;
+        if (!cover(f, &guess) || is_refuted(f, &guess)) continue;
         u64 elements = guess.price = 0;
         for (int i = 0; i < guess.count; elements |= f->fact[guess.fact[i++]].mentions)
             guess.price += price_with(f, f->fact + guess.fact[i], elements);
         f->best = guess;
     }
     f->effort = effort;
-    if (f->best.count) polish(f);
+    if (f->best.count) local_search(f);
 }
 
-/* Say the best explanation in the numbers of the caller. */
-static void tell(const Finder *f, Guess *found) {
+/* Copy the best explanation, in the caller's numbering of the facts. */
+static void export_best(const Finder *f, Guess *found) {
     *found = f->best;
     for (int i = 0; i < found->count; i++) found->fact[i] = f->fact[found->fact[i]].number;
 }
@@ -324,17 +324,17 @@ int explain(Finder *f, Table **tables, int count, int most, long effort, Guess *
     while (!f->best.count && f->beyond && f->floor < most && f->effort >= 0 && f->end == FOUND) {
         f->below = f->floor + STRIDE < most ? f->floor + STRIDE : most;
         f->beyond = f->pick.count = 0;
-        choose(f, 0, 0);
+        branch(f, 0, 0);
         if (f->effort >= 0) f->floor = f->below;
     }
     int late = f->effort < 0;
     if (late && most == NOTHING) greedily(f, effort);
-    tell(f, found);
+    export_best(f, found);
     return found->count ? FOUND : f->end != FOUND ? f->end : late ? TOO_MANY : NONE;
 }
 
 /* Put into `to` the facts that do as well in place of the one with this `number` in the last explanation,
-   speak of no further element and cost so much `more` at most; return how many, `room` at most. */
+   mention no further element and cost at most `more` extra; return how many, `room` at most. */
 int instead(Finder *f, Table **tables, int count, int number, int more, int *to, int room) {
     Guess guess = {0};
     u64 elements = 0, open[WORDS];
@@ -350,7 +350,7 @@ int instead(Finder *f, Table **tables, int count, int number, int more, int *to,
     for (int i = 0; i < f->facts && f->fact[i].cost <= more && found < room && f->end == FOUND; i++) {
         if (f->fact[i].banned || f->fact[i].number == number || f->fact[i].mentions & ~elements) continue;
         guess.fact[guess.count - 1] = i;
-        if (open_rows(f, &guess, open) < 0 && idle(f, &guess) < 0 && !met(f, &guess)) to[found++] = f->fact[i].number;
+        if (open_rows(f, &guess, open) < 0 && idle(f, &guess) < 0 && !is_refuted(f, &guess)) to[found++] = f->fact[i].number;
     }
     return found;
 }
@@ -365,6 +365,6 @@ void cheapen(Finder *f, Table **tables, int count, long effort, Guess *found) {
             f->best.fact[f->best.count++] = i;
             f->best.price += price_with(f, f->fact + i, elements), elements |= f->fact[i].mentions;
         }
-    if (f->best.count == found->count) polish(f), tell(f, found);
+    if (f->best.count == found->count) local_search(f), export_best(f, found);
     else f->best.count = 0;
 }

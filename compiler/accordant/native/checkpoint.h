@@ -1,4 +1,4 @@
-/* Writing a visit to a file, and going on with it later. */
+/* Checkpoints: the visited set and the frontier of a search, in a file. */
 
 typedef struct { u64 slots, count, depth, level_states, generated, all, now, next, limited; } Saved;
 
@@ -29,7 +29,7 @@ static int put_block(int file, Block *block) {
     return done;
 }
 
-/* Write everything that there is to know; whether that was possible. The visit can go on. */
+/* Write a checkpoint; return whether that succeeded. The search can continue. */
 int save(int file) {
     Saved saved = {E.mask + 1, E.count, E.depth, E.level_states, 0, 0, 0, E.next.count, E.limited};
     for (int i = 0; i < E.threads; i++) {
@@ -72,7 +72,7 @@ static int get_blocks(int file, Blocks *blocks, u64 count) {
     return 1;
 }
 
-/* Go on with what `save` has written, in a visit that has just begun; whether it was whole. */
+/* Load a checkpoint into a search that has just begun; return whether it was complete. */
 int restore(int file) {
     Saved saved;
     if (!get(file, &saved, sizeof saved)) return 0;
