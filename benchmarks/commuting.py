@@ -77,7 +77,7 @@ class Instance:
 
     def states(self) -> int:
         """Return how many states there are, but for names."""
-        self.engine.go_on(self.engine.program.claims)
+        self.engine.resume(self.engine.program.claims)
         self.engine.run(600)
         return self.engine.progress.states
 

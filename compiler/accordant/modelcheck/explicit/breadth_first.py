@@ -254,11 +254,11 @@ class NativeVisit(Visit):
         return self.work >= (_EARLY if grows else _QUICK)
 
     def _forget(self) -> None:
-        self.engine.go_on(self._ignored, self._told, self._ends)
+        self.engine.resume(self._ignored, self._told, self._ends)
 
     def _executions(self) -> Iterator[tuple[str, list[Step]]]:
         for hit in self.engine.hits:
-            steps, state = self._steps(hit.print)
+            steps, state = self._steps(hit.fingerprint)
             if all(p.name != hit.claim for p in self.model.properties):
                 assert hit.action is not None
                 steps.append(

@@ -159,5 +159,5 @@ class _ZoneVisit(NativeVisit):
         for claim, hits in groupby(self.engine.hits, lambda hit: hit.claim):
             for hit in islice(hits, _TRIES):
                 if claim not in found:
-                    steps = list(self._path(hit.print))
+                    steps = list(self._path(hit.fingerprint))
                     yield claim, self._instance.timed(layout, steps, hit.action, claim)
