@@ -1,4 +1,4 @@
-"""All states that can be reached, one by one: what cleverer searches are compared with."""
+"""Naive enumeration of the reachable states: the oracle for the other searches."""
 
 from __future__ import annotations
 

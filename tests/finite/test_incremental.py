@@ -30,9 +30,9 @@ KINDS = {
 STORED = {INT: integer_vocabulary.COUNT, **collection_vocabulary.STORED}
 
 
-def closed(rng, words, terms):
+def closed(rng, language, terms):
     """Return a formula without free variables; the computed ones are what some node stores."""
-    scope, node = words.parameters(rng), Var("holder", NODE)
+    scope, node = language.parameters(rng), Var("holder", NODE)
     body = terms.join(scope) if rng.random() < 0.4 else terms.formula(rng.randint(1, 3), scope)
     computed = [v for v in scope if v.sort in STORED]
     stored = [Equal(v, Apply(STORED[v.sort], (node,))) for v in computed]
@@ -42,7 +42,7 @@ def closed(rng, words, terms):
     return body
 
 
-def step(rng, words, state):
+def step(rng, language, state):
     """Change a few rows, or add an element."""
     now = state.freeze()
     if rng.random() < 0.15 and len(now.carriers[TIME]) + len(now.carriers[VALUE]) < 7:
@@ -55,7 +55,7 @@ def step(rng, words, state):
             state.grow(VALUE, new := f"v{len(now.carriers[VALUE])}")
             state.structure.functions[STATUS].change({(n, new): "Idle" for n in nodes})
         return
-    other = words.random_structure(rng, now)
+    other = language.random_structure(rng, now)
     for symbol in rng.sample([s for s in (*now.relations, *now.functions) if s.mutable], 2):
         if symbol.result != BOOL:
             table = now.functions[symbol]
@@ -74,22 +74,22 @@ def step(rng, words, state):
 
 
 def compare(kind, seeds):
-    model, words, make = KINDS[kind]
+    model, language, make = KINDS[kind]
     flips = 0
     for seed in seeds:
         rng = Random(seed)
-        formula = closed(rng, words, make(rng))
+        formula = closed(rng, language, make(rng))
         claims = (Property("safety", "yes", formula), Property("safety", "no", Not(formula)))
         machine = Machine(replace(model, properties=claims))
         full = Machine(machine.model).properties["yes"]
         properties = Properties(machine, ("yes", "no"), patience=0)
         for _ in range(3):
-            state = LiveState(machine, words.random_structure(rng))
+            state = LiveState(machine, language.random_structure(rng))
             properties.follow(state)
             last = properties.violated()
             for _ in range(15):
                 for _ in range(rng.choice((1, 1, 3))):
-                    step(rng, words, state)
+                    step(rng, language, state)
                 expected = ["no" if full(state.freeze()) else "yes"]
                 if full.footprint:
                     assert properties.violated(set(model.symbols)) == expected, (seed, formula)

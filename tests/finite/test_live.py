@@ -1,4 +1,4 @@
-"""Rows and states that change in place are what copies would be."""
+"""Mutable rows and states agree with immutable ones."""
 
 from __future__ import annotations
 

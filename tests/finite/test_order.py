@@ -1,4 +1,4 @@
-"""The order of a sort that is not written out is the set of its pairs, to whoever asks."""
+"""An implicit order behaves like the set of its pairs."""
 
 from __future__ import annotations
 

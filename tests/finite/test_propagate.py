@@ -1,4 +1,4 @@
-"""A formula without what cannot hold where it stands is the same formula."""
+"""Unit propagation keeps the value of a formula."""
 
 from __future__ import annotations
 

@@ -23,28 +23,28 @@ def failures(model):
             yield result.obligation, result.verdict.counterexample
 
 
-def scrambled(model, state, kept, chance):
+def scrambled(model, state, kept, rng):
     """Return a state with random values in all mutable cells but those `kept`."""
     relations, functions = dict(state.relations), dict(state.functions)
     for symbol in (s for s in model.symbols if s.mutable):
         free = [row for row in table_rows(state, symbol) if (symbol, row) not in kept]
         if symbol.result == BOOL:
-            relations[symbol] = relations[symbol] ^ {row for row in free if chance.random() < 0.5}
+            relations[symbol] = relations[symbol] ^ {row for row in free if rng.random() < 0.5}
         else:
             values = carrier(state, symbol.result)
-            functions[symbol] = {**functions[symbol], **{r: chance.choice(values) for r in free}}
+            functions[symbol] = {**functions[symbol], **{r: rng.choice(values) for r in free}}
     return replace(state, relations=relations, functions=functions)
 
 
 @pytest.mark.parametrize("name", ["election", "consensus", "german", "consistent_broadcast"])
 def test_the_rest_of_the_state_does_not_matter(name):
-    model, chance = compile_spec(f"tests/inference/protocols/{name}.accord").model, random.Random(0)
+    model, rng = compile_spec(f"tests/inference/protocols/{name}.accord").model, random.Random(0)
     claims, changed = {p.name: p.formula for p in model.properties}, 0
     for obligation, found in failures(model):
         action, arguments, claim = found.step.action, found.step.arguments, claims[obligation.name]
         kept = slice_of(claim, found.before, action, arguments, found.after).before
         for _ in range(20):
-            other = scrambled(model, found.before, kept, chance)
+            other = scrambled(model, found.before, kept, rng)
             changed += other.fingerprint() != found.before.fingerprint()
             assert evaluate(action.guard, other, arguments)
             assert not evaluate(claim, apply(model, action, other, arguments), {})

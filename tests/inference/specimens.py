@@ -171,21 +171,21 @@ def written(folder: Path, text: str = REGISTRATION) -> Path:
     return path
 
 
-def random_lemmas(words: Sequence[Atom], count: int) -> list[Lemma]:
-    """Return lemmas that two words never hold together, for random elements."""
-    chance = random.Random(7)
+def random_lemmas(atoms: Sequence[Atom], count: int) -> list[Lemma]:
+    """Return random lemmas, each of which denies that two atoms hold together."""
+    rng = random.Random(7)
     found = []
     for _ in range(count):
         sorts: list[Sort] = []
         parts = []
-        for word in chance.sample([word for word in words if not word.rigid], 2):
+        for atom in rng.sample([atom for atom in atoms if not atom.rigid], 2):
             row = []
-            for formal in word.formals:
+            for formal in atom.formals:
                 known = [i for i, sort in enumerate(sorts) if sort == formal.sort]
-                if not known or chance.random() < 0.4:
+                if not known or rng.random() < 0.4:
                     known = [len(sorts)]
                     sorts.append(formal.sort)
-                row.append(chance.choice(known))
-            parts.append(Part(word, tuple(row), chance.random() < 0.7))
+                row.append(rng.choice(known))
+            parts.append(Part(atom, tuple(row), rng.random() < 0.7))
         found.append(Lemma.numbered(sorts, parts))
     return found

@@ -224,8 +224,8 @@ def printable(templates, states, random, count):
     abstraction = Abstraction(lengths.model)
     abstract = abstraction.model([])
     assert validate(abstract) == []
-    words = vocabulary(abstract)
-    guessed = random_lemmas(words, count) if sum(not word.rigid for word in words) > 1 else ()
+    atoms = vocabulary(abstract)
+    guessed = random_lemmas(atoms, count) if sum(not atom.rigid for atom in atoms) > 1 else ()
     translated = map(lengths.concrete, filter(None, map(abstraction.concrete, guessed)))
     return [*(candidate.lemma for candidate in mined), *filter(templates.can_state, translated)]
 

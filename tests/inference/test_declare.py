@@ -1,4 +1,4 @@
-"""Found invariants as text: it says what the lemmas say, and is laid out to be read."""
+"""Inferred invariants as text: it means what the lemmas mean, and is readable."""
 
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ from tests.inference.specimens import random_lemmas
 @pytest.mark.parametrize("name", ["three_phase_commit", "primary_backup"])
 def test_lemmas_that_are_said_together_say_no_more_and_no_less(name: str) -> None:
     one = compile_spec(f"specs/{name}.accord")
-    words = [word for word in vocabulary(one.model) if word.kind != "whole"]
-    groups = [m.lemmas for m in meanings(random_lemmas(words, 150)) if len(m.lemmas) > 1]
+    atoms = [atom for atom in vocabulary(one.model) if atom.kind != "whole"]
+    groups = [m.lemmas for m in meanings(random_lemmas(atoms, 150)) if len(m.lemmas) > 1]
     assert len(groups) > 10
     said: list[Declaration] = []
     for lemmas in groups:

@@ -1,4 +1,4 @@
-"""What is known of reachable states."""
+"""The sampled states on which a search tests its lemmas."""
 
 from __future__ import annotations
 
@@ -31,11 +31,11 @@ def test_what_a_sample_has_missed_is_seen_in_other_states(hunted: bool) -> None:
     evidence.gather([smallest(model)])
     alone = [
         Lemma(
-            tuple(v.sort for v in word.formals),
-            (Part(word, tuple(range(len(word.formals))), True),),
+            tuple(v.sort for v in atom.formals),
+            (Part(atom, tuple(range(len(atom.formals))), True),),
         )
-        for word in vocabulary(model)
-        if word.kind == "atom"
+        for atom in vocabulary(model)
+        if atom.kind == "atom"
     ]
     assert alone
     assert all(map(evidence.allows, alone))
@@ -54,8 +54,8 @@ def test_a_lemma_says_more_without_an_accident() -> None:
     sent = next(symbol for symbol in model.symbols if symbol.name == "sent.Granted")
     formals = tuple(Var(f"x{number}", sort) for number, sort in enumerate(sent.arguments))
     handle = formals[-1].sort
-    word = Atom(formals, Apply(sent, formals), 10, "atom")
-    twice = Lemma((formals[0].sort, formals[1].sort, handle), (Part(word, (0, 1, 2), True),) * 2)
+    atom = Atom(formals, Apply(sent, formals), 10, "atom")
+    twice = Lemma((formals[0].sort, formals[1].sort, handle), (Part(atom, (0, 1, 2), True),) * 2)
     looser = list(twice.looser({handle}))
     assert looser
     assert all(lemma.sorts.count(handle) == 1 for lemma in looser)
@@ -68,7 +68,7 @@ def test_a_lemma_says_more_without_an_accident() -> None:
 def test_a_lemma_does_not_say_that_there_is_one_more_node() -> None:
     """A variable that is only said to be another one explains nothing."""
     model = registration()
-    same = next(word for word in vocabulary(model) if word.kind == "equal")
+    same = next(atom for atom in vocabulary(model) if atom.kind == "equal")
     node, handle = same.formals[0].sort, model.sort("Handle").sort
     has = next(w for w in vocabulary(model) if {v.sort for v in w.formals} == {node, handle})
 

@@ -20,12 +20,12 @@ def unreached() -> tuple[Evidence, Facts, bytes]:
     """Return a state that can't be reached: applicants have handles, and nothing was ever sent."""
     model = registration()
     scope = smallest(model)
-    words = vocabulary(model)
-    evidence = Evidence(model, words, seed=1, states=500)
+    atoms = vocabulary(model)
+    evidence = Evidence(model, atoms, seed=1, states=500)
     evidence.gather([scope])
     members = carriers(model, scope)
-    facts = Facts.of(model, words, {sort: len(elements) for sort, elements in members.items()})
-    texts = [str(words[fact.atom].term) for fact in facts.facts]
+    facts = Facts.of(model, atoms, {sort: len(elements) for sort, elements in members.items()})
+    texts = [str(atoms[fact.atom].term) for fact in facts.facts]
     return evidence, facts, bytes("Applicant.handles" in t and "sent" not in t for t in texts)
 
 
@@ -66,11 +66,11 @@ def test_what_has_no_cheapest_explanation_in_time_has_another() -> None:
 def test_that_there_is_one_more_node_explains_nothing(kind: type[Finder]) -> None:
     """It is so in every instance that is large enough, whatever was not seen in a smaller one."""
     model = registration()
-    words, scope = vocabulary(model), smallest(model)
-    evidence = Evidence(model, words, seed=1, states=500)
+    atoms, scope = vocabulary(model), smallest(model)
+    evidence = Evidence(model, atoms, seed=1, states=500)
     evidence.gather([replace(scope, sizes=tuple((name, 1) for name, _ in scope.sizes))])
     sizes = {sort: len(elements) for sort, elements in carriers(model, scope).items()}
-    facts = Facts.of(model, words, sizes)
+    facts = Facts.of(model, atoms, sizes)
     truth = bytes(len(facts.facts))  # nothing was sent, and no two elements are the same
     best = asked(facts, truth).next(evidence.tables)
     assert best is not None

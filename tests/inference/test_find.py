@@ -68,7 +68,7 @@ def test_invariants_are_merged_and_called_by_what_they_say() -> None:
     assert {*then.split(" and ")} == {"t.owner = p", "t <= p.highest"}
 
 
-def test_nothing_leans_on_there_being_finitely_many_nodes() -> None:
+def test_nothing_depends_on_there_being_finitely_many_nodes() -> None:
     assert found(TOKEN).complete
 
 

@@ -201,9 +201,9 @@ def printable(templates, states, random, count):
     abstract = abstraction.model([])
     assert validate(abstract) == []
     assert all(INT not in (*symbol.arguments, symbol.result) for symbol in abstract.symbols)
-    words = vocabulary(abstract)
-    if sum(not word.rigid for word in words) > 1:
-        translated = filter(None, map(abstraction.concrete, random_lemmas(words, count)))
+    atoms = vocabulary(abstract)
+    if sum(not atom.rigid for atom in atoms) > 1:
+        translated = filter(None, map(abstraction.concrete, random_lemmas(atoms, count)))
         lemmas += filter(templates.can_state, translated)
     return lemmas
 

@@ -25,15 +25,15 @@ from tests.inference.specimens import random_lemmas
 
 def lemma_groups(model):
     """Every predicate alone in both polarities, and random pairs, grouped as they are printed."""
-    words = vocabulary(model)
+    atoms = vocabulary(model)
     lemmas = [
-        Lemma(tuple(v.sort for v in word.formals), (Part(word, row, truth),))
-        for word in words
-        for row in [tuple(range(len(word.formals)))]
+        Lemma(tuple(v.sort for v in atom.formals), (Part(atom, row, truth),))
+        for atom in atoms
+        for row in [tuple(range(len(atom.formals)))]
         for truth in (True, False)
     ]
-    if sum(not word.rigid for word in words) > 1:
-        lemmas += random_lemmas(words, 40)
+    if sum(not atom.rigid for atom in atoms) > 1:
+        lemmas += random_lemmas(atoms, 40)
     return [meaning.lemmas for meaning in meanings(lemmas)]
 
 

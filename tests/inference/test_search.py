@@ -1,4 +1,4 @@
-"""The search for lemmas goes on where an instance is too small, and where it has lost some."""
+"""The search for lemmas recovers from too small an instance, and from dropped lemmas."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def test_the_provers_step_does_where_greater_instances_take_too_long(
     assert search.argument.lemmas
 
 
-def test_what_leans_on_a_lemma_is_open_without_it() -> None:
+def test_what_depends_on_a_lemma_is_open_without_it() -> None:
     search, _ = begun(REGISTRATION)
     assert search.run() is None
     argument = search.argument

@@ -15,10 +15,10 @@ from accordant.inference.search.loop import Search
 from tests.inference.specimens import registration, smallest
 
 MODEL = registration()
-WORD = next(word for word in vocabulary(MODEL) if word.kind == "atom")
+ATOM = next(atom for atom in vocabulary(MODEL) if atom.kind == "atom")
 NEVER = Lemma(
-    tuple(formal.sort for formal in WORD.formals),
-    (Part(WORD, tuple(range(len(WORD.formals))), True),),
+    tuple(formal.sort for formal in ATOM.formals),
+    (Part(ATOM, tuple(range(len(ATOM.formals))), True),),
 )
 """A lemma that holds only at first."""
 

@@ -1,4 +1,4 @@
-"""What words say of samples: the same with and without a C compiler."""
+"""Truth tables of atoms on samples are the same with and without a C compiler."""
 
 from __future__ import annotations
 
@@ -27,23 +27,23 @@ from tests.inference.specimens import random_lemmas, smallest
 def test_both_ways_say_the_same(path: str) -> None:
     """Of single nodes, enums, options, quorums, faulty nodes and conditions with functions."""
     model = compile_spec(path).model.without_instances
-    words = vocabulary(model)
+    atoms = vocabulary(model)
     sample = (
         initial_states(model, smallest(model), seed=1, native=False).roam(12, 1, 200, 1).sample()
     )
-    quick, plain = Tables(model, words)(sample), PlainTable(model, words, sample)
+    quick, plain = Tables(model, atoms)(sample), PlainTable(model, atoms, sample)
     assert isinstance(quick, CompiledTable)
     rows = [
         (number, row)
-        for number, word in enumerate(words)
-        for row in product(*(range(sample.sizes[formal.sort]) for formal in word.formals))
+        for number, atom in enumerate(atoms)
+        for row in product(*(range(sample.sizes[formal.sort]) for formal in atom.formals))
     ]
     columns = [quick.column(*row) for row in rows]
     assert columns == [plain.column(*row) for row in rows]
-    assert len(set(columns)) > len(words) / 4  # they tell the states apart
+    assert len(set(columns)) > len(atoms) / 4  # they tell the states apart
     near = {sort: min(size, 2) for sort, size in sample.sizes.items()}
     assert quick.look(near) == plain.look(near)
-    for lemma in random_lemmas(words, 20):
-        said = [(words.index(part.atom), part.row, part.truth) for part in lemma.parts]
+    for lemma in random_lemmas(atoms, 20):
+        said = [(atoms.index(part.atom), part.row, part.truth) for part in lemma.parts]
         excluded = sample.all ^ Columns(model, sample).formula(lemma.formula)()
         assert quick.together(said, 1 << 30) == plain.together(said, 1 << 30) == excluded

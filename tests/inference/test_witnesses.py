@@ -22,8 +22,8 @@ WITNESSES = {
 
 
 def atoms(model):
-    phrases = FormulaPrinter(model)
-    return {phrases.render(w.term, name_variables(w.formals, ())) for w in vocabulary(model)}
+    printer = FormulaPrinter(model)
+    return {printer.render(w.term, name_variables(w.formals, ())) for w in vocabulary(model)}
 
 
 @pytest.mark.parametrize("name", WITNESSES)

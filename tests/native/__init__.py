@@ -1,1 +1,1 @@
-"""The native engine, held to the evaluator."""
+"""The native engine, compared with the evaluator."""

@@ -83,14 +83,14 @@ def test_both_engines_take_the_same_steps_in_random_specs() -> None:
             state = instance(model, {INT.name: 1})
         except (SpecError, ValueError):  # the spec is refused, or allows no such instance
             continue
-        program, rivals, chance = write(model, state), HandlerPriority(model), Random(seed)
+        program, rivals, rng = write(model, state), HandlerPriority(model), Random(seed)
         layout = program.layout
         with Engine(program, Limits(threads=1, quick=True)) as engine:
             for _ in range(8):
                 steps = [(n, s) for n, s in taken(model, state, rivals) if layout.fits(s)]
                 expected = {(number, layout.pack(after)) for number, after in steps}
                 assert set(engine.successors(layout.pack(state))) == expected, seed
-                state = chance.choice(steps)[1] if steps else state
+                state = rng.choice(steps)[1] if steps else state
         compared += 1
     assert compared >= 4
 
@@ -124,11 +124,11 @@ def test_the_content_of_an_empty_option_has_some_value() -> None:
 
 
 def test_a_live_state_has_the_tables_of_a_stepped_one() -> None:
-    model, chance = model_of("stock"), Random(0)
+    model, rng = model_of("stock"), Random(0)
     state, evaluator = instance(model), machine(model)
     live = LiveState(evaluator, state)
     for _ in range(60):
-        action, arguments, state = chance.choice(list(evaluator.successors(state)))
+        action, arguments, state = rng.choice(list(evaluator.successors(state)))
         live.move(evaluator.changes(action, live.structure, arguments))
         assert live.structure.functions == state.functions
 

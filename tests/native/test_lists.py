@@ -75,7 +75,7 @@ def test_both_engines_count_the_same_states(name: str, sizes: dict, symmetric: b
 )
 def test_both_engines_take_the_same_steps(path: Path, sizes: dict) -> None:
     model = compile_file(path).model
-    start, rivals, chance = instance(model, sizes), HandlerPriority(model), Random(0)
+    start, rivals, rng = instance(model, sizes), HandlerPriority(model), Random(0)
     program = write(model, start)
     layout = program.layout
     with Engine(program, Limits(threads=1, quick=True)) as engine:
@@ -85,7 +85,7 @@ def test_both_engines_take_the_same_steps(path: Path, sizes: dict) -> None:
                 steps = [(n, s) for n, s in taken(model, state, rivals) if layout.fits(s)]
                 expected = {(number, layout.pack(after)) for number, after in steps}
                 assert set(engine.successors(layout.pack(state))) == expected
-                state = chance.choice([s for _, s in steps if s != state] or [state])
+                state = rng.choice([s for _, s in steps if s != state] or [state])
 
 
 def test_a_crash_and_a_clear_reset_the_entries_of_list_keys(tmp_path: Path) -> None:

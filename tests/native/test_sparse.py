@@ -61,13 +61,13 @@ def test_raft_with_six_values_of_each_type() -> None:
     with pytest.raises(TooLarge):
         write(model, start, sparse=False)
     program = write(model, start, claims=())
-    layout, rivals, chance = program.layout, HandlerPriority(model), random.Random(0)
+    layout, rivals, rng = program.layout, HandlerPriority(model), random.Random(0)
     with Engine(program, replace(ONE, states=2000)) as engine:
         for _ in range(4):
             after = taken(model, state, rivals)
             expected = {(number, layout.pack(one)) for number, one in after}
             assert set(engine.successors(layout.pack(state))) == expected
-            state = chance.choice(after)[1]
+            state = rng.choice(after)[1]
         assert engine.run(60) is Stop.LIMIT
         assert engine.progress.memory < 8 << 20 < 2000 * layout.bits // 8 // 100
 

@@ -55,7 +55,7 @@ def test_every_step_of_random_states_is_the_same(name: str, priority: bool) -> N
             write(model, start, priority=priority)
         return
     program = write(model, start, priority=priority)
-    layout, later, chance = program.layout, HandlerPriority(model), random.Random(0)
+    layout, later, rng = program.layout, HandlerPriority(model), random.Random(0)
     with Engine(program, ONE) as engine:
         state = start
         for _ in range(12):
@@ -73,7 +73,7 @@ def test_every_step_of_random_states_is_the_same(name: str, priority: bool) -> N
                 }
             assert set(engine.successors(layout.pack(state))) == expected
             others = sorted(bits for _, bits in expected if bits != layout.pack(state))
-            state = layout.unpack(chance.choice(others)) if others else start
+            state = layout.unpack(rng.choice(others)) if others else start
 
 
 @pytest.mark.default_cases("paxos---337")

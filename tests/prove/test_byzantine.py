@@ -1,4 +1,4 @@
-"""Byzantine faults in proofs: facts for all numbers, and small instances with so many liars."""
+"""Byzantine faults: quorum facts for all sizes, and the limit on faulty nodes in instances."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ def test_whoever_is_faulty(tmp_path: Path) -> None:
 
 
 @pytest.mark.ci
-def test_a_liar_is_found_without_a_scenario(tmp_path: Path) -> None:
+def test_a_byzantine_node_is_found_without_a_scenario(tmp_path: Path) -> None:
     wrong = model(tmp_path, "size >= f").without_scenarios
     found = Search(wrong, SearchOptions(seconds=600, layers=6)).find_violation("somebody_saw_it")
     assert isinstance(found, Reachable)
@@ -83,7 +83,7 @@ def test_a_liar_is_found_without_a_scenario(tmp_path: Path) -> None:
 
 
 @pytest.mark.ci
-def test_a_search_has_no_more_liars_than_there_may_be(tmp_path: Path) -> None:
+def test_a_search_has_no_more_faulty_nodes_than_allowed(tmp_path: Path) -> None:
     right = model(tmp_path, "size > f").without_scenarios
     search = Search(right, SearchOptions(seconds=600, layers=6))
     assert search._unroll("somebody_saw_it", Deadline(None)) is None
@@ -112,7 +112,7 @@ def test_facts_count_the_faulty(
         assert verdict.quantities == sizes
 
 
-def test_a_scenario_has_no_more_liars_than_there_may_be(tmp_path: Path) -> None:
+def test_a_scenario_has_no_more_faulty_nodes_than_allowed(tmp_path: Path) -> None:
     built = model(tmp_path, "size > f", "f < total Node", liars=1)
     (scenario,) = built.scenarios
     verdict = decide(built, scenario, 20.0).verdict

@@ -45,8 +45,8 @@ LISTS, NUMBERS = (Var("xs", LIST), Var("ys", LIST)), (Var("i", INT), Var("j", IN
 class Formulas:
     """Random formulas over `LISTS` and `NUMBERS`."""
 
-    def __init__(self, chance):
-        self.chance, self.made = chance, 0
+    def __init__(self, rng):
+        self.chance, self.made = rng, 0
 
     def number(self, depth, bound):
         kind = self.chance.randrange(6 if depth else 2)
@@ -113,20 +113,18 @@ def proves(prover, goal, reach=Reach.WIDE, split=False):
 @pytest.mark.parametrize("count", [60, pytest.param(600, marks=pytest.mark.ci)])
 @pytest.mark.slow_cases("600")
 def test_no_false_formula_is_proved_and_most_true_ones_are(count):
-    chance, proved = random.Random(count), 0
-    state, formulas = Structure({INT: (0,), LIST: ((),)}, {}, {}), Formulas(chance)
+    rng, proved = random.Random(count), 0
+    state, formulas = Structure({INT: (0,), LIST: ((),)}, {}, {}), Formulas(rng)
     prover = Direct(SORTS, {})  # one for all, since it shares names between formulas
     for _ in range(count):
-        values = {
-            v: tuple((chance.randrange(2),) for _ in range(chance.randrange(4))) for v in LISTS
-        }
+        values = {v: tuple((rng.randrange(2),) for _ in range(rng.randrange(4))) for v in LISTS}
         given = [equal(variable, literal(value)) for variable, value in values.items()]
-        values |= {variable: chance.randint(-1, 3) for variable in NUMBERS}
+        values |= {variable: rng.randint(-1, 3) for variable in NUMBERS}
         given += (equal(variable, Number(values[variable])) for variable in NUMBERS)
         formula = formulas.formula(2)
         true = formula if evaluate(formula, state, values) else negation(formula)
         false = implication(conjunction(given), negation(true))
-        assert not proves(prover, false, chance.choice([*Reach]), chance.random() < 0.5), formula
+        assert not proves(prover, false, rng.choice([*Reach]), rng.random() < 0.5), formula
         proved += proves(prover, implication(conjunction(given), true))
     assert proved > 0.7 * count  # the others read out of range, or need other instances
 

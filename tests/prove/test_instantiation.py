@@ -42,15 +42,15 @@ RED, NEAR = Symbol("red", (THING,), BOOL, True), Symbol("near", (THING, THING), 
 MATE, ONE = Symbol("mate", (THING,), THING, False), Symbol("one", (), THING, False)
 
 
-def formula(chance: random.Random, bound: Sequence[Var], depth: int) -> Term:
+def formula(rng: random.Random, bound: Sequence[Var], depth: int) -> Term:
     """Return a random formula, in which variables may hide others."""
 
     def term() -> Term:
-        plain: Term = chance.choice(bound) if bound else Apply(ONE, ())
-        return Apply(MATE, (plain,)) if chance.random() < 0.2 else plain
+        plain: Term = rng.choice(bound) if bound else Apply(ONE, ())
+        return Apply(MATE, (plain,)) if rng.random() < 0.2 else plain
 
     def part() -> Term:
-        return formula(chance, bound, depth - 1)
+        return formula(rng, bound, depth - 1)
 
     if not depth:
         atoms: list[Term] = [
@@ -58,23 +58,23 @@ def formula(chance: random.Random, bound: Sequence[Var], depth: int) -> Term:
             Apply(NEAR, (term(), term())),
             Equal(term(), term()),
         ]
-        return chance.choice([*atoms, *map(negation, atoms)])
-    if len(bound) < 2 or chance.random() < 0.3:
-        new = Var(chance.choice("xyz"), THING)
-        body = formula(chance, [*bound, new], depth - 1)
-        return Quantified("forall" if chance.random() < 0.6 else "exists", (new,), body)
+        return rng.choice([*atoms, *map(negation, atoms)])
+    if len(bound) < 2 or rng.random() < 0.3:
+        new = Var(rng.choice("xyz"), THING)
+        body = formula(rng, [*bound, new], depth - 1)
+        return Quantified("forall" if rng.random() < 0.6 else "exists", (new,), body)
     one, other = part(), part()
-    return chance.choice([conjunction((one, other)), disjunction((one, other)), Iff(one, other)])
+    return rng.choice([conjunction((one, other)), disjunction((one, other)), Iff(one, other)])
 
 
 @pytest.mark.parametrize("kind", [Instantiation, BlockingInstantiation, TightInstantiation])
 def test_random_formulas_are_what_the_solver_and_the_evaluator_say(
     kind: type[Instantiation],
 ) -> None:
-    chance, answers = random.Random(1), Counter[str]()
+    rng, answers = random.Random(1), Counter[str]()
     signature, translator = Signature((RED, NEAR, MATE, ONE), (), {}), Translator({})
     for _ in range(80):
-        formulas = [formula(chance, (), 4) for _ in range(2)]
+        formulas = [formula(rng, (), 4) for _ in range(2)]
         given = {hypothesis("", one, {}): one for one in formulas}
         result = kind(signature, (), [(one, 1) for one in given]).run(math.inf, work=2_000)
         answers[result.status] += 1
@@ -116,7 +116,7 @@ def attempted(path: str) -> tuple[Obligations, list[tuple[Task, Result]]]:
 
 
 def test_paxos_is_proved_and_cores_have_what_goes_without_saying() -> None:
-    """The cache takes a core for all that a proof leans on."""
+    """The cache takes a core for all that a proof depends on."""
     work, results = attempted("specs/paxos.accord")
     assert {result.status for _, result in results} == {"unsat"}
     digests = {one.name: one.digest for one in (*work.axioms, *work.properties)}

@@ -1,4 +1,4 @@
-"""The chase on questions with integers, weakened to an order."""
+"""Model-based instantiation on questions with integers, weakened to an order."""
 
 import math
 from collections.abc import Sequence
@@ -38,8 +38,8 @@ def is_refuted(formulas: Sequence[Term], given: Sequence[Term] = ()) -> bool:
         [normal_form(formula, ENUMS) for formula in formulas],
         [hypothesis(f"given {i}", formula, ENUMS) for i, formula in enumerate(given)],
     )
-    chase = Instantiation(signature, own, [(h, 1) for h in hypotheses])
-    return chase.run(math.inf, work=WORK // 20).status == "unsat"
+    search = Instantiation(signature, own, [(h, 1) for h in hypotheses])
+    return search.run(math.inf, work=WORK // 20).status == "unsat"
 
 
 def test_it_knows_the_order_and_the_successor() -> None:

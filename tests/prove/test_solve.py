@@ -80,12 +80,12 @@ def test_answers_are_the_same_in_processes() -> None:
     assert [(a.task, a.outcome) for a in alone] == [(a.task, a.outcome) for a in together]
 
 
-def test_the_core_names_what_a_proof_leans_on() -> None:
+def test_the_core_names_what_a_proof_depends_on() -> None:
     (answer,) = solve(only(work_of_file("paxos.accord"), "Learner.on_accepted", "agreement"))
     assert {"decisions_have_a_majority", "older_ballots_are_closed"} <= set(answer.core)
 
 
-def test_what_leans_on_a_missing_invariant_is_not_proved() -> None:
+def test_what_depends_on_a_missing_invariant_is_not_proved() -> None:
     work = without(work_of_file("paxos.accord"), "older_ballots_are_closed")
     failed = not_proved(solve(only(work, "Learner.on_accepted", "agreement")))
     assert failed == {("Learner.on_accepted", "agreement")}

@@ -1,4 +1,4 @@
-"""Vacuity: hollow specs are noticed, sound ones are not accused."""
+"""Vacuous specs are reported, and others are not."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def test_sound_specs_have_no_findings() -> None:
         assert findings(model, Search(model, PATIENT), seconds=60) == ()
 
 
-def hollow() -> str:
+def vacuous() -> str:
     return text_of("two_phase_commit.accord").replace(
         "on Inquire(transaction):",
         "on Inquire(transaction) when decision[transaction] = Commit and transaction in open:",
@@ -28,7 +28,7 @@ def hollow() -> str:
 
 
 def test_an_action_that_never_happens_is_a_note() -> None:
-    model = model_of(hollow())
+    model = model_of(vacuous())
     search = Search(model, SearchOptions(seconds=60, layers=6))
     (finding,) = findings(model, search, seconds=60)
     assert (finding.severity, finding.kind) == ("note", "unseen_action")
@@ -38,7 +38,7 @@ def test_an_action_that_never_happens_is_a_note() -> None:
 
 
 def test_with_a_proof_it_is_an_error() -> None:
-    model = model_of(hollow())
+    model = model_of(vacuous())
     search = Search(model, SearchOptions(seconds=60, layers=4))
     evidence = Evidence(dead=frozenset(["Coordinator.on_inquire"]))
     (finding,) = findings(model, search, evidence, seconds=60)

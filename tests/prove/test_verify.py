@@ -1,4 +1,4 @@
-"""Verification as a whole: verdicts, what they lean on, and how failures are answered."""
+"""Verification as a whole: verdicts, their dependencies, and the handling of failures."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -44,7 +44,7 @@ def statuses(report: Report) -> dict[str, str]:
     return {result.property.name: result.status for result in report.properties}
 
 
-def test_every_property_has_one_verdict_and_a_proof_leans_only_on_proofs() -> None:
+def test_every_property_has_one_verdict_and_a_proof_depends_only_on_proofs() -> None:
     report = report_on(
         HEAD
         + """
@@ -52,19 +52,19 @@ safety requested:
     forall n: Node, v: Value: v in n.kept implies requested Add(v) at n
 safety kept_by_all:
     forall m, n: Node, v: Value: v in m.kept implies v in n.kept
-safety leans_on_what_is_false:
+safety depends_on_what_is_false:
     forall m, n: Node, v: Value: v in m.kept and m != n implies v in n.kept
 """
     )
     assert statuses(report) == {
         "requested": "proved",
         "kept_by_all": "refuted",
-        "leans_on_what_is_false": "refuted",
+        "depends_on_what_is_false": "refuted",
     }
     assert report.status == "refuted"
 
 
-def test_what_leans_on_an_invariant_that_fails_is_not_proved() -> None:
+def test_what_depends_on_an_invariant_that_fails_is_not_proved() -> None:
     """`few` would follow from `none`, which is false, and is itself true of every state."""
     report = report_on(
         HEAD

@@ -1,4 +1,4 @@
-"""Claims for all sizes, one after the other; and the step that shows what a proof lacks."""
+"""Inductiveness for all sizes, and the counterexample that shows what a proof lacks."""
 
 from __future__ import annotations
 
@@ -24,13 +24,13 @@ invariant all_are_owned:
 """
 
 
-def test_a_proof_says_what_it_leans_on() -> None:
+def test_a_proof_says_what_it_depends_on() -> None:
     model = registration(WITH_INVARIANTS)
     one_owner, granted, handles, *_ = model.properties
     proofs = Proofs(model, Deadline(None))
     assert proofs.needed(one_owner, [granted, handles]) == [granted, handles]
     assert {action for _, action in proofs.uses(one_owner)} == {"Applicant.on_granted"}
-    assert proofs.needed(one_owner, [granted]) is None, "what was proved before leans on more"
+    assert proofs.needed(one_owner, [granted]) is None, "what was proved before depends on more"
 
 
 def test_what_is_told_of_a_search_without_success_is_proved() -> None:

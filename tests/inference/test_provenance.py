@@ -1,4 +1,4 @@
-"""What is read off the samples before the search: where each row comes from."""
+"""Provenance lemmas, which are mined from the samples before the search."""
 
 from __future__ import annotations
 
@@ -49,9 +49,9 @@ def test_a_cause_is_said_in_full_and_no_weaker_one_beside_it() -> None:
 
 def test_a_row_entails_those_that_leave_some_of_it_open() -> None:
     model = registration(ECHO)
-    phrases = FormulaPrinter(model)
+    printer = FormulaPrinter(model)
     said = {
-        phrases.render(w.term, name_variables(w.formals, ())): w.term for w in vocabulary(model)
+        printer.render(w.term, name_variables(w.formals, ())): w.term for w in vocabulary(model)
     }
     order = ["sent Copy(p, v) from n to o", "sent Copy(_, _) from n", "sent Copy(_, _)"]
     for (i, one), (j, other) in product(enumerate(order), repeat=2):

@@ -1,4 +1,4 @@
-"""Quorums of things that are not nodes, of which there may be any number, or no end."""
+"""Quorums of values other than nodes, whose sort may be finite or infinite."""
 
 from __future__ import annotations
 

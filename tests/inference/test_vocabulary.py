@@ -1,4 +1,4 @@
-"""Whatever can be said in the words of a spec is a declaration that the compiler takes."""
+"""The vocabulary: every lemma over its atoms is printed as a declaration that compiles."""
 
 from __future__ import annotations
 
@@ -36,8 +36,8 @@ safety there_was_a_verdict: forall r: Reporter: r.told implies sent Verdict(_)
 def test_a_message_is_spoken_of_whatever_is_in_it() -> None:
     """There need not be one lemma for each value of a field."""
     model = registration(VERDICTS)
-    phrases = FormulaPrinter(model)
-    said = {phrases.render(w.term, name_variables(w.formals, ())) for w in vocabulary(model)}
+    printer = FormulaPrinter(model)
+    said = {printer.render(w.term, name_variables(w.formals, ())) for w in vocabulary(model)}
     assert {"sent Verdict(_)", "sent Verdict(true)"} <= said
 
 
@@ -47,10 +47,10 @@ def test_a_message_is_spoken_of_whatever_is_in_it() -> None:
 def test_of_a_faulty_node_only_is_said_what_means_something(path: str) -> None:
     """Its variables mean nothing, nor do its constants."""
     one = compile_spec(path)
-    model, words = one.model, vocabulary(one.model)
+    model, atoms = one.model, vocabulary(one.model)
     scope = smallest(model)
     sizes_ = {sort: len(elements) for sort, elements in carriers(model, scope).items()}
-    facts = Facts.of(model, words, sizes_)
+    facts = Facts.of(model, atoms, sizes_)
     count = len(facts.facts)
     lemmas = {Lemma.of(facts, [n], [held] * count) for n in range(count) for held in (True, False)}
     taken = [property_.name for property_ in model.properties]
@@ -78,8 +78,8 @@ def test_a_declaration_says_what_its_lemma_does(name: str) -> None:
 
 def test_a_quorum_has_reported_less_than_a_value_or_still_can() -> None:
     model = compile_spec("tests/inference/protocols/abd.accord").model
-    phrases, fading = FormulaPrinter(model), [word for word in vocabulary(model) if word.fading]
+    printer, fading = FormulaPrinter(model), [atom for atom in vocabulary(model) if atom.fading]
     assert (
         "exists m: Majority: forall t: Replica: t in m implies t.version < v"
         " or (exists w: Version: sent Have(s, w, _) from t to r and w < v)"
-    ) in [phrases.render(word.term, name_variables(word.formals, ())) for word in fading]
+    ) in [printer.render(atom.term, name_variables(atom.formals, ())) for atom in fading]

@@ -1,4 +1,4 @@
-"""The lemmas of one search are the first guesses of the next."""
+"""The lemmas of one search are the first candidates of the next."""
 
 from __future__ import annotations
 
@@ -13,25 +13,25 @@ from accordant.inference.lemma_cache import recall, remember
 from tests.inference.specimens import GREEDY, REGISTRATION, TICKETS, random_lemmas, registration
 
 
-def test_lemmas_come_back_where_their_words_are(tmp_path: Path) -> None:
-    cache, words = Cache(tmp_path), vocabulary(registration())
-    lemmas = random_lemmas(words, 20)
+def test_lemmas_come_back_where_their_atoms_are(tmp_path: Path) -> None:
+    cache, atoms = Cache(tmp_path), vocabulary(registration())
+    lemmas = random_lemmas(atoms, 20)
     remember(cache, "one", lemmas[:3])
     remember(cache, "one", lemmas)
-    assert [*recall(cache, "one", words)] == lemmas
-    assert not [*recall(cache, "another", words)]
+    assert [*recall(cache, "one", atoms)] == lemmas
+    assert not [*recall(cache, "another", atoms)]
     assert not [*recall(cache, "one", vocabulary(registration(TICKETS)))]
 
 
 def test_what_is_damaged_is_forgotten(tmp_path: Path) -> None:
-    cache, words = Cache(tmp_path), vocabulary(registration())
-    remember(cache, "one", random_lemmas([w for w in words if len(w.formals) == 2], 1))
+    cache, atoms = Cache(tmp_path), vocabulary(registration())
+    remember(cache, "one", random_lemmas([w for w in atoms if len(w.formals) == 2], 1))
     ((text,),) = cache.near("lemmas of one")
     digest = json.loads(text)[0][0][0]
     rows = [[0], [0, 0], [0, 7], [-1, 0]]
     for damaged in (text[:-3], "{}", "[[]]", *(json.dumps([[[digest, r, True]]]) for r in rows)):
         cache.store("lemmas of one", [damaged])
-        assert not [*recall(cache, "one", words)]
+        assert not [*recall(cache, "one", atoms)]
 
 
 def test_after_an_edit_nothing_is_found_again_and_nothing_is_believed(tmp_path: Path) -> None:

@@ -1,6 +1,6 @@
-"""What an instance lacks decides nothing: greater values, and sets, there always are.
+"""No verdict depends on the greater values and the sets that a finite instance lacks.
 
-Nor does what a handler assumes: generated code does not look at it before it takes an event.
+Nor does handler priority depend on assumptions: generated code does not test them.
 """
 
 import pytest

@@ -1,4 +1,4 @@
-"""Steps that break a claim."""
+"""Counterexamples to induction in a small instance."""
 
 from __future__ import annotations
 
