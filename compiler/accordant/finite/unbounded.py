@@ -114,9 +114,8 @@ class _Certain:
         not below a value of the instance. `nested` counts the enclosing variables over further
         values.
         """
-        if isinstance(
-            term, Sum | Join
-        ):  # its body has no polarity, so further values must not matter
+        if isinstance(term, Sum | Join):
+            # Its body has no polarity, so further values must not matter.
             if self._domain.of_unused(term):
                 self._known, self._nested = False, max(self._nested, 1)
             return term

@@ -61,7 +61,7 @@ def missing_facts(model: Model, cache: Cache | None) -> tuple[QuorumFact, ...]:
 def further_facts(model: Model) -> Iterator[Declaration]:
     """Yield unproved facts that the searches omit, since they make proofs harder.
 
-    They say that a set has a quorum, and that three quorums meet.
+    They say that a set has a quorum, and that three quorums intersect.
     """
     taken = declared_names(model)
     for quorum in model.quorums:
@@ -109,14 +109,14 @@ def _claims(model: Model, taken: Collection[str]) -> Iterator[QuorumFact]:
         text = f"forall {{q}}: {quorum.sort}, {{n}}: {quorum.of}: {{n}} in {{q}}"
         name = f"{snake(quorum.sort.name)}_is_all".replace("all_is_all", "all_is_everyone")
         yield _fact(name, forall((several, node), inside), text, taken)
-        yield _meeting(model, quorum, None, taken)
+        yield _intersection(model, quorum, None, taken)
     for first, second in combinations_with_replacement(quorums, 2):
         if first.of == second.of:
-            yield _meeting(model, first, second, taken)
+            yield _intersection(model, first, second, taken)
     relative = [quorum for quorum in model.quorums if quorum.base is not None]
     for first, second in combinations_with_replacement(relative, 2):
         if first.of == second.of:
-            yield from _meeting_in_sets(model, first, second, taken)
+            yield from _intersection_in_sets(model, first, second, taken)
     for quorum in relative:
         assert quorum.base is not None
         row = (Var("n", quorum.of), Var("q", quorum.sort))
@@ -126,10 +126,10 @@ def _claims(model: Model, taken: Collection[str]) -> Iterator[QuorumFact]:
         yield _fact(name, whole, text + "{n} in {s} implies {n} in {q}", taken)
 
 
-def _meeting_in_sets(
+def _intersection_in_sets(
     model: Model, first: QuorumLayout, second: QuorumLayout, taken: Collection[str]
 ) -> Iterator[QuorumFact]:
-    """Claim that two quorums of the same set meet, and those of sets that differ in one node."""
+    """Claim that two quorums of one set intersect, or of sets that differ in one node."""
     node, p, q = Var("n", first.of), Var("p", first.sort), Var("q", second.sort)
     common = [Apply(first.member, (node, p)), Apply(second.member, (node, q))]
     correct = [negation(Apply(b.faulty, (node,))) for b in model.byzantine if b.role == first.of]
@@ -157,7 +157,7 @@ def _meeting_in_sets(
         yield _fact(f"{name}_one_apart", forall((p, q), implication(near, meet)), text, taken)
 
 
-def _meeting(
+def _intersection(
     model: Model, first: QuorumLayout, second: QuorumLayout | None, taken: Collection[str]
 ) -> QuorumFact:
     """Claim that two quorums have a node in common, one that is correct where some are not.

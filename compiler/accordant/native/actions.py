@@ -92,7 +92,7 @@ class Actions:
             yield Function(name, number, text)
 
     def _steps(self, number: int, variant: _Variant, taken: str | None) -> str:
-        """Return C that goes through the steps of an action and writes the state after each."""
+        """Return C that enumerates the steps of an action and writes the state after each."""
         writer, action = self._writer, variant.action
         shared = _Shared(frozenset(action.parameters))
         updates = [

@@ -6,7 +6,7 @@ each row proves. A row that proves nothing in the tests and bundled specs is kep
 from a cached core, retries with another seed or a larger budget, or can find a state that ends the
 attempts.
 
-The time for one obligation has a heavy tail: where one seed runs away, the next mostly proves it in
+The time for one obligation has a heavy tail: where one seed diverges, the next mostly proves it in
 a fraction of a second. So budgets are small at first, and other seeds come before larger ones.
 """
 
@@ -24,7 +24,7 @@ from accordant.prove.sum_lemmas import Depth
 from accordant.prove.theory import Effort
 
 Engine: TypeAlias = Literal["z3", "forward", "both ways", "model-based", "blocking", "direct"]
-"""Who instantiates the quantifiers: Z3 as it likes; E-matching alone, in one of the two forms of
+"""What instantiates the quantifiers: Z3 itself; E-matching alone, in one of the two forms of
 `triggers`; `instantiation`, without or with `blocking`; or E-matching in the `direct` encoding."""
 
 Condition: TypeAlias = Literal[
@@ -42,12 +42,12 @@ class Attempt(NamedTuple):
     budget: int
     total: bool = False
     """Whether functions have values at the obligation's constants. They are total, so that is
-    sound; general totality makes proofs run away, and is never asserted."""
+    sound; general totality makes instantiation diverge, and is never asserted."""
     owners: bool = False
-    """And at the nodes that belong to those constants, as the owner of a ballot does."""
+    """Whether they also have values at the owners of those constants, such as a ballot's."""
     opened: bool = False
-    """And at constants for what exists in one of several cases, and at all that is noticed. Values
-    of counters have next ones."""
+    """Whether they also have values at the Skolem constants inside disjunctions, and at all noticed
+    terms. Values of counters then have successors."""
     seed: int = 0
     horizon: int = HORIZON
     elements: int = ELEMENTS
@@ -179,7 +179,7 @@ def _lists() -> Iterator[Attempt]:
     yield Attempt(FIRST, "all", "model-based", WORK // 5, laws=Strength.ORDER)
     yield Attempt(SHORT, "few witnesses", "forward", LARGE, total=True)
     for row in (row for row in _integers() if row.efforts != FIRST or row.sums != Depth.STEP):
-        # Left to itself, Z3 runs away with the laws about positions, past its limits.
+        # Left to itself, Z3 diverges on the laws about positions, past its limits.
         yield row._replace(engine="forward") if row.engine == "z3" else row
         if row.opened:
             yield row._replace(laws=Strength.EXTENSIONAL)

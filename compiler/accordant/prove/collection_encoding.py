@@ -62,7 +62,7 @@ from accordant.prove.obligations import Hypothesis, digest, normal_form
 _BUILDING: Final = ("empty", "unit", "entry", "+", "slice")
 
 _PAIRS: Final = 60
-"""Pairs of ground terms at most that are compared although no formula does that."""
+"""The most pairs of ground terms that are compared although no formula compares them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,7 +123,7 @@ class Collections:
         }
 
     def _chosen(self, symbols: set[Symbol], strength: Strength, matching: bool) -> list[Hypothesis]:
-        """Return the laws about some symbols, and about those that these laws bring along."""
+        """Return the laws about some symbols, and about those that these laws mention."""
         bodies = (self._term(self._joins[s].body) for s in symbols & self._joins.keys())
         allowed = {operator for operator, _ in self._reads(symbols.union(*map(symbols_of, bodies)))}
         if strength == Strength.ORDER:

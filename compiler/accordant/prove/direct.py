@@ -293,7 +293,7 @@ class Direct:
                 else:
                     found.append(noticed(variable))
             choices.append(found)
-        # Any two quorums meet; but if both are witnesses, there is no end of them.
+        # Any two quorums intersect; but if both are witnesses, instantiation does not end.
         quorums = [v for v in variables if v not in covered and v.sort in self._quorums]
         if len(quorums) > 1 or (quorums and reach == Reach.NARROW):
             choices.append([*map(_given, quorums)])

@@ -58,7 +58,7 @@ class Candidate:
         self._values = {n.text: value for some in self.names.values() for value, n in some.items()}
         self.true: set[str] = set()
         self.terms = len(constants)
-        """About how many the solver has looked at."""
+        """Roughly the number of terms in the model."""
         self._constants(constants)
         tables = self.tables = dict(self._tables())
         """The rows that the solver has decided on: those of functions, and the true ones."""

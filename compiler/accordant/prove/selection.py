@@ -38,7 +38,7 @@ _SINGLES, _GROUPS = 8, 24
 """How many choices of one hypothesis with a witness are tried, and how many of a few."""
 
 _MANY: Final = 12
-"""From this number of properties with witnesses on, so many are tried one at a time."""
+"""With at least this many properties with witnesses, this many are tried one at a time."""
 
 
 class Selector:

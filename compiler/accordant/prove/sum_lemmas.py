@@ -94,19 +94,19 @@ _Box: TypeAlias = list[list[Term]]
 """Terms for each variable of a sum."""
 
 _KEYS: Final = 36
-"""Keys of one sum at most."""
+"""The most keys of one sum."""
 
 _INSTANCES: Final = 16
-"""Ground instances at most of one sum with free variables."""
+"""The most ground instances of one sum with free variables."""
 
 _COMBINATIONS: Final = 40
-"""Combinations of several sums at most, per depth."""
+"""The most combinations of several sums, per depth."""
 
 _SUPPORTS: Final = 2
-"""Sums at most that get a key in their support, that of the goal first."""
+"""The most sums that get a key in their support, that of the goal first."""
 
 _ORDERS: Final = 6
-"""Orders of the variables of a sum at most."""
+"""The most orders of the variables of one sum."""
 
 
 def sum_lemmas(

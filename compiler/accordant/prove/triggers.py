@@ -89,7 +89,7 @@ class Matching:
         orders: frozenset[Symbol],
         weight: int = 1,
     ) -> None:
-        """`orders`: the relations `<`. Deciding them is the business of their axioms.
+        """`orders`: the relations `<`. Their axioms decide them.
 
         `weight`: for how many generations of terms an instance counts that has a new witness.
         """
@@ -102,7 +102,7 @@ class Matching:
         self._witnesses: set[Symbol] = set()
 
     def formula(self, term: Term, form: Form, label: str) -> Any:
-        """Return what Z3 is given for a formula. `label`: tells its new names from any other's."""
+        """Return what Z3 is given for a formula. `label` makes its new names unique."""
         self._label, self._made = label, 0
         clauses = [self._patterned(c, form == "forward") for c in self._clauses(term)]
         return z3.And(clauses, self.translator.context)  # of none as well, for what is true anyway

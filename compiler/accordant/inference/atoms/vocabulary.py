@@ -362,7 +362,7 @@ def _as_atoms(model: Model, part: Term) -> Iterator[Atom]:
     if not free or len(free) > _VARIABLES or is_larger(part, _SIZE, _DEPTH):
         return
     if any(v.sort == quorum.sort for v in free for quorum in model.quorums):
-        return  # that there is such a quorum is said as well
+        return  # the enclosing formula, with its quorum, is an atom
     if _counts_one_more(model, part):
         return
     used = symbols_of(part)

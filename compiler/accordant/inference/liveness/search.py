@@ -1,8 +1,9 @@
-"""The search for the steps that prove an `eventually` in a small instance.
+"""Counterexample-guided search, in a small instance, for the steps that prove an `eventually`.
 
-While some state satisfies all steps so far, one of its events must be shown never to be pending,
-under a condition that Houdini finds among the atoms of that state. If taking the event is possible,
-the events that it causes come first. Where that ends, each set that no step adds to `shrinks`.
+While some state satisfies all steps so far, the search adds a `never` step for an event that is
+pending there. Houdini finds its condition among the atoms of that state. If a step can take the
+event, the events that this step causes are tried first. If none succeeds, it adds a `shrinks` step
+for each finite set that no step adds to: a ranking argument.
 """
 
 from __future__ import annotations
@@ -74,7 +75,7 @@ class _Event(NamedTuple):
 
 
 class Search:
-    """One claim of a model whose properties and `facts` are proved."""
+    """The search for one claim of a model whose properties and `facts` are proved."""
 
     def __init__(
         self, model: Model, claim: Eventuality, facts: Sequence[Axiom], bounds: Bounds, seed: int
@@ -126,7 +127,7 @@ class Search:
     def _witnesses(self, used: frozenset[Symbol]) -> Iterator[tuple[Sequence[Var], Term]]:
         """Yield what the conclusion may need by name: quorums that exist, and the greatest nodes.
 
-        In an instance these are at hand. The prover is slow to find the former, and knows of the
+        In an instance these are enumerated. The prover is slow to find the former, and knows of the
         latter only through `choose`.
         """
         fresh = forms.numbered("witness ")
@@ -171,9 +172,9 @@ class Search:
         yield layer(Layer("inductive", (-tail,), first), states, fairness.lossy | tops)
         first = due, before(self._premise)
         states = instance.run(instance.among(states, instance.gates.conjunction(first)), False, due)
-        self._lasts = not any(instance.holds(-first[1], state) for state in states)
+        self._premise_stays = not any(instance.holds(-first[1], state) for state in states)
         waiting = Layer("meanwhile", (-tail, due, still), first)
-        yield layer(waiting, () if self._lasts else states, fairness.lossy | tops)
+        yield layer(waiting, () if self._premise_stays else states, fairness.lossy | tops)
         start = instance.gates.conjunction((due, up, quiet, bounded))
         stable = fairness.quiet_start != TRUE
         states = instance.run(instance.among(states, start), True, due) if stable else []
@@ -185,7 +186,7 @@ class Search:
     def steps(self) -> list[str] | None:
         """Return the steps of a proof that is right in the instance, if one is found."""
         facts, closed = self._facts, self._instance.before.closed
-        premise = facts.conjecture(MEANWHILE, self._premise) if self._lasts else None
+        premise = facts.conjecture(MEANWHILE, self._premise) if self._premise_stays else None
         end = closed(negation(self._goal) if self._claim.always else self._fairness.quiet_start)
         self._shrinks(False)
         while True:
@@ -217,7 +218,7 @@ class Search:
             or self._facts.exclude(state, self._instance.stored)
             or self._never(state, True)
             or self._shrinks(True)
-            or self._silence()
+            or self._add_unsent()
             or self._facts.exclude(state, self._instance.inputs)
         )
 
@@ -267,11 +268,11 @@ class Search:
                 yield symbol, tuple(x for x in event.parts if values[x] >> n & 1)
 
     def _never(self, state: Values, learn: bool) -> bool:
-        """Add a `never` for an event of a state, or for one that stands in the way of that."""
+        """Add a `never` for an event of a state, or for one that prevents that."""
         todo = [*dict.fromkeys(self._pending(state))]
         for symbol, cube in (todo[n] for n in range(_EVENTS) if n < len(todo)):
             event, obstacles = self._events[symbol], list[Values]()
-            if (kept := self._lasting(event, cube, learn, obstacles)) is not None:
+            if (kept := self._waiting_condition(event, cube, learn, obstacles)) is not None:
                 self._add_never(event, kept)
                 return True
             for other in reversed(obstacles):
@@ -283,7 +284,7 @@ class Search:
         lost = (-self._instance.after.closed(event.parts[literal][1]) for literal in cube)
         return self._instance.gates.disjunction((event.ends, *lost))
 
-    def _lasting(
+    def _waiting_condition(
         self, event: _Event, cube: Sequence[Literal], learn: bool, obstacles: list[Values]
     ) -> Sequence[Literal] | None:
         """Return a few of the literals under which an event would wait forever (by Houdini).
@@ -356,8 +357,8 @@ class Search:
                 facts.step("shrinks", row, formula, constant, (grows,))
         return facts.rank > number
 
-    def _silence(self) -> bool:
-        """Add the messages that nobody sends any more, in a tail that begins without any."""
+    def _add_unsent(self) -> bool:
+        """Add the messages that are no longer sent, in a tail that begins without any."""
         facts, number = self._facts, self._facts.rank
         quiet = self._instance.before.closed(self._fairness.quiet_start)
         for event in self._events.values() if quiet != TRUE_LITERAL else ():

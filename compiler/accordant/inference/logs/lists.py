@@ -1,6 +1,6 @@
-"""A log that is a list.
+"""The `Log` interface for a log that is a list.
 
-That a list has an entry is an abbreviation, so that it can be printed as it was meant.
+`l[i] = e` is one relation over all columns of an entry, so that it is printed as one comparison.
 """
 
 from __future__ import annotations
@@ -129,7 +129,7 @@ def element(shape: Flat, whole: Term, index: Term) -> tuple[Term, ...]:
 def appended_lists(
     model: Model, action: Action, quorums: Sequence[QuorumLayout]
 ) -> Iterator[tuple[Term, list[ListLog]]]:
-    """Yield each condition under which an action appends to a list, with the readings.
+    """Yield each condition under which an action appends to a list, with candidate logs.
 
     Any ordered or integer variable may be the epoch, and any other of its type the stamp.
     """

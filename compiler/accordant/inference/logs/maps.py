@@ -123,7 +123,7 @@ def appended_maps(
 ) -> Iterator[tuple[Term, list[MapLog]]]:
     """Yield each condition under which an action stores an epoch at the end of a map.
 
-    With it come the readings: the node's epoch is the variable that is stored, or one like it.
+    Each comes with candidate logs, whose epoch is the stored variable or one like it.
     """
     node = action.node
     maps = [u for u in action.updates if u.symbol.holder and _key(u.symbol) in model.orders]

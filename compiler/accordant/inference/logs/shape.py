@@ -1,6 +1,6 @@
 """Recognition of a replicated log: its variables, its epoch, and the condition for a leader.
 
-The handlers suggest some readings. The first one that some executions bear out is taken: in each
+The handlers suggest some candidates. The first one that random executions confirm is taken: in each
 epoch the leader's log only grows, and every log is a prefix of a leader's.
 """
 
@@ -37,9 +37,9 @@ from accordant.model.term import (
 )
 
 _PROBES: Final = 25
-"""The executions on which readings are tested."""
+"""The executions on which candidates are tested."""
 
-_READINGS: Final = 40
+_CONDITIONS: Final = 40
 """The most conditions for a leader that are tried for one handler."""
 
 _Log = TypeVar("_Log", bound=Log)
@@ -47,14 +47,14 @@ _Log = TypeVar("_Log", bound=Log)
 _Appended: TypeAlias = Callable[
     [Model, Action, Sequence[QuorumLayout]], Iterable[tuple[Term, Sequence[_Log]]]
 ]
-"""Finds the appends to one kind of log in an action: a condition, and readings without a leader."""
+"""Finds the appends to one kind of log in an action: a condition, and logs that lack a leader."""
 
 
 @lru_cache(maxsize=4)
 def find_log(model: Model) -> MapLog | None:
     """Return the log in maps of a model, if it has one.
 
-    Without a reading that executions bear out, it is one that a handler states literally, since
+    Without a candidate that executions confirm, it is one that a handler states literally, since
     some of the lemmas may hold all the same.
     """
     literal = (
@@ -66,23 +66,23 @@ def find_log(model: Model) -> MapLog | None:
 
 
 def recognise(model: Model, appended: _Appended[_Log], seed: int = 0) -> _Log | None:
-    """Return the first reading of the handlers that some executions bear out."""
-    readings = dict.fromkeys(
+    """Return the first candidate log that some executions confirm."""
+    candidates = dict.fromkeys(
         replace(log, leads=leads)
         for _, tests, logs in _appends(model, appended)
         for leads, log in product(_wider(model, tests), logs)
     )
-    if not readings or (scope := sizes.first(model)) is None:
+    if not candidates or (scope := sizes.first(model)) is None:
         return None
-    probes = Executions(model, scope, {log.epoch for log in readings}, seed)
+    probes = Executions(model, scope, {log.epoch for log in candidates}, seed)
     executions = [probes.execution() for _ in range(_PROBES)]
-    return next((log for log in readings if _fits(model, log, executions)), None)
+    return next((log for log in candidates if _fits(model, log, executions)), None)
 
 
 def _appends(
     model: Model, appended: _Appended[_Log]
 ) -> Iterator[tuple[Action, list[Term], Sequence[_Log]]]:
-    """Yield the steps that append, each with what it asks of the node and its readings."""
+    """Yield the steps that append, each with what it asks of the node and its candidates."""
     every = of_all_nodes(model)
     for action in sorted(model.actions, key=lambda a: isinstance(a.trigger, Received)):
         quorums = [quorum for quorum in every if quorum.of == action.node.sort]
@@ -116,10 +116,10 @@ def _wider(model: Model, parts: Sequence[Term]) -> list[Term]:
         yield 2, TRUE
 
     choices = sorted(
-        islice(product(*map(options, parts)), _READINGS**2),
+        islice(product(*map(options, parts)), _CONDITIONS**2),
         key=lambda choice: sum(cost for cost, _ in choice),
     )
-    found = (conjunction(part for _, part in choice) for choice in choices[:_READINGS])
+    found = (conjunction(part for _, part in choice) for choice in choices[:_CONDITIONS])
     return [condition for condition in found if condition != TRUE]
 
 

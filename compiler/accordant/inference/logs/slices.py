@@ -1,4 +1,4 @@
-"""The parts of the bounded language that a proof about a log still needs, such as the election."""
+"""Sublanguages of `denial`, for the lemmas that the log templates lack, as on the election."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from accordant.model.term import Symbol, symbols_of
 
 
 def slices(model: Model, log: MapLog, histories: Histories) -> list[Slice]:
-    """Return the election, what one record says by itself, all but the log, and all."""
+    """Return four languages: the election; single records; all but the log; everything."""
     own = {*log.symbols, *histories.bodies} - {histories.led}
     election, index = _election(model, log, histories), log.end.result
     others = {symbol for symbol in model.symbols if symbol.mutable and symbol not in election}

@@ -33,7 +33,7 @@ def _name(text: str) -> str:
 
 
 class Printer(FormulaPrinter):
-    """Also says the abbreviations of a log in a list, and variables that are unions."""
+    """Also prints the abbreviations for a log that is a list, and variables that are unions."""
 
     def __init__(self, f: Records) -> None:
         super().__init__(f.model)
@@ -75,7 +75,7 @@ class Printer(FormulaPrinter):
         return f"{folded(head)}\n{folded(' ' * 8 + self.render(formula.body, names))}\n"
 
     def _formula(self, term: Term, names: Names, yes: bool) -> tuple[str, int]:
-        """Say the columns of one element of a list as that element."""
+        """Print the columns of one element of a list as that element."""
         match term:
             case Apply(symbol, (epoch, index, Operation(operator="at") as first, *_)):
                 own = self._f.element(*first.arguments)
