@@ -8,7 +8,7 @@ from types import FunctionType
 import pytest
 from accordant.deadline import Deadline, OutOfTime, limited, meter, spend
 from accordant.inference.find import Options, find
-from accordant.turns import in_turns
+from accordant.turns import Share, in_turns, interleave
 
 from tests.inference.specimens import REGISTRATION, registration
 
@@ -30,6 +30,15 @@ class Counting:
 def winner(*searches):
     with closing(in_turns(searches)) as ended:
         return next(ended)
+
+
+def test_a_share_that_the_policy_keeps_continues_in_a_later_call():
+    share = Share(spend(2.0) or number for number in range(3))
+    for expected in range(3):
+        with closing(interleave((), lambda _: share)) as turns:
+            assert next(turns) == expected
+    assert [*interleave([share])] == [None]
+    assert (share.work, share.ended) == (6.0, True)
 
 
 def test_a_quick_search_runs_alone():

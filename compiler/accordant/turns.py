@@ -43,6 +43,7 @@ class Share(Generic[_Result]):
     weight: float = 1.0
     start: float = 0.0
     work: float = 0.0
+    ended: bool = False
 
     @property
     def due(self) -> float:
@@ -51,26 +52,30 @@ class Share(Generic[_Result]):
 
 
 def _earliest(shares: Sequence[Share[_Result]]) -> Share[_Result] | None:
-    return min(shares, key=lambda share: share.due)
+    return min(shares, key=lambda share: share.due, default=None)
 
 
 def interleave(
     shares: Iterable[Share[_Result]],
     choose: Callable[[Sequence[Share[_Result]]], Share[_Result] | None] = _earliest,
 ) -> Turns[_Result]:
-    """Give turns until all searches have ended, and yield their results. Close this when done."""
-    live = [*shares]
+    """Give turns until `choose` returns None, and yield their results. Close this when done.
+
+    `choose` gets the shares that have not ended. It may also return one that it keeps itself, which
+    is not closed with this and can continue in a later call.
+    """
+    own = [*shares]
     try:
-        while live and (share := choose(live)) is not None:
+        while (share := choose([one for one in own if not one.ended])) is not None:
             before, result = meter().done, None
             try:
                 result = next(share.turns)
             except StopIteration:
-                live.remove(share)
+                share.ended = True
             share.work += meter().done - before
             yield result
     finally:
-        for share in live:
+        for share in own:
             share.turns.close()
 
 
@@ -126,7 +131,7 @@ def in_turns(searches: Sequence[_Search]) -> Generator[_Search, None, None]:
         return search
 
     def by_rank(live: Sequence[Share[_Search]]) -> Share[_Search] | None:
-        wanted = [share for share in live if owners[share].is_wanted and share not in ended]
+        wanted = [share for share in live if owners[share].is_wanted]
 
         def due(rank: int) -> float:
             credit = 0.0 if rank else owners[wanted[0]].credit
@@ -135,12 +140,10 @@ def in_turns(searches: Sequence[_Search]) -> Generator[_Search, None, None]:
         return wanted[min(range(len(wanted)), key=due)] if wanted else None
 
     owners = {Share(coroutine(partial(run, search))): search for search in searches}
-    ended = set[Share[_Search]]()
     with closing(interleave(owners, by_rank)) as turns:
         for result in turns:
             for share, search in owners.items():
                 search.work = share.work
-                if search is result:
-                    ended.add(share)
+                share.ended |= search is result
             if result is not None:
                 yield result

@@ -14,6 +14,7 @@ from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVi
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
 from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.replay import broken_properties
+from accordant.modelcheck.search import Search
 from accordant.native.build import NoCompiler
 from accordant.native.engine import Limits, Stop
 
@@ -160,13 +161,22 @@ def test_a_sweep_answers_for_all_claims_and_goes_past_no_broken_safety() -> None
     assert sweep.violation("open_is_undecided", 1) is None
 
 
+def test_a_search_that_is_dropped_frees_its_unfinished_visits() -> None:
+    search = Search(flawed("two_phase_commit_majority"))
+    sweep = search.sweep
+    assert sweep.violation("agreement", 600) is not None  # which pauses a pass
+    assert any(instance.visits for instance in sweep._instances.values())
+    del search
+    assert not any(instance.visits for instance in sweep._instances.values())
+
+
 def test_a_fault_deep_down_is_found_where_no_visit_sees_all(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     model = flawed("two_phase_commit_majority")
     scope = next(growing_scopes(model, {"Participant": 4, "Transaction": 2}))
     monkeypatch.setattr(
-        "accordant.modelcheck.explicit.reachability._TURNS", ((1024, 60.0), (0, 60.0))
+        "accordant.modelcheck.explicit.reachability._PASSES", ((1024, 60.0), (0, 60.0))
     )
     sweep = Sweep(model, [scope])
     narrow = sweep.violation("commit_is_unanimous", 60)

@@ -6,7 +6,7 @@ from itertools import islice
 from pathlib import Path
 
 import pytest
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, spend
 from accordant.frontend import compile_file
 from accordant.modelcheck.agenda import Agenda
 from accordant.modelcheck.bmc.transition import State
@@ -21,6 +21,7 @@ from accordant.modelcheck.needs import (
 from accordant.modelcheck.scope import uniform_scopes, with_parameters
 from accordant.modelcheck.search import Search
 from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.turns import interleave
 from msgspec.structs import replace
 
 from tests.compiling import compile_spec, model_of
@@ -141,7 +142,7 @@ def test_only_instances_in_which_a_claim_can_fail_count_as_checked():
 
 
 def test_an_instance_that_was_searched_narrowly_is_partial(monkeypatch):
-    monkeypatch.setattr("accordant.modelcheck.explicit.reachability._TURNS", ((64, 600.0),))
+    monkeypatch.setattr("accordant.modelcheck.explicit.reachability._PASSES", ((64, 600.0),))
     model = model_of(GREEDY.replace("!= some applicant", "is none", 1))
     sweep = Sweep(model, [scope_of(model, Applicant=3, Handle=3)])
     assert sweep.violation("one_owner", 600) is None
@@ -150,32 +151,42 @@ def test_an_instance_that_was_searched_narrowly_is_partial(monkeypatch):
     assert partial.states > 0
 
 
-def taken(agenda, is_small):
-    """Yield the sizes of each turn, in a search where a turn takes a second."""
-    while (scope := agenda.take()) is not None:
-        sizes = dict(scope.sizes)
-        yield sizes
-        agenda.record(scope, 1.0, finished=is_small(sizes))
+def agenda_of(model, is_small, *instances):
+    """Return an agenda whose attempts each take one unit of work, and yield their sizes."""
+
+    def search(scope):
+        while True:
+            spend(1.0)
+            agenda.end_attempt(agenda.entries[scope], is_small(dict(scope.sizes)))
+            yield dict(scope.sizes)
+
+    agenda = Agenda(model, search, *instances)
+    return agenda
+
+
+def taken(agenda):
+    return interleave((), lambda _: agenda.choose())
 
 
 def test_planned_instances_are_taken_in_order_while_they_finish():
     model = compile_file(TERMS).model
     planned = [*islice(growing_scopes(model), 6)]
-    agenda = Agenda(model, planned, [{"Command": 2}])
-    assert [*taken(agenda, lambda sizes: True)] == [dict(scope.sizes) for scope in planned]
+    agenda = agenda_of(model, lambda sizes: True, planned, [{"Command": 2}])
+    assert [*taken(agenda)] == [dict(scope.sizes) for scope in planned]
     agenda.endless = True
-    assert agenda.take() not in (None, *planned)
+    assert agenda.choose().scope not in planned
 
 
 def test_time_is_shared_with_the_smallest_unfinished_instances():
     model = compile_file(TERMS).model
     large = scope_of(model, Server=3, Command=2, Term=4, Index=4)
-    agenda = Agenda(model, [large], [{"Command": 2}], {"Command": 2})
-    turns = [*islice(taken(agenda, lambda s: s["Server"] + s["Term"] + s["Index"] < 8), 90)]
-    lean = [(s["Server"], s["Term"], s["Index"]) for s in turns if s != dict(large.sizes)]
-    assert len(lean) == 45
-    assert lean[0] == (2, 2, 2)
-    assert max(map(sum, lean)) <= 9
-    assert {sum(sizes) for sizes in lean[-20:]} == {8}
-    assert lean.count((2, 4, 2)) > 1
+    needs = {"Command": 2}
+    agenda = agenda_of(model, lambda sizes: sum(sizes.values()) < 10, [large], [needs], needs)
+    turns = [*islice(taken(agenda), 90)]
+    extra = [(s["Server"], s["Term"], s["Index"]) for s in turns if s != dict(large.sizes)]
+    assert len(extra) == 45
+    assert extra[0] == (2, 2, 2)
+    assert max(map(sum, extra)) <= 9
+    assert {sum(sizes) for sizes in extra[-20:]} == {8}
+    assert extra.count((2, 4, 2)) > 1
     assert {s["Command"] for s in turns} == {2}

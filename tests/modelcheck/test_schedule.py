@@ -56,17 +56,17 @@ def test_unfinished_probes_are_repeated_for_longer_and_then_searched_in_order() 
     assert [(v.complete, v.states) for v in found.visited[:3]] == [(True, 9), (True, 5), (False, 9)]
 
 
-def test_unfinished_lean_instances_do_not_keep_the_search_from_being_done() -> None:
+def test_unfinished_extra_instances_do_not_keep_the_search_from_being_done() -> None:
     model = compile_file(TERMS).model
     sizes = {"Server": 2, "Command": 2}
-    planned, lean = [*growing_scopes(model, sizes)], 0
+    planned, extra = [*growing_scopes(model, sizes)], 0
     schedule = Schedule(model, ExploreOptions(sizes, 600.0))
     for turn in schedule.turns():
-        lean += turn.scope not in planned
+        extra += turn.scope not in planned
         done = turn.probe is None or turn.number == 0
         schedule.record(turn, replace(result(turn, "done" if done else "time"), work=1.0))
     found = schedule.summary()
-    assert lean
+    assert extra
     assert (found.ending, [v.scope for v in found.visited]) == ("done", planned)
 
 

@@ -1,35 +1,37 @@
-"""Which instance a search takes next.
+"""The scheduling policy for a search of many instances: which ones exist, and which is next.
 
-A search has *planned* instances, in which the sorts of one kind grow together. Each gets a first
-turn in order, and then the unfinished ones take further turns. That is enough while they finish.
-But a bug mostly needs many values of only one or two sorts, and the others multiply the states.
+The search of each instance is a share of `turns.interleave`. In the *planned* instances the sorts
+of one kind grow together. Each gets a first attempt in order, and then the unfinished ones get
+further attempts. That is enough while they finish. But a bug mostly needs many values of only one
+or two sorts, and the others multiply the states.
 
-So while a planned instance is unfinished, half of the work goes to *lean* ones. These start at
-the sizes that the claims need, and grow in one sort at a time whenever they are finished. A
-lean instance waits while a smaller one is unfinished, so the work goes to the smallest instances
-that may still hold a bug. All of this is only an order: no report relies on it.
+So while a planned instance is unfinished, half of the work goes to *extra* ones. These start at the
+sizes that the claims need, and grow in one sort at a time whenever they are finished, as in
+uniform-cost search. An extra instance waits while a smaller one is unfinished, so the work goes to
+the smallest instances that may still hold a bug. All of this is only an order: no report relies on
+it.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from typing import Generic, TypeVar
 
 from accordant.model.system import Model
 from accordant.modelcheck.enumeration import GREATEST, LEAST
 from accordant.modelcheck.needs import Needs
 from accordant.modelcheck.scope import Scope, voters_of, with_parameters, with_range
-
-_LEAN_SHARE = 0.5
+from accordant.turns import Share, Turns
 
 _FIRST_COST = 0.5
-"""The work that a first turn is expected to take, mostly for compiling."""
+"""The work that a first attempt is expected to take, mostly for compiling."""
 
 _MORE = ((1, 2.0),)
 _LONGER = ((1, 1.5), (2, 1.4))
-"""How a lean instance grows in a sort: by so many elements, for so many times less of the work.
+"""How an extra instance grows in a sort: by so many elements, for so many times less of the work.
 
-Ordered values are used up as an execution goes on, so they are what is lacking most often. If two
+Ordered values are used up in the course of an execution, so they are lacking most often. If two
 more of them can be finished, the instance between is passed over.
 """
 
@@ -37,42 +39,44 @@ _CHECKS = 2
 """After so many checks for induction that gave no answer, there are no more."""
 
 _Point = tuple[int, ...]
+_Result = TypeVar("_Result")
 
 
-@dataclass(slots=True)
-class _Entry:
-    """An instance. `open`: it may hold a bug that was not found. `possible`: it can have turns.
+@dataclass(eq=False, slots=True, kw_only=True)
+class Entry(Share[_Result]):
+    """The search of an instance, whose sizes are `point`.
 
-    `cost`: of a lean one, how many times less work it gets than a root.
+    `attempts`: how many have ended. `finished`: no bug is left to find there. `busy`: an attempt
+    waits for its result from another process.
     """
 
+    scope: Scope
     point: _Point
-    lean: bool
-    cost: float = 1.0
-    spent: float = 0.0
-    turns: int = 0
-    open: bool = True
-    possible: bool = True
-    running: bool = False
+    extra: bool
+    attempts: int = 0
+    finished: bool = False
+    busy: bool = False
 
 
-class Agenda:
-    """The instances of one search, and the work that each has had.
+class Agenda(Generic[_Result]):
+    """The `entries` of one search. `search` makes the turns of an instance.
 
-    `roots`: the sizes from which lean instances grow; there are none without. `given`: sizes and
-    parameters that must not change. Set `endless` to go on with lean instances when the planned
+    `roots`: the sizes from which extra instances grow; there are none without. `given`: sizes and
+    parameters that must not change. Set `endless` to continue with extra instances when the planned
     ones are all finished.
     """
 
     def __init__(
         self,
         model: Model,
+        search: Callable[[Scope], Turns[_Result]],
         planned: Iterable[Scope],
         roots: Iterable[Needs] = (),
         given: Mapping[str, int] = {},
     ) -> None:
+        self.entries: dict[Scope, Entry[_Result]] = {}
         self.endless = False
-        self._model, self._planned, self._given = model, iter(planned), given
+        self._model, self._search, self._planned, self._given = model, search, iter(planned), given
         least = LEAST.by_name(model, given)
         self._names = tuple(least)
         self._greatest = tuple(GREATEST.by_name(model, given).values())
@@ -80,9 +84,8 @@ class Agenda:
         self._voting = tuple(name in voters for name in least)
         ordered = {sort.name for sort in model.orders}
         self._steps = tuple(_LONGER if name in ordered else _MORE for name in least)
-        self._entries: dict[Scope, _Entry] = {}
-        self._spent = {False: 0.0, True: 0.0}
-        self._reached: dict[_Point, float] = {}
+        self._even = 0.0  # the `_lead` at which both kinds of instances have had their half
+        self._reached: dict[_Point, float] = {}  # with the cost of each
         self._with_counterexample: list[_Point] = []
         self._checks = _CHECKS
         # The planned instances cover a single voter, with which little can go wrong.
@@ -95,100 +98,95 @@ class Agenda:
         ]
         self._waiting = [(1.0, point) for point in starts]
 
-    def put_first(self, scopes: Iterable[Scope]) -> None:
-        """Plan some instances before the others, unless they have had a turn."""
-        first = {s: self._entries.get(s) or _Entry(self._point(s), False) for s in scopes}
-        self._entries = first | self._entries
+    def put_first(self, scopes: Iterable[Scope]) -> list[Entry[_Result]]:
+        """Plan and return some instances. They come first, unless they have had an attempt."""
+        first = {scope: self._entry(scope) for scope in scopes}
+        self.entries = first | self.entries
+        return [*first.values()]
 
-    def take(self, useful: Callable[[Scope], bool] = lambda scope: True) -> Scope | None:
-        """Return the instance whose turn it is; None if there is none for now.
+    def choose(self, useful: Callable[[Scope], bool] = lambda scope: True) -> Entry[_Result] | None:
+        """Return the instance of the next attempt; None if there is none for now.
 
-        One that is not `useful` gets only the first turn of a planned instance.
+        One that is not `useful` gets only the first attempt of a planned instance.
         """
-        planned, lean = self._next_planned(useful), None
-        unfinished = any(e.open and e.turns for e in self._entries.values() if not e.lean)
+        planned = self._next_planned(useful)
+        unfinished = any(e.attempts and not (e.finished or e.extra) for e in self.entries.values())
         if not unfinished:
-            self._spent = {False: 0.0, True: 0.0}
-        behind = unfinished and self._spent[True] < _LEAN_SHARE * sum(self._spent.values())
-        if behind or (planned is None and (unfinished or self.endless)):
-            lean = self._next_lean(useful)
-        scope = lean or planned
-        if scope is not None:
-            self._entries[scope].running = True
-        return scope
+            self._even = self._lead
+        if self._lead > self._even or (planned is None and (unfinished or self.endless)):
+            return self._next_extra(useful) or planned
+        return planned
 
-    def record(
-        self, scope: Scope, work: float, finished: bool = False, possible: bool = True
-    ) -> None:
-        """End a turn. `finished`: no bug is left there. `possible`: another turn could find one."""
-        entry = self._entries[scope]
-        entry.running, entry.open, entry.possible = False, not finished, possible
-        entry.turns += 1
-        entry.spent += work
-        self._spent[entry.lean] += work
+    def end_attempt(self, entry: Entry[_Result], finished: bool) -> None:
+        """Note the result of an attempt."""
+        entry.attempts, entry.finished, entry.busy = entry.attempts + 1, finished, False
         if finished and entry.point in self._reached:
             self._waiting += self._larger(entry.point)
 
-    def postpone(self, scope: Scope, work: float) -> None:
-        """Interrupt a turn; the instance is taken again when it is due."""
-        entry = self._entries[scope]
-        entry.running = False
-        entry.spent += work
-        self._spent[entry.lean] += work
-
-    def turns(self, scope: Scope) -> int:
-        """Return how many turns an instance has had."""
-        return self._entries[scope].turns
-
-    def may_be_inductive(self, scope: Scope) -> bool:
+    def may_be_inductive(self, entry: Entry[_Result]) -> bool:
         """Whether it is worth asking if an instance has no counterexample to induction."""
-        entry = self._entries[scope]
         known = any(_within(point, entry.point) for point in self._with_counterexample)
-        return self._checks > 0 and not entry.turns and not known
+        return self._checks > 0 and not entry.attempts and not known
 
-    def record_induction(self, scope: Scope, inductive: bool | None) -> None:
+    def record_induction(self, entry: Entry[_Result], inductive: bool | None) -> None:
         """Note the answer to that question."""
         self._checks -= inductive is None
         if inductive is False:
-            self._with_counterexample.append(self._entries[scope].point)
+            self._with_counterexample.append(entry.point)
 
-    def _next_planned(self, useful: Callable[[Scope], bool]) -> Scope | None:
-        for scope, entry in self._entries.items():
-            if not (entry.lean or entry.turns or entry.running):
-                return scope
-        for scope in self._planned:
-            entry = self._entries.setdefault(scope, _Entry(self._point(scope), False))
-            entry.lean = False
-            if not (entry.turns or entry.running):
-                return scope
-        ready = self._ready(False, useful)
+    @property
+    def _lead(self) -> float:
+        """How much more work the planned instances have had than the extra ones."""
+        return sum(-e.work if e.extra else e.work for e in self.entries.values())
 
-        def cost(scope: Scope) -> float:
-            own = ready[scope]
-            return own.spent * sum(_within(other.point, own.point) for other in ready.values())
+    def _entry(self, scope: Scope, point: _Point | None = None) -> Entry[_Result]:
+        """Return the entry of an instance. A new one is planned, unless it has a `point`."""
+        if scope not in self.entries:
+            cost = 1.0 if point is None else self._reached[point]
+            self.entries[scope] = Entry(
+                self._search(scope),
+                1 / cost,
+                _FIRST_COST * cost,
+                scope=scope,
+                point=self._point(scope) if point is None else point,
+                extra=point is not None,
+            )
+        return self.entries[scope]
+
+    def _next_planned(self, useful: Callable[[Scope], bool]) -> Entry[_Result] | None:
+        for entry in self.entries.values():
+            if not (entry.extra or entry.attempts or entry.busy):
+                return entry
+        for entry in map(self._entry, self._planned):
+            self._even += 2 * entry.work * entry.extra  # its work so far counts as before
+            entry.extra = False
+            if not (entry.attempts or entry.busy):
+                return entry
+        ready = [entry for entry in self._ready(useful) if not entry.extra]
+
+        def cost(entry: Entry[_Result]) -> float:
+            return entry.work * sum(_within(other.point, entry.point) for other in ready)
 
         return min(ready, key=cost, default=None)
 
-    def _next_lean(self, useful: Callable[[Scope], bool]) -> Scope | None:
+    def _next_extra(self, useful: Callable[[Scope], bool]) -> Entry[_Result] | None:
         self._grow()
-        unfinished = [e.point for s, e in self._entries.items() if e.open and e.turns and useful(s)]
-        costs = {
-            scope: (entry.spent + _FIRST_COST) * entry.cost
-            for scope, entry in self._ready(True, useful).items()
-            if not any(point != entry.point and _within(point, entry.point) for point in unfinished)
-        }
-        return min(costs, key=costs.__getitem__, default=None)
+        tried = (e for e in self.entries.values() if e.attempts and not e.finished)
+        unfinished = [entry.point for entry in tried if useful(entry.scope)]
+        smallest = (
+            e
+            for e in self._ready(useful)
+            if e.extra and not any(p != e.point and _within(p, e.point) for p in unfinished)
+        )
+        return min(smallest, key=lambda entry: entry.due, default=None)
 
-    def _ready(self, lean: bool, useful: Callable[[Scope], bool]) -> dict[Scope, _Entry]:
-        return {
-            scope: e
-            for scope, e in self._entries.items()
-            if e.lean == lean and e.open and e.possible and not e.running and useful(scope)
-        }
+    def _ready(self, useful: Callable[[Scope], bool]) -> Iterator[Entry[_Result]]:
+        entries = self.entries.values()
+        return (e for e in entries if not (e.finished or e.ended or e.busy) and useful(e.scope))
 
     def _grow(self) -> None:
-        """Enter the lean instances that are due, and pass those inside a finished instance."""
-        finished = [(s.parameters, e.point) for s, e in self._entries.items() if not e.open]
+        """Enter the extra instances that are due, and skip those inside a finished instance."""
+        finished = [(s.parameters, e.point) for s, e in self.entries.items() if e.finished]
 
         def is_covered(scope: Scope, point: _Point) -> bool:
             return any(
@@ -198,11 +196,11 @@ class Agenda:
                 for parameters, other in finished
             )
 
-        for scope, entry in self._entries.items():
-            if entry.lean and entry.open and not entry.running and is_covered(scope, entry.point):
-                entry.open = False
-                self._waiting += self._larger(entry.point)
-        planned = {(s.parameters, e.point) for s, e in self._entries.items()}
+        for scope, e in self.entries.items():
+            if e.extra and not (e.finished or e.busy) and is_covered(scope, e.point):
+                e.finished = True
+                self._waiting += self._larger(e.point)
+        known = {(s.parameters, e.point) for s, e in self.entries.items()}
         while self._waiting:
             self._waiting.sort(reverse=True)
             cost, point = self._waiting.pop()
@@ -211,8 +209,8 @@ class Agenda:
             self._reached[point] = cost
             scopes = [scope for scope in self._scopes(point) if not is_covered(scope, point)]
             for scope in scopes:
-                if (scope.parameters, point) not in planned:
-                    self._entries[scope] = _Entry(point, True, cost)
+                if (scope.parameters, point) not in known:
+                    self._entry(scope, point)
             if not scopes:
                 self._waiting += self._larger(point)
 

@@ -18,6 +18,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, TypeVar
+from weakref import finalize
 
 from msgspec.structs import replace
 
@@ -106,6 +107,7 @@ class Search:
         self.sweep = Sweep(
             simplified(model, claims(model)), tuple(sweep_scopes(model, self.scopes)), needs
         )
+        finalize(self, self.sweep.close)  # its suspended searches form a cycle with it
         self._deep = DeepSearch(self.sweep.model, needs, self.options.seed)
         self._met: dict[str, Reachable | None] = {}
         self.on_violation: Callable[[], object] = lambda: None

@@ -20,7 +20,7 @@ from accordant.finite.structure import Structure
 from accordant.finite.timed import has_ticks
 from accordant.model.sorts import ListSort
 from accordant.model.system import Model
-from accordant.modelcheck.agenda import Agenda
+from accordant.modelcheck.agenda import Agenda, Entry
 from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.breadth_first import Broken, EvaluatedVisit, Visit
 from accordant.modelcheck.explicit.few_values import few_values
@@ -35,6 +35,7 @@ from accordant.modelcheck.scope import TICKS, Scope
 from accordant.modelcheck.untimed import claims, retimed, simplified, untimed
 from accordant.native.build import NoCompiler
 from accordant.native.engine import BY_INSTANTS, BY_OFFSETS, BY_RANGE, Limits, Progress, Stop
+from accordant.turns import Turns, interleave
 from accordant.verdict import Reachable
 
 _PROBING = 60.0
@@ -43,8 +44,8 @@ _PROBING = 60.0
 _LONGER, _PROBES = 3, 6
 """Each further probe of an instance gets so many times the work, and there are so many at most."""
 
-_LEAN = 1 << 32
-"""The number of the first lean instance, so that these are listed after the planned ones."""
+_EXTRA = 1 << 32
+"""The number of the first extra instance, so that these are listed after the planned ones."""
 
 _UNREDUCED, _BEAM = 1.5, 1 << 11
 """The work of searching an instance again without its reductions, and the width of that beam."""
@@ -269,7 +270,8 @@ class Schedule:
         self.seen: dict[int, Seen] = {}
         self._model, self._options = model, options
         self._deadline = Deadline(options.seconds)
-        self._stopped, self._probed = False, 0.0
+        self._seconds = _PROBING if options.seconds is None else options.seconds
+        self._stopped = False
         self._planned = partial(
             growing_scopes, model, options.sizes, minimum_sizes(model, options.claims)
         )
@@ -282,12 +284,14 @@ class Schedule:
         lemmas = {p.name for p in model.properties if p.kind == "invariant"}
         self._needs = [asked[name] for name in asked if name not in lemmas] or [*asked.values()]
         self._plain = untimed(model, claims(model)) or model
-        self._agenda = Agenda(self._plain, self._numbered(), self._needs, options.sizes or {})
+        self._agenda = Agenda(
+            self._plain, self._probes, self._numbered(), self._needs, options.sizes or {}
+        )
 
     def turns(self) -> Iterator[Turn]:
         """Yield turns until a recorded result ends the search."""
         if not self._options.resume and len([*islice(self._planned(), 2)]) > 1:
-            for count, turn in enumerate(self._probes()):
+            for count, turn in enumerate(filter(None, interleave((), self._choose))):
                 yield turn
                 yield from () if count else self._unreduced(turn.scope)
         last = None
@@ -312,27 +316,32 @@ class Schedule:
     def _unreduced(self, scope: Scope) -> Iterator[Turn]:
         due = not self._stopped and self._deadline.remaining > 0
         if due and (has_ticks(self._plain) or few_values(self._plain, scope).missing):
-            yield Turn(2 * _LEAN, scope, self._deadline.remaining, reduced=False)
+            yield Turn(2 * _EXTRA, scope, self._deadline.remaining, reduced=False)
 
     def _numbered(self) -> Iterator[Scope]:
         for number, scope in enumerate(self._planned()):
             self._numbers.setdefault(scope, number)
             yield scope
 
-    def _probes(self) -> Iterator[Turn]:
-        seconds = _PROBING if self._options.seconds is None else self._options.seconds
-        agenda = self._agenda
-        while not self._stopped and self._probed < seconds / 2 and self._deadline.remaining > 0:
-            scope = agenda.take(lambda scope: any(meets(scope, needs) for needs in self._needs))
-            if scope is None:
-                return
-            number = self._numbers.setdefault(scope, _LEAN + len(self._numbers))
-            # More time buys both longer probes and more of them.
-            probe = math.sqrt(seconds) / 6 * _LONGER ** agenda.turns(scope)
-            probe = min(probe, 0.8 * seconds - self._probed)
-            yield Turn(
-                number, scope, self._deadline.remaining, probe, agenda.may_be_inductive(scope)
-            )
+    @property
+    def _probed(self) -> float:
+        return sum(entry.work for entry in self._agenda.entries.values())
+
+    def _choose(self, _: object) -> Entry[Turn] | None:
+        if self._stopped or self._probed >= self._seconds / 2 or self._deadline.remaining <= 0:
+            return None
+        return self._agenda.choose(lambda scope: any(meets(scope, n) for n in self._needs))
+
+    def _probes(self, scope: Scope) -> Turns[Turn]:
+        """Yield longer and longer probes of an instance. More time also buys longer ones."""
+        entry = self._agenda.entries[scope]
+        number = self._numbers.setdefault(scope, _EXTRA + len(self._numbers))
+        for count in range(_PROBES):
+            work = math.sqrt(self._seconds) / 6 * _LONGER**count
+            work = min(work, 0.8 * self._seconds - self._probed)
+            entry.busy, entry.ended = True, count + 1 == _PROBES
+            induction = self._agenda.may_be_inductive(entry)
+            yield Turn(number, scope, self._deadline.remaining, work, induction)
 
     def record(self, turn: Turn, seen: Seen) -> None:
         """Note a result. Of two unfinished searches of an instance, the larger counts."""
@@ -343,12 +352,12 @@ class Schedule:
         ):
             self._stopped = True
         if turn.probe is not None:
-            finished = seen.ending == "done" or bool(seen.inductive)
+            entry = self._agenda.entries[turn.scope]
+            entry.work += seen.work  # the caller has run the probe, perhaps in another process
+            entry.ended |= seen.ending != "time"
             if turn.induction and seen.ending != "done":
-                self._agenda.record_induction(turn.scope, seen.inductive)
-            again = seen.ending == "time" and self._agenda.turns(turn.scope) + 1 < _PROBES
-            self._agenda.record(turn.scope, seen.work, finished, again)
-            self._probed += seen.work
+                self._agenda.record_induction(entry, seen.inductive)
+            self._agenda.end_attempt(entry, seen.ending == "done" or bool(seen.inductive))
         old = self.seen.get(turn.number)
         if old is not None and seen.ending not in ("done", "broken"):
             if old.ending in ("done", "broken"):
@@ -360,8 +369,8 @@ class Schedule:
     def summary(self, ending: Ending = "done") -> Exploration:
         """Return the results so far; see `summary`."""
         seen = [self.seen[number] for number in sorted(self.seen)]
-        if not self._stopped and any(number >= _LEAN for number in self.seen):
-            # Nobody asked for the lean instances, so they need not be finished
+        if not self._stopped and any(number >= _EXTRA for number in self.seen):
+            # Nobody asked for the extra instances, so they need not be finished
             planned = set(islice(self._planned(), len(seen) + 1))
             if planned <= {one.visited.scope for one in seen if one.visited.complete}:
                 seen = [one for one in seen if one.visited.complete]
