@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import count
 from random import Random
 
 from msgspec import structs
@@ -25,6 +26,7 @@ from accordant.modelcheck.replay import ReplayError, is_broken, replay, violatio
 from accordant.modelcheck.scope import Scope
 from accordant.native.build import NoCompiler, TooLarge
 from accordant.native.novelty import Novelty, Violation
+from accordant.turns import Share, Turns, interleave
 from accordant.verdict import Reachable, Trace
 
 _STEPS = 150_000
@@ -45,14 +47,15 @@ _DOUBTS = 3
 
 @dataclass(slots=True)
 class _Instance:
-    """An initial state. `work`: that of its `searches`."""
+    """An initial state, and the engine that searches from it."""
 
     begun: Searched
     start: Structure
     engine: Novelty
     doubts: Counter[str]
-    searches: int = 0
-    work: float = 0.0
+
+
+_Found = tuple[_Instance, Violation]
 
 
 class DeepSearch:
@@ -62,7 +65,8 @@ class DeepSearch:
         """`needs`: the sizes that the claims need."""
         self.model = model
         self._rng = Random(seed)
-        self._instances: list[_Instance] = []
+        self._instances: dict[Share[_Found], _Instance] = {}
+        self._asked: Collection[str] = ()
         self._claims: frozenset[str] = frozenset()
         self._needs = tuple(needs)
         self._head_start = _HEAD_START
@@ -79,36 +83,41 @@ class DeepSearch:
 
         Raises `ReplayError` if the evaluator disagrees with the compiled code.
         """
-        deadline = allowance(work)
+        self._asked, deadline = names, allowance(work)
         if not self._claims.issuperset(names):
-            self._claims, self._instances, self._waiting = self._claims.union(names), [], []
+            self._claims, self._instances, self._waiting = self._claims.union(names), {}, []
             self._plans = [*deep_scopes(self.model, self._needs)]
-        while deadline.remaining > 0 and (instance := self._next(names, deadline)):
-            instance.searches += 1
-            steps = _STEPS * (1 if instance.searches % _LONG else _LONGER)
-            begun = meter().done
-            found = instance.engine.search(_open(instance, names), self._rng, steps, _MOST)
-            instance.work += meter().done - begun
-            if found is not None:
-                trace = self._trace(instance, found)
-                if trace is not None and is_broken(self.model, found.claim, trace):
-                    scope = instance.begun.scope
-                    trace = structs.replace(trace, parameters=scope.parameters)
-                    return scope, Reachable(found.claim, trace, "")
-                instance.doubts[found.claim] += 1
+        turns = interleave((), lambda _: self._next(deadline))
+        for instance, found in filter(None, turns):
+            trace = self._trace(instance, found)
+            if trace is not None and is_broken(self.model, found.claim, trace):
+                scope = instance.begun.scope
+                trace = structs.replace(trace, parameters=scope.parameters)
+                return scope, Reachable(found.claim, trace, "")
+            instance.doubts[found.claim] += 1
         return None
 
-    def _next(self, names: Collection[str], deadline: Deadline) -> _Instance | None:
-        """Return the instance whose turn it is, which may be a new one."""
-        ready = [instance for instance in self._instances if _open(instance, names)]
-        due = [(one.work + self._head_start) * n for n, one in enumerate(ready, 1)]
+    def _searches(self, instance: _Instance) -> Turns[_Found]:
+        """Search an instance once in each turn."""
+        for number in count(1):
+            steps = _STEPS * (1 if number % _LONG else _LONGER)
+            found = instance.engine.search(_open(instance, self._asked), self._rng, steps, _MOST)
+            yield found and (instance, found)
+
+    def _next(self, deadline: Deadline) -> Share[_Found] | None:
+        """Return the search whose turn it is, which may be that of a new instance."""
+        if deadline.remaining <= 0:
+            return None
+        ready = [share for share, one in self._instances.items() if _open(one, self._asked)]
+        due = [(share.work + self._head_start) * n for n, share in enumerate(ready, 1)]
         if not ready or min(due) > self._head_start * (len(ready) + 1):
             begun = meter().done
             try:
                 if (new := self._compile(deadline)) is not None:
                     self._head_start = max(self._head_start, meter().done - begun)
-                    self._instances.append(new)
-                    return new
+                    first = Share(self._searches(new))
+                    self._instances[first] = new
+                    return first
             except OutOfTime:
                 return None
             except NoCompiler:
