@@ -71,6 +71,12 @@ def test_an_instance_with_few_values_is_not_all_states(tmp_path: Path) -> None:
     assert "1 with values left out" in result.text.splitlines()[-1]
 
 
+def test_a_claim_can_fail_with_integers_of_radius_zero(tmp_path: Path) -> None:
+    result = explored(tmp_path, DISTINCT, size="int=0")
+    assert (result.status, result.data["too_small_for"]) == ("holds", {})
+    assert "needs at least" not in result.text
+
+
 @pytest.mark.parametrize("ending", ["time", "memory"])
 def test_a_search_that_ends_at_a_limit_is_unknown(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, ending: exhaustive.Ending

@@ -70,7 +70,7 @@ def claim_needs(model: Model) -> dict[str, Needs]:
 
 def meets(scope: Scope, needs: Needs) -> bool:
     """Whether an instance has at least these sizes."""
-    return all(size >= needs.get(name, 1) for name, size in scope.sizes)
+    return all(size >= needs[name] for name, size in scope.sizes if name in needs)
 
 
 def counterexample_sizes(model: Model, results: Iterable[ObligationResult]) -> tuple[Needs, ...]:
