@@ -170,6 +170,30 @@ def test_what_has_room_for_further_values_is_certain(monkeypatch: pytest.MonkeyP
     assert result_of(spec, given).status == "unknown"
 
 
+@pytest.mark.parametrize(
+    ("constant", "guard", "steps", "said"),
+    [
+        ("", "true", "...", "no execution that matches sample is shorter"),
+        ("", "now > 5", "...", "a shorter execution may match sample"),
+        ("", "now > 5", "n: request Go", "a shorter execution may match sample"),
+        ("", "now >= 0", "n: request Go", "no execution that matches sample is shorter"),
+        ("const ok: bool", "ok", "...", "the same initial state that matches sample is shorter"),
+    ],
+)
+def test_only_what_was_searched_is_said_to_be_no_shorter(
+    constant: str, guard: str, steps: str, said: str
+) -> None:
+    spec = f"""protocol Late
+clocks drift 0
+request Go
+role Node:
+    {constant}
+    done: bool
+    on request Go when {guard}: done := true
+"""
+    assert str(told(result_of(spec, f"with n: Node; {steps}; expect n.done"))[1]).endswith(said)
+
+
 def test_the_engine_notes_which_values_are_used(monkeypatch: pytest.MonkeyPatch) -> None:
     spec = TICKETS.replace("on request Draw:", "on request Draw when last = zero:")
     model = model_of(f"{spec}scenario s:\n    with m, n: Node\n    ...\n    expect false\n")

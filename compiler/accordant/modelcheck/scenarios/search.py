@@ -209,11 +209,7 @@ class _Search:
                 trace = structs.replace(
                     self.derived.projected(found), parameters=self.scenario.parameters, named=True
                 )
-                name = self.scenario.name
-                least = f"no execution that matches {name} is shorter"
-                if not self.shortest:
-                    least = f"a shorter execution may match {name}"
-                return Reachable(self._name, trace, f"{words}, {least}")
+                return Reachable(self._name, trace, f"{words}, {self._minimality(trace)}")
         if self.furthest is None:
             return Unknown(f"no constants were found that satisfy the spec's assumptions, {words}")
         span, reason = self._obstacle(self.furthest)
@@ -228,6 +224,19 @@ class _Search:
             return Impossible(span, reason, f"no such execution {words}")
         told = "" if span is None else f"`{span.text}`: {reason}; "
         return Unknown(f"{told}none {words}, but {' or '.join(doubts)} may help")
+
+    def _minimality(self, trace: Trace) -> str:
+        """Say whether a shorter execution matches.
+
+        Only selected ticks are searched, and some of them are not counted (see `stages`). Initial
+        states after the first one with an execution are not searched at all.
+        """
+        name, start = self.scenario.name, ""
+        if len(trace.steps) > len(self.derived.given):
+            if has_ticks(self.model) or not self.shortest:
+                return f"a shorter execution may match {name}"
+            start = " from the same initial state" * bool(constants(self.model))
+        return f"no execution{start} that matches {name} is shorter"
 
     def _doubts(self, carriers: Mapping[Sort, Sequence[Value]]) -> Iterator[str]:
         """Yield what an execution may need that the instance just searched did not allow."""
