@@ -83,6 +83,30 @@ scenario late:
     assert "happens (4 steps)" in out
 
 
+def test_simulate_shows_lists_in_brackets(tmp_path, capsys):
+    (path := tmp_path / "p.accord").write_text(
+        """protocol P
+request Go
+service Log:
+    entries: list int
+    operation add(more: list int): list int:
+        entries := entries + more
+        return entries
+role Worker single never crashes:
+    pair: option (list int, int)
+    async on request Go:
+        let all = await Log.add([7]) until answered
+        pair := some (all + [8], 1)
+safety never: Worker.pair is none
+"""
+    )
+    assert main(["simulate", str(path), "--faults", "none", "--jobs", "1"]) == 1
+    out = capsys.readouterr().out
+    assert "Log.add([7]) → [7]" in out
+    assert "Log.entries = [7]" in out
+    assert ".pair = ([7, 8], 1)" in out
+
+
 def test_all_formats_have_the_same_steps(tmp_path, capsys):
     page, itf = tmp_path / "p.html", tmp_path / "itf"
     out = verified(tmp_path, capsys, LATE.read_text(), "--json", "--report", page, "--itf", itf)

@@ -8,13 +8,22 @@ from __future__ import annotations
 
 import enum
 import hashlib
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import fields, is_dataclass, replace
 from typing import Any, Final, assert_never
 
 from accordant_runtime.calls import Calls, draws, services
 from accordant_runtime.codec import Codec
-from accordant_runtime.contract import Effects, Link, Message, Module, NodeId, Role, links
+from accordant_runtime.contract import (
+    Effects,
+    Link,
+    Message,
+    Module,
+    NodeId,
+    Role,
+    links,
+    question_of,
+)
 from accordant_runtime.integers import show
 from accordant_runtime.membership import by_role, nodes
 from accordant_runtime.simulation.mixed import mixture_of
@@ -30,6 +39,16 @@ from accordant_runtime.step import (
     Timeout,
 )
 from accordant_runtime.step import Step as Taken
+from accordant_runtime.types import (
+    ClassShape,
+    ListShape,
+    MapShape,
+    OptionShape,
+    SetShape,
+    Shape,
+    TupleShape,
+    UnionShape,
+)
 
 from accordant.conformance import Monitor
 from accordant.describe import calls
@@ -180,8 +199,9 @@ class StepLog(Observer):
                 kind, event = "other", "recover"
             case _:
                 assert_never(step)
-        answers = ((self._draws.get(n), n, v) for n, v in getattr(step, "answers", ()))
-        choices = [f"{f'fresh {t}' if t else name} = {shown(value)}" for t, name, value in answers]
+        shapes, answers = self._codec.types.answers(), getattr(step, "answers", ())
+        texts = ((self._draws.get(n), n, shown(v, shapes.get(question_of(n)))) for n, v in answers)
+        choices = [f"{f'fresh {t}' if t else name} = {text}" for t, name, text in texts]
         if (now := getattr(step, "now", None)) is not None:
             choices.append(f"now = {now}")
         if effects is None:
@@ -215,10 +235,12 @@ class StepLog(Observer):
             return None
         if (found := calls.site_of(self._model, self._codec.name(step.request))) is None:
             return None
-        (site, kind), values = found, [*map(shown, _parts(step.request))]
+        (site, kind), values = found, self._values(step.request)
         outputs = (one.output for one in effects if isinstance(one, self._module.Tell))
-        results = [v for o in outputs if self._codec.name(o) == site.returns for v in _parts(o)]
-        result = shown(results[0]) if results else None
+        results = [
+            v for o in outputs if self._codec.name(o) == site.returns for v in self._values(o)
+        ]
+        result = results[0] if results else None
         if kind == "answered" and calls.result_of(self._model, site):
             result = values[-1]
         return calls.call_event(site, kind, step.node, values, result)
@@ -262,18 +284,24 @@ class StepLog(Observer):
         """Yield the variables of a node with their values, maps by their entries."""
         if node in self._opaque:
             return
-        for name, attribute in self._module.ROLES[self._roles[node]].VARIABLES.items():
-            yield from _entries(f"{self._name(node)}.{name}", getattr(code, attribute))
+        role, types = self._module.ROLES[self._roles[node]], self._codec.types
+        shapes = types.constants(role) | types.variables(role)
+        for name, attribute in role.VARIABLES.items():
+            value = getattr(code, attribute)
+            yield from _entries(f"{self._name(node)}.{name}", value, shapes.get(attribute))
+
+    def _values(self, message: Message) -> list[str]:
+        return _fields(message, self._codec.types.of_class(type(message)))
 
     def _text(self, message: Message) -> str:
-        values = ", ".join(map(shown, _parts(message)))
+        values = ", ".join(self._values(message))
         name = self._codec.name(message)
         return f"{name}({values})" if values else name
 
     def _call_text(self, request: Message) -> tuple[str, str]:
         """Return the name of a call, and one of its steps as a scenario would write it."""
         site, kind = self._codec.types.calls.requests[type(request)]
-        (before, keys, after), values = site.layout(kind), [*map(shown, _parts(request))]
+        (before, keys, after), values = site.layout(kind), self._values(request)
         caller = f"{values[len(before) - 1]}: " if "node" in before else ""
         result = f" with {values.pop()}" if after else ""
         name, arguments = site.name(kind), ", ".join(values[len(before) + keys :])
@@ -308,28 +336,52 @@ class Watched(Observer):
         return stops
 
 
-def _entries(place: str, value: object) -> Iterator[tuple[str, str]]:
+def _entries(place: str, value: object, shape: Shape | None) -> Iterator[tuple[str, str]]:
     if not isinstance(value, dict):
-        yield place, shown(value)
+        yield place, shown(value, shape)
         return
+    shape = shape.content if isinstance(shape, OptionShape) else shape
+    keys = _inner(shape, 0)
     for key, entry in value.items():
-        several = isinstance(key, tuple) and len(key) > 1
-        text = ", ".join(map(shown, key)) if several else shown(key)
-        yield from _entries(f"{place}[{text}]", entry)
+        several = isinstance(key, tuple) and len(key) > 1 and not isinstance(keys, ListShape)
+        text = _joined(key, keys) if several else shown(key, keys)
+        yield from _entries(f"{place}[{text}]", entry, _inner(shape, 1))
 
 
-def _parts(value: Any) -> list[object]:
-    """Return the values of a dataclass's fields."""
-    return [getattr(value, field.name) for field in fields(value)]
+def _joined(values: Iterable[object], shape: Shape | None) -> str:
+    return ", ".join(shown(part, _inner(shape, i)) for i, part in enumerate(values))
 
 
-def shown(value: object) -> str:
-    """Return a value of generated code as text, much as a spec would write it."""
-    text = _text_of(value)
+def _fields(value: Any, shape: Shape | None) -> list[str]:
+    """Return the fields of a dataclass as text."""
+    if isinstance(shape, UnionShape):
+        shape = next((case for case in shape.cases if case.make is type(value)), None)
+    return [shown(getattr(value, f.name), _inner(shape, i)) for i, f in enumerate(fields(value))]
+
+
+def _inner(shape: Shape | None, index: int) -> Shape | None:
+    """Return the shape of a value's component, if it is known. A map has a key and a value."""
+    match shape:
+        case ListShape() | SetShape():
+            return shape.element
+        case MapShape():
+            return shape.value if index else shape.key
+        case TupleShape() | ClassShape() if index < len(shape.parts):
+            return shape.parts[index]
+        case _:
+            return None
+
+
+def shown(value: object, shape: Shape | None = None) -> str:
+    """Return a value of generated code as text, much as a spec would write it.
+
+    Lists are Python tuples, so only their `shape` distinguishes them.
+    """
+    text = _text_of(value, shape.content if isinstance(shape, OptionShape) else shape)
     return text if len(text) <= _LONGEST else f"{text[: _LONGEST - 1]}…"
 
 
-def _text_of(value: object) -> str:
+def _text_of(value: object, shape: Shape | None) -> str:
     match value:
         case None:
             return "none"
@@ -344,14 +396,18 @@ def _text_of(value: object) -> str:
         case bytes():
             return f"{len(value):,} bytes #{hashlib.sha256(value).hexdigest()[:4]}"
         case set() | frozenset():
-            return "{" + ", ".join(sorted(map(shown, value))) + "}"
+            return "{" + ", ".join(sorted(shown(one, _inner(shape, 0)) for one in value)) + "}"
+        case tuple() if isinstance(shape, ListShape):
+            return f"[{_joined(value, shape)}]"
         case (only,):  # a value of an ordered type without owners is a number in a tuple
             return shown(only)
         case tuple():
-            return "(" + ", ".join(map(shown, value)) + ")"
+            return f"({_joined(value, shape)})"
         case dict():
-            return "{" + ", ".join(f"{shown(k)}: {shown(v)}" for k, v in value.items()) + "}"
+            keys, values = _inner(shape, 0), _inner(shape, 1)
+            entries = (f"{shown(k, keys)}: {shown(v, values)}" for k, v in value.items())
+            return "{" + ", ".join(entries) + "}"
         case _ if is_dataclass(value):
-            return f"{type(value).__name__}({', '.join(map(shown, _parts(value)))})"
+            return f"{type(value).__name__}({', '.join(_fields(value, shape))})"
         case _:
             return str(value)
