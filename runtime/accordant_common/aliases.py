@@ -38,13 +38,14 @@ _MOVES = {
     ("accordant.inference.numeric", "accordant.prove"): "queries=session",
     ("accordant.explore", "accordant.modelcheck"): (
         "scope replay instance starts=initial_states assumed constants "
-        "headroom by_hand=interactive walks=random_walks elsewhere=trace_transfer search "
+        "headroom=cutoff by_hand=interactive walks=random_walks elsewhere=trace_transfer search "
         "beside=background kinds=alternatives"
     ),
     ("accordant.explore", "accordant.modelcheck.bmc"): (
         "sat ground expansion=transition unrolling=symbolic_unrolling"
     ),
     ("accordant.explore", "accordant.model"): "relevant=slicing",
+    ("accordant.modelcheck", "accordant.modelcheck"): "headroom=cutoff",
     ("accordant.modelcheck", "accordant.model"): "cone_of_influence=slicing",
     ("accordant.conformance", "accordant.model"): "slice=slicing",
     ("accordant.explore", "accordant.modelcheck.explicit"): (

@@ -6,7 +6,7 @@ import pytest
 from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.structure import Structure
 from accordant.model.term import FALSE
-from accordant.modelcheck.headroom import Headroom, Used
+from accordant.modelcheck.cutoff import SpareValues, Used
 from accordant.modelcheck.initial_states import starts
 from accordant.modelcheck.instance import instance
 from accordant.modelcheck.scenarios import native as scenario_visit
@@ -151,7 +151,7 @@ def test_another_proposer_finishes_after_a_crash() -> None:
 
 
 @pytest.mark.ci
-def test_what_has_room_for_further_values_is_certain(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_instance_with_enough_spare_values_decides(monkeypatch: pytest.MonkeyPatch) -> None:
     """Four lamps use four values. With one more there are too many states for the evaluator."""
     spec = (
         LAMPS.replace("request", "ordered Number\nrequest", 1)
@@ -199,17 +199,17 @@ def test_the_engine_notes_which_values_are_used(monkeypatch: pytest.MonkeyPatch)
     model = model_of(f"{spec}scenario s:\n    with m, n: Node\n    ...\n    expect false\n")
     scenario = model.scenarios[0]
     (start,) = starts(model, instance(model, scenario, 1), {})
-    derived, headroom = ScenarioModel(model, scenario, FALSE), Headroom(model, model.actions, FALSE)
-    visit = ScenarioVisit(derived, start, headroom)
+    derived, spare = ScenarioModel(model, scenario, FALSE), SpareValues(model, model.actions, FALSE)
+    visit = ScenarioVisit(derived, start, spare)
     assert visit.run(60.0)[0] is Stop.DONE
     asked: list[Used] = []
 
-    def left(used: Used, _: Structure) -> bool:
+    def suffice(used: Used, _: Structure) -> bool:
         asked.append(used)
         return True
 
-    monkeypatch.setattr(headroom, "left", left)
-    assert seek(derived, visit.nodes[0], Deadline(60.0), headroom).headroom
+    monkeypatch.setattr(spare, "suffice", suffice)
+    assert seek(derived, visit.nodes[0], Deadline(60.0), spare).enough_values
     assert len(asked) == len(set(asked))
     assert set(asked) == {node.used for node in visit.nodes}
 

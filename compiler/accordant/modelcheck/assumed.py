@@ -48,7 +48,7 @@ def assumed_constants(
     """Yield all meanings of the roles' constants that meet the assumptions, unlike ones first.
 
     `carriers`: of all sorts but quorums. Who owns ordered values is left open: where an assumption
-    is about that, whoever asks has to look again. Raises `OutOfTime` at the `deadline`, or at that
+    is about that, the caller has to check again. Raises `OutOfTime` at the `deadline`, or at that
     of an enclosing `deadline.budget`.
     """
     deadline = (deadline or Deadline(None)).within(time_left())

@@ -124,7 +124,7 @@ class Beside:
         return None
 
     def wait(self, seconds: float) -> None:
-        """Let the search go on to its end, for so long at most."""
+        """Let the search continue to its end, for at most so many seconds."""
         if self._process is not None:
             self._process.wait(seconds)
             return

@@ -80,10 +80,10 @@ def fitting(
         if not circuit.solve([], deadline):
             return
         while True:
-            wishes = list(_wishes(state.before, rng))
-            while not circuit.solve(wishes, deadline):
+            soft = list(_random_values(state.before, rng))
+            while not circuit.solve(soft, deadline):
                 core = set(circuit.sat.core())
-                wishes.remove(rng.choice([wish for wish in wishes if wish in core]))
+                soft.remove(rng.choice([literal for literal in soft if literal in core]))
             yield state.structure(circuit.assignment.true)
     except OutOfTime:
         return
@@ -118,7 +118,7 @@ def _rigid(model: Model, formulas: tuple[Term, ...]) -> Model:
     )
 
 
-def _wishes(ground: Grounder, rng: random.Random) -> Iterator[Literal]:
+def _random_values(ground: Grounder, rng: random.Random) -> Iterator[Literal]:
     """Yield a random value for each constant of each node, in a random order."""
     rows: list[Literal] = []
     for symbol in constants(ground.model):

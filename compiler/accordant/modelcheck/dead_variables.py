@@ -1,4 +1,4 @@
-"""Resetting variables while they are dead, so that states which differ only in them coincide.
+"""Dead variable reduction: states that differ only in dead variables are made to coincide.
 
 A variable is *dead* at a value of one of its node's enums, such as its state, if from there each
 execution overwrites it before anything reads it. A follower's old votes are an example. Its value

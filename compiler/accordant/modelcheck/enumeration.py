@@ -2,7 +2,7 @@
 
 Each check has one generator here. It chooses a number for each kind of sort (`Sizes`), and `scope`
 supplies the values of the parameters that go with them. Reports list the instances, and some
-verdicts depend on them, so a change here changes results. `agenda` shares time among them.
+verdicts depend on them, so a change here changes results. `agenda` shares work among them.
 """
 
 from __future__ import annotations

@@ -186,7 +186,7 @@ class Path:
 
 
 def _with_spare_capacity(model: Model, trace: Trace) -> Trace:
-    """Return an execution whose links have room for more messages than it sends."""
+    """Return an execution whose links have capacity for more messages than it sends."""
     states = trace.states
     if (sort := model.positions) is not None:
         for number in range(_LINK):

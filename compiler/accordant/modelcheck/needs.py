@@ -1,8 +1,9 @@
 """How large an instance must be for a claim to fail in it.
 
-There are two sources. The formula gives lower bounds: `c = d` holds wherever the type has one
-value. A counterexample to induction says more, because it includes a step: an instance without one
-has no violation either, and the sizes of one that was found are a good place to start.
+There are two sources. Three-valued evaluation of the formula gives lower bounds: `c = d` holds
+wherever the type has one value. A counterexample to induction says more, because it includes a
+step: an instance without one has no violation either, and the sizes of one that was found are a
+good place to start.
 """
 
 from __future__ import annotations

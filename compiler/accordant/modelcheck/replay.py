@@ -55,7 +55,7 @@ def replay(model: Model, start: Structure, steps: Sequence[Step]) -> Trace | Non
 
 
 def with_positions(model: Model, start: Structure, steps: Sequence[Step]) -> Iterator[Structure]:
-    """Yield an initial state, and then one whose links have room for all that some steps send."""
+    """Yield an initial state, and then one whose links can hold all that some steps send."""
     yield start
     if model.positions is not None:
         first = len(start.carriers[model.positions])

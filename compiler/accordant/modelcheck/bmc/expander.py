@@ -103,7 +103,7 @@ def disjuncts(term: Term) -> list[Term] | None:
 class Expander:
     """Compiles terms over carriers of given sizes into the operations of a `circuit`.
 
-    `relations` and `functions` hold the tables. Whoever uses it sets those of the symbols before
+    `relations` and `functions` hold the tables. The caller sets those of the symbols before
     compiling formulas over them.
     """
 

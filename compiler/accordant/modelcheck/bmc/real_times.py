@@ -1,4 +1,7 @@
-"""Real times for an execution that was found with zones: first readings, and lengths of ticks."""
+"""Real times for an execution that was found with zones: first readings, and lengths of ticks.
+
+This is bounded model checking of one path: Z3 unrolls its actions with the times as unknowns.
+"""
 
 from __future__ import annotations
 

@@ -249,16 +249,16 @@ class SolvedCircuit(Circuit):
             self.assignment = Assignment(self.sat.model)
         return found
 
-    def prefer(self, kept: list[Literal], wishes: Sequence[Literal], deadline: Deadline) -> None:
-        """Add to `kept`, of which `assignment` is a solution, each wish that leaves one, in order.
+    def prefer(self, kept: list[Literal], soft: Sequence[Literal], deadline: Deadline) -> None:
+        """Extend `kept` by a maximal satisfiable subset of `soft` literals, the earlier ones first.
 
-        `assignment` stays a solution of `kept`, even if this raises `OutOfTime`.
+        `assignment` must be a solution of `kept`, and stays one even if this raises `OutOfTime`.
         """
-        waiting = [[wish for wish in wishes if abs(wish) != TRUE_LITERAL]]
+        waiting = [[literal for literal in soft if abs(literal) != TRUE_LITERAL]]
         while waiting:
             some, true = waiting.pop(), self.assignment.true
             # A solution may give any value to a gate that no question has needed.
-            met = all(wish in true and abs(wish) not in self._operands for wish in some)
+            met = all(one in true and abs(one) not in self._operands for one in some)
             if met or self.solve([*kept, *some], deadline):
                 kept += some
             elif half := len(some) // 2:

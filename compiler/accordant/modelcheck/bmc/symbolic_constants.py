@@ -1,4 +1,7 @@
-"""Constants that satisfy the axioms of a model with integers."""
+"""Constants that satisfy the axioms of a model with integers.
+
+Z3 enumerates them with blocking clauses. Random soft constraints spread the solutions.
+"""
 
 from __future__ import annotations
 
@@ -43,10 +46,10 @@ def initial_states(
             values = ground.carriers[ground.collections.lengths.get(node, INT)]
             allowed = range(values.longest + 1) if isinstance(values, Lists) else values
             circuit.require([[has(INT, node, value) for value in allowed]])
-        for symbol in model.clocks.starts if model.clocks else ():  # whoever asks varies these
+        for symbol in model.clocks.starts if model.clocks else ():  # the caller varies these
             circuit.require([has(INT, cell, 0)] for cell in ground.free_cells(symbol).values())
     while circuit.solve([], deadline):
-        wishes = [has(sort, cell, rng.choice(ground.carriers[sort])) for sort, cell in cells]
-        circuit.prefer([], rng.sample(wishes, len(wishes)), deadline)
+        soft = [has(sort, cell, rng.choice(ground.carriers[sort])) for sort, cell in cells]
+        circuit.prefer([], rng.sample(soft, len(soft)), deadline)
         yield ground.solution()
         circuit.require([[-has(sort, cell, ground.element(sort, cell)) for sort, cell in cells]])

@@ -239,9 +239,9 @@ class SymbolicSearch:
         with suppress(OutOfTime):
             circuit.shrink(kept, unknowns, allowance(_SIMPLER_WORK))
         if self._in_rounds:
-            wishes = [wish for layer in layers for wish in layer.first_elements()]
+            soft = [literal for layer in layers for literal in layer.first_elements()]
             with suppress(OutOfTime):
-                circuit.prefer(kept, wishes, allowance(_SIMPLER_WORK))
+                circuit.prefer(kept, soft, allowance(_SIMPLER_WORK))
         start = unrolling.first.solution()
         trace = replay(model, start, [step for layer in layers if (step := layer.step())])
         names = [] if trace is None else [n for n in violations(model, trace) if name in (None, n)]

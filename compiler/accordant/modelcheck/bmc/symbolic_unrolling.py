@@ -130,7 +130,7 @@ class Layer:
 class SymbolicUnrolling:
     """States with layers between them. The `first` is the initial state, or else any.
 
-    `deadline` limits the grounding, which goes on whenever a new formula is read in a state.
+    `deadline` limits the grounding, which continues whenever a new formula is read in a state.
     """
 
     def __init__(self, model: Model, scope: Scope, from_initial: bool, deadline: Deadline) -> None:

@@ -21,7 +21,7 @@ from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
 from accordant.model.system import Action, Model, Ticked
 from accordant.model.term import Symbol, Var
-from accordant.modelcheck.headroom import NOTHING, Used
+from accordant.modelcheck.cutoff import NOTHING, Used
 from accordant.modelcheck.replay import (
     ReplayError,
     broken_assertions,
@@ -78,8 +78,8 @@ class Visit(ABC):
         self.claims = claims
         self.unsure: dict[str, int] = {}
         self._ignored: Collection[str] = ()
-        self._told: Collection[str] = ()
-        self._ends: frozenset[str] | set[str] = frozenset()
+        self._reported: Collection[str] = ()
+        self._terminal: frozenset[str] | set[str] = frozenset()
         self._priority = priority or HandlerPriority(model)
         self.deadline, self.work = Deadline(None), 0.0
 
@@ -90,25 +90,25 @@ class Visit(ABC):
         """
         until = self.deadline.after_work(work)
         while True:
-            stop = self._go_on(max(_LEAST, until.work_left))
+            stop = self._advance(max(_LEAST, until.work_left))
             found = self._found() if stop is Stop.BROKEN else ()
             if found or stop is not Stop.BROKEN:
                 return stop, found
 
     def ignore(self, claims: Collection[str]) -> None:
-        """Go on, and look at some claims no more."""
+        """Continue without checking some claims."""
         self._ignored = {*self._ignored, *claims}
         self._forget()
 
     def pass_by(self, claims: Collection[str]) -> None:
-        """Go on for the other claims after some were broken.
+        """Continue for the other claims after some were violated.
 
-        No execution goes on from where a safety property is broken: whatever it breaks later, a
-        reader would ask about the first. That holds from the first call on, with no claims.
+        A state that violates a safety property is not expanded, since later violations would only
+        follow from that one. This applies from the first call on, even one without claims.
         """
-        self._ends = {p.name for p in self.model.properties if p.kind == "safety"}
-        self._told = {*self._told, *self._ends.intersection(claims)}
-        self.ignore(set(claims) - self._ends)
+        self._terminal = {p.name for p in self.model.properties if p.kind == "safety"}
+        self._reported = {*self._reported, *self._terminal.intersection(claims)}
+        self.ignore(set(claims) - self._terminal)
 
     def _found(self) -> tuple[Broken, ...]:
         """Return the claims that are broken where no instance ends, with their executions."""
@@ -152,7 +152,7 @@ class Visit(ABC):
         """Free its resources."""
 
     @abstractmethod
-    def _go_on(self, work: float) -> Stop: ...
+    def _advance(self, work: float) -> Stop: ...
 
     @abstractmethod
     def _executions(self) -> Iterator[tuple[str, list[Step]]]:
@@ -160,7 +160,7 @@ class Visit(ABC):
 
     @abstractmethod
     def _forget(self) -> None:
-        """Forget the broken states, so that the visit can go on without what is ignored."""
+        """Forget the broken states, so that the visit can continue without ignored claims."""
 
 
 class NativeVisit(Visit):
@@ -213,7 +213,7 @@ class NativeVisit(Visit):
         self.engine.close()
 
     def save(self, folder: Path) -> bool:
-        """Write a checkpoint, if there is room."""
+        """Write a checkpoint, if there is space for it."""
         if self.engine.limits.quick:
             return False  # it takes less time to begin again
         return Store(folder).save("states", self._key, self.engine.save)
@@ -235,7 +235,7 @@ class NativeVisit(Visit):
     def _key(self) -> str:
         return "\0".join((platform_name(), *self.program.files))
 
-    def _go_on(self, work: float) -> Stop:
+    def _advance(self, work: float) -> Stop:
         until, stop = self.work + work, Stop.TIME
         while stop is Stop.TIME and self.work < until and self.deadline.seconds_left > 0:
             if self.engine.limits.quick and self._has_many_states():  # begin again, faster
@@ -254,7 +254,7 @@ class NativeVisit(Visit):
         return self.work >= (_EARLY if grows else _QUICK)
 
     def _forget(self) -> None:
-        self.engine.go_on(self._ignored, self._told, self._ends)
+        self.engine.go_on(self._ignored, self._reported, self._terminal)
 
     def _executions(self) -> Iterator[tuple[str, list[Step]]]:
         for hit in self.engine.hits:
@@ -335,8 +335,8 @@ class Node:
 class EvaluatedVisit(Visit):
     """A search by the evaluator: some thousand states a second.
 
-    It ends for good where it finds more than `most` states. So few it has seen before a C compiler
-    has begun. `ticks`: how often time passes in an execution at most, if that is limited.
+    It gives up after `most` states, which may be as few as it can search in the time of a
+    compilation. `ticks`: how often time passes in an execution at most, if that is limited.
 
     A subclass may have free steps, which add nothing to the depth. They are taken from every new
     node before any other step, so nodes are still found by their depth (0-1 breadth-first search).
@@ -401,7 +401,7 @@ class EvaluatedVisit(Visit):
                 self._broken.append((name, [*node.trace().steps]))
 
     def _asked(self, name: str) -> bool:
-        return name not in (*self._ignored, *self._told) and (
+        return name not in (*self._ignored, *self._reported) and (
             self.claims is None or name in self.claims
         )
 
@@ -409,7 +409,7 @@ class EvaluatedVisit(Visit):
         self.work += work
         spend(work)
 
-    def _go_on(self, work: float) -> Stop:
+    def _advance(self, work: float) -> Stop:
         until = self.work + work
         while self._next < len(self.nodes):
             if self._broken:
@@ -437,7 +437,7 @@ class EvaluatedVisit(Visit):
         return ()
 
     def _children(self, node: Node) -> Iterator[Node]:
-        if any(not machine(self.model).properties[name](node.state) for name in self._ends):
+        if any(not machine(self.model).properties[name](node.state) for name in self._terminal):
             self._dropped = True
             return
         for action in self.model.actions:

@@ -1,4 +1,8 @@
-"""`explore`: exhaustive breadth-first search of growing instances, after short probes of them."""
+"""`explore`: exhaustive breadth-first search of growing instances.
+
+Any instance may be too large to finish, so each is first *probed* with a limited amount of work: by
+breadth-first search, and then by beam search or random walks. See `Schedule` for the order.
+"""
 
 from __future__ import annotations
 
@@ -62,7 +66,7 @@ class Visited:
     `missing` says in words what the instance lacks of what the spec allows, if anything.
     `limited`: whether a step was left out because it would store a value outside its range.
     `description`: of the instance, if its scope does not say all. `stopped`: whether time stopped
-    in some execution because a zone had no room.
+    in some execution because a zone ran out of instants.
     """
 
     scope: Scope
@@ -86,7 +90,7 @@ class Exploration:
     `found`: an execution that breaks a claim; its bound says if it is a shortest one.
     `unsure`: claims of which nothing is known,
     since they are broken in instances only for lack of further values. `native`: whether the
-    native engine did it; else `without` says why not. `saved`: whether it can go on.
+    native engine did it; else `without` says why not. `saved`: whether it can be resumed.
     """
 
     visited: tuple[Visited, ...]
@@ -117,7 +121,7 @@ class ExploreOptions:
 
     `sizes`: of roles, sorts and parameters, by name; those that are not given grow. `seconds`: None
     for no limit. `memory`: bytes. `claims`: see `Visit`. `saved`: a folder for visits that time or
-    an interrupt has ended; with `resume` these go on. Unless instances are `reduced` (see
+    an interrupt has ended; with `resume` they continue. Unless instances are `reduced` (see
     `searched`), they get only a beam search.
     """
 
@@ -136,7 +140,7 @@ Watch: TypeAlias = Callable[[Scope, Progress], None]
 
 @dataclass(frozen=True, slots=True)
 class Seen:
-    """What came of one instance; `without` and `saved` as in `Exploration`.
+    """The result of one instance; `without` and `saved` as in `Exploration`.
 
     `work`: that of a probe. `inductive`: see `is_inductive`.
     """
@@ -186,7 +190,7 @@ class Turn:
         watch: Callable[[Progress], None] = lambda progress: None,
     ) -> Seen:
         """Search the instance. A probe writes no checkpoint, and ends with a search in depth."""
-        begun = meter().done
+        before = meter().done
         until = None if self.seconds == math.inf else time.monotonic() + self.seconds
         if not self.reduced:
             whole = dataclasses.replace(options, saved=None, reduced=False)
@@ -203,7 +207,7 @@ class Turn:
                 pass
             except KeyboardInterrupt:
                 seen = dataclasses.replace(seen, ending="interrupted")
-        return dataclasses.replace(seen, work=meter().done - begun)
+        return dataclasses.replace(seen, work=meter().done - before)
 
     def _deeper(self, model: Model, options: ExploreOptions, seen: Seen, work: float) -> Seen:
         scope, names = self.scope, options.claims
@@ -370,7 +374,7 @@ class Schedule:
         """Return the results so far; see `summary`."""
         seen = [self.seen[number] for number in sorted(self.seen)]
         if not self._stopped and any(number >= _EXTRA for number in self.seen):
-            # Nobody asked for the extra instances, so they need not be finished
+            # The extra instances were not asked for, so they need not be finished
             planned = set(islice(self._planned(), len(seen) + 1))
             if planned <= {one.visited.scope for one in seen if one.visited.complete}:
                 seen = [one for one in seen if one.visited.complete]
@@ -378,22 +382,22 @@ class Schedule:
 
 
 def summary(seen: Sequence[Seen], ending: Ending = "done") -> Exploration:
-    """Return what came of instances, in their order. Nothing is told of those after a broken one.
+    """Combine the results of instances in their order, up to the first one with a violation.
 
     `ending`: why there are no more, if each was seen whole.
     """
     broken = next((number for number, one in enumerate(seen, 1) if one.found), len(seen))
-    told = seen[:broken]
-    last = told[-1] if told and told[-1].found else None
-    last = last or next((one for one in told if one.ending == "interrupted"), None)
-    unfinished = [one for one in told if not one.visited.complete]
+    reported = seen[:broken]
+    last = reported[-1] if reported and reported[-1].found else None
+    last = last or next((one for one in reported if one.ending == "interrupted"), None)
+    unfinished = [one for one in reported if not one.visited.complete]
     last = last or min(unfinished, key=lambda one: one.work > 0, default=None)  # probes last
     return Exploration(
-        tuple(one.visited for one in told),
+        tuple(one.visited for one in reported),
         ending if last is None or (ending == "interrupted" and not last.found) else last.ending,
         None if last is None else last.found,
-        tuple(sorted(frozenset[str]().union(*(one.unsure for one in told)))),
-        next((one.without for one in told if one.without is not None), None),
+        tuple(sorted(frozenset[str]().union(*(one.unsure for one in reported)))),
+        next((one.without for one in reported if one.without is not None), None),
         last is not None and last.saved,
     )
 
@@ -470,12 +474,12 @@ def _look(
     details = instance.details(endless=done and not stopped)
     words = ", ".join((instance.scope.describe(model), *details)) if details else None
     visited = Visited(scope, states, distinct, depth, done, missing, cut, words, stopped)
-    told = None
+    execution = None
     if found is not None:
         trace = replace(found[1], parameters=scope.parameters)
-        told = Reachable(found[0], trace, instance.bound(model, narrowed))
+        execution = Reachable(found[0], trace, instance.bound(model, narrowed))
     return Seen(
-        visited, ending, told, frozenset(unsure), without if options.reduced else None, saved
+        visited, ending, execution, frozenset(unsure), without if options.reduced else None, saved
     )
 
 
@@ -492,7 +496,7 @@ def _visit(
 
 
 def _run(visit: Visit, watch: Callable[[Progress], None]) -> tuple[Ending, Broken | None]:
-    """Go on until there is an end."""
+    """Run a visit until it ends, and report its progress."""
     while True:
         try:
             stop, found = visit.run(_SLICE)

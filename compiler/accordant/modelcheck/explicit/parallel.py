@@ -1,4 +1,4 @@
-"""Every state of small instances, each visited by one process of a pool."""
+"""`explore` with a pool of workers, each of which searches one instance at a time."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from accordant.modelcheck.trace_transfer import Execution, by_name, taken_again
 
 @dataclass(frozen=True, slots=True)
 class _Answer:
-    """What came of an instance, with the execution apart from it."""
+    """The result of an instance, with the execution apart from it."""
 
     seen: Seen
     execution: Execution | None
@@ -38,8 +38,8 @@ def explore_shared(
 ) -> Exploration:
     """Visit the states of several instances at a time; else it is as `explore`.
 
-    Nothing is saved or resumed. `watch` is told how many instances were visited. An instance that
-    breaks a claim counts when all before it were seen, so the smallest is told here as well.
+    Nothing is saved or resumed. `watch` gets the number of instances so far. A violation counts
+    when all instances before it were searched, so the smallest is reported here as well.
     """
     until = math.inf if options.seconds is None else time.monotonic() + options.seconds
     schedule = Schedule(model, options)
@@ -78,7 +78,7 @@ def _begin(setup: tuple[Model, ExploreOptions]) -> Callable[[Turn], _Answer]:
 
     def visit(turn: Turn) -> _Answer:
         seen = turn.take(model, options)
-        told = None if seen.found is None else by_name(seen.found)
-        return _Answer(replace(seen, found=None), told)
+        execution = None if seen.found is None else by_name(seen.found)
+        return _Answer(replace(seen, found=None), execution)
 
     return visit

@@ -246,7 +246,7 @@ class Sweep:
     def _pass(self, instance: _Instance, number: int) -> set[Stop] | None:
         """Continue a pass; return why its visits have ended, or None if they have not.
 
-        It pauses at a violation that was asked for: nobody may ask for another claim.
+        It pauses at a violation that was asked for, since no further question may follow.
         """
         width, most = _PASSES[number]
         own, starts, visits = instance.searched, instance.searched.starts, instance.visits

@@ -1,4 +1,8 @@
-"""An instance as the explicit-state search for safety has it: with few values, and with zones."""
+"""The reductions of an instance for the explicit-state search for safety violations.
+
+Integer inputs take a few representative values (see `few_values`), and the readings of clocks are
+zones, as for timed automata (see `native.zones`).
+"""
 
 from __future__ import annotations
 
@@ -52,7 +56,7 @@ class Searched:
         return self.instants > 0
 
     def details(self, endless: bool = False) -> tuple[str, ...]:
-        """Return what the scope does not say. `endless`: no tick lacked room in its zone."""
+        """Return what the scope does not say. `endless`: no zone ran out of instants."""
         if not self.zoned or self.model.clocks is None:
             return self.phrases
         kept = f"readings of up to {self.instants} instant{'s' * (self.instants != 1)}"

@@ -1,4 +1,4 @@
-"""Where the explicit-state search of an instance starts, and what its results hold for."""
+"""The initial states of an explicit-state search, and a description of what its instance lacks."""
 
 from __future__ import annotations
 
@@ -67,11 +67,8 @@ def lacking(*things: str | None) -> str | None:
     return " or ".join(dict.fromkeys(filter(None, things))) or None
 
 
-def shortest_bound(model: Model, scope: Scope, begun: Collection[Structure]) -> str:
-    """Say among which executions one is a shortest that a whole visit from one beginning found.
-
-    `begun`: all beginnings of the instance.
-    """
-    others = "" if len(begun) == 1 else " from the same initial state"
+def shortest_bound(model: Model, scope: Scope, initial: Collection[Structure]) -> str:
+    """Say among which executions one is a shortest that breadth-first search found."""
+    others = "" if len(initial) == 1 else " from the same initial state"
     others += " with the selected ticks" * has_ticks(model)
     return f"with {with_range(model, scope).describe(model)}, no execution{others} has fewer steps"

@@ -248,33 +248,35 @@ class _Survey:
     ) -> Reachable | _Outcome:
         """Visit an instance unless it is known to be too `large`; else search a part of it."""
         working_on(f"with {scope.describe(self._model)}")
-        begun, missing = begin(model, scope, deadline=self._deadline)
+        starts, missing = begin(model, scope, deadline=self._deadline)
         whole = _Outcome(reason="it includes an instance with too many states")
         if not large:
-            whole = self._visits(model, begun, count, 0)
+            whole = self._visits(model, starts, count, 0)
         if whole.found is not None:
             trace = replace(whole.found, parameters=scope.parameters)
-            return Reachable(self._claim.name, trace, shortest_bound(model, scope, begun))
+            return Reachable(self._claim.name, trace, shortest_bound(model, scope, starts))
         if whole.complete:
             return whole if missing is None else _Outcome(whole.states, reason=f"lacks {missing}")
         losing, states = with_losses(model, self._claim), whole.states
         for part in (losing, model if last or losing is None else None):
             if part is not None:
-                outcome = self._visits(part, begun, count, max(1, self._states // _WIDTH))
+                outcome = self._visits(part, starts, count, max(1, self._states // _WIDTH))
                 states += outcome.states
                 if found := outcome.found and _violation(model, self._claim.name, outcome.found):
                     walks, start = Walks(model, [scope]), found.states[0]
                     return walks.shortened(scope, start, found.steps, self._claim.name)
         return _Outcome(states, reason=whole.reason)
 
-    def _visits(self, model: Model, begun: Sequence[Structure], count: int, width: int) -> _Outcome:
+    def _visits(
+        self, model: Model, starts: Sequence[Structure], count: int, width: int
+    ) -> _Outcome:
         """Visit the states from each initial one; with a `width`, only some of each level."""
         progress = progress_of(self._model, self._claim, count)
         model = replace(model, properties=(*model.properties, *progress.values()))
         most = left = self._states * (_PARTIAL if width else 1)
         states, cut = 0, False
-        for start in begun:
-            limits = Limits(states=max(1, left // len(begun) if width else left), width=width)
+        for start in starts:
+            limits = Limits(states=max(1, left // len(starts) if width else left), width=width)
             try:
                 visit = self._visit(model, start, limits)
             except TooLarge as error:

@@ -293,13 +293,13 @@ class _Slots:
 
     def _end(self, node: Var, answers: Sequence[Effect], updates: dict[Symbol, Update]) -> None:
         """Record the first answer of each operation, and any output that is not that answer."""
-        begun = dict(updates)
+        so_far = dict(updates)
 
         def key(effect: Effect) -> _Field:
             return self._key_of(self._outputs[effect.name], effect.fields, node)
 
         def hits(slot: int, effect: Effect) -> Term:
-            return self._after(self._has_key(slot, self._outputs[effect.name], key(effect)), begun)
+            return self._after(self._has_key(slot, self._outputs[effect.name], key(effect)), so_far)
 
         def happens(effect: Effect, *conditions: Term) -> Term:
             return exists_conjunction(effect.rounds, (effect.condition, *conditions))

@@ -118,7 +118,7 @@ def _answers(handler: Action, action: Action, name: str) -> Iterator[Answer]:
         asked = conjunction((question.condition, *map(equal, row, terms[:-1])))
         given = equal(row[-1], answer)
         if handler is not action:
-            # A handler that waits for room, or for a greater value, has not declined.
+            # A handler that waits for a full link, or for a greater value, has not declined.
             accepts = (c for c in conjuncts(handler.guard) if c not in conjuncts(handler.above))
             asked, given = outside(asked), negation(outside(conjunction((given, *accepts))))
         yield Answer(f"{action.role}.ask {name}", row, asked, conjunction((asked, given)))

@@ -142,7 +142,7 @@ def recycled(model: Model, used: Collection[Symbol], kept: Collection[Symbol]) -
 
 
 def with_any_late_values(model: Model, late: Collection[Symbol]) -> Model:
-    """Return a model in which the `late` calls can land again and again, with any fresh values.
+    """Return a model in which the `late` calls can land repeatedly, with any fresh values.
 
     It has all steps of the original unless a formula reads these calls, and they hold no value.
     """

@@ -393,7 +393,7 @@ class Survey:
                 return Skipped(sizes, f"more than {count:,} states{slow}", count)
             left -= len(instance.space.marks) + _COMPILATION * instance.compiled
         sets = {d.sort.name for d in model.sorts_of(SetSort) if INT in leaves(d.element)}
-        if cut or lacks & sets:  # nothing is known of the executions that go on from there
+        if cut or lacks & sets:  # nothing is known of the executions that continue from there
             return Skipped(sizes, _CUT_LISTS if model.sorts_of(ListSort) else _CUT, count)
         if model.positions is not None:
             lacks = {_FULL if name == model.positions.name else name for name in lacks}

@@ -265,7 +265,7 @@ class _Times:
             layers.append([Layer(state, ticks)])
             state = layers[-1][0].after
             kept += self._agreeing(state, flags, after if action in ticks else before, names)
-            waits |= number >= again and action in ticks  # or else messages go on for ever
+            waits |= number >= again and action in ticks  # or else messages never cease
             if action not in ticks:
                 layers[-1].append(Layer(state, (action,)))
                 state = layers[-1][1].after

@@ -15,7 +15,7 @@ Of several handlers that accept an event only the first takes it, as in generate
 **What is guaranteed.** "Fails" is certain for its instance, because states that were not expanded
 count as reaching F. "Holds" is said only of instances that were explored completely. An instance
 truncates ordered types, so a state is stuck only if it stays so with any number of greater values
-(see `headroom`), and likewise of fresh values. If that cannot be decided, the verdict is unknown.
+(see `cutoff`), and likewise of fresh values. If that cannot be decided, the verdict is unknown.
 Nor is a state stuck if a step from it leaves the instance's ranges, or if other integers, lists or
 maps as inputs might help.
 
@@ -48,7 +48,7 @@ from accordant.model.substitute import bound_variables
 from accordant.model.system import Action, Crashed, Forged, Model, Possibility
 from accordant.model.term import INT, Sort, Symbol, Term, Var, symbols_of
 from accordant.modelcheck import LIVENESS_STATES
-from accordant.modelcheck.headroom import NOTHING, Headroom
+from accordant.modelcheck.cutoff import NOTHING, SpareValues
 from accordant.modelcheck.initial_states import Keys
 from accordant.modelcheck.liveness.calls import delays, named
 from accordant.modelcheck.liveness.draws import (
@@ -259,7 +259,7 @@ class _Reachability(Survey):
             more = with_orders(self.model, more)
             try:
                 escapes = self._escapes(more, first, self.other_picks[True])
-                # The argument of `headroom` needs steps that may pick any greater value.
+                # The cutoff argument needs steps that may pick any greater value.
                 if escapes is False and self.other_picks[True] != self.other_picks[False]:
                     escapes = self._escapes(more, first, self.other_picks[False])
                     escapes = None if escapes else escapes
@@ -281,14 +281,14 @@ class _Reachability(Survey):
         keys = Keys(self.model)
         seen = {(keys(start), NOTHING)}
         reached = [(start, NOTHING)]
-        lacks_headroom = False
+        lacks_values = False
         for state, used in reached:
             self.deadline.check(EXPANSION)
             self._effort -= 1
             if self.certainly(state) is True:
                 return True
-            lacks_headroom = lacks_headroom or not (
-                self.headroom.left(used, state, first) and self._can_draw(state)
+            lacks_values = lacks_values or not (
+                self.spare.suffice(used, state, first) and self._can_draw(state)
             )
             for action in self.helping:
                 for arguments in machine_.enabled(action, state, {}):
@@ -297,14 +297,14 @@ class _Reachability(Survey):
                         continue
                     row = tuple(arguments[parameter] for parameter in action.parameters)
                     after, changes = machine_.updates(action).apply(state, row)
-                    now = self.headroom.after(used, arguments, changes)
+                    now = self.spare.after(used, arguments, changes)
                     if (keys(after), now) in seen:
                         continue
                     if len(reached) >= _FURTHER:
                         raise _TooMany
                     seen.add((keys(after), now))
                     reached.append((after, now))
-        return None if lacks_headroom else False
+        return None if lacks_values else False
 
     def _can_draw(self, state: Structure) -> bool:
         """Whether a state has unused values for any step. More of them would change nothing."""
@@ -373,9 +373,9 @@ class _Reachability(Survey):
         return any(symbols_of(term) & swept for term in terms)
 
     @cached_property
-    def headroom(self) -> Headroom:
-        """The headroom of ordered values on the paths to the formula."""
-        return Headroom(self.model, self.helping, self.possibility.formula)
+    def spare(self) -> SpareValues:
+        """The spare ordered values on the paths to the formula."""
+        return SpareValues(self.model, self.helping, self.possibility.formula)
 
 
 class _WithLoss(_Reachability):
@@ -383,7 +383,7 @@ class _WithLoss(_Reachability):
     none = "the instances are too large; raise --liveness-states"
 
     def plan(self) -> Iterator[tuple[bool, Scope]]:
-        """No instance is required: the search for a warning goes on past one that is undecided."""
+        """No instance is required: the search for a warning continues past an undecided one."""
         return ((False, s) for _, s in super().plan() if s.describe(self.shown) not in self.omitted)
 
     def conclude(self) -> None:

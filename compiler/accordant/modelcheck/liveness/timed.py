@@ -5,7 +5,7 @@ their graph that takes the event `PASSING` infinitely often. That path is fair i
 because whether an event is enabled does not depend on the times within a zone:
 
 - Comparisons in the claim, in an `assume`, and in the guard of a fair request or a call are *flags*
-  of the state. Each step sets them anew, and so splits the zone where they can go either way.
+  of the state. Each step sets them again, and so splits the zone where they can go either way.
 - A message on default links is enabled whatever the time is, and has a step that ignores it.
 - Other messages, and timers, have such a step already. A timer counts as enabled where it is due at
   some time of the zone; if it stays armed, it becomes due at all of them.

@@ -63,7 +63,7 @@ from accordant.modelcheck.instance import known_from_the_start, starting
 from accordant.verdict import Step, Trace
 
 END: Final = "end"
-"""The claim that what is expected never comes about after the last line."""
+"""The claim that the expectation never holds after the last line."""
 
 _LINE = Sort("scenario line")
 _NEXT = Symbol("next line", (), _LINE, mutable=True)

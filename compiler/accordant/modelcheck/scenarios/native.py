@@ -13,8 +13,8 @@ from dataclasses import dataclass, replace
 from accordant.deadline import Deadline
 from accordant.finite.integers import with_own_integers
 from accordant.finite.structure import Structure
+from accordant.modelcheck.cutoff import SpareValues
 from accordant.modelcheck.explicit.breadth_first import NativeVisit, Node
-from accordant.modelcheck.headroom import Headroom
 from accordant.modelcheck.scenarios.model import END, ScenarioModel
 from accordant.modelcheck.scenarios.usage import used_sets, with_usage
 from accordant.native.engine import Limits, Stop
@@ -22,7 +22,7 @@ from accordant.turns import Share, Turns, interleave
 from accordant.verdict import Trace
 
 _WIDTHS = (1 << 15, 1 << 17, 1 << 19, 1 << 21)
-"""How many states of a level go on in narrow visits, one after the other."""
+"""How many states of a level are expanded in each pass of the beam search."""
 
 _ALONE, _BEAM = 3.0, 3.0
 """The work of breadth-first search before beam search begins, and the latter's relative share."""
@@ -42,16 +42,16 @@ class Sought:
     """The result of a search: a matching execution, if it `found` one.
 
     `furthest`: a state that got past the most lines. `depth`: all executions of so many steps were
-    searched. `whole`: all states were. `headroom`: each execution also has headroom. `doubtful`:
-    the search has ended, but a step left the instance's ranges, or the formula holds in states
-    where that may be due to what the instance lacks.
+    searched. `whole`: all states were. `enough_values`: each execution also leaves enough spare
+    values. `doubtful`: the search has ended, but a step left the instance's ranges, or the formula
+    holds in states where that may be due to what the instance lacks.
     """
 
     furthest: Structure
     found: Trace | None = None
     whole: bool = False
     depth: int = 0
-    headroom: bool = False
+    enough_values: bool = False
     doubtful: bool = False
 
     @property
@@ -61,19 +61,19 @@ class Sought:
 
 
 def seek(
-    derived: ScenarioModel, first: Node, deadline: Deadline, headroom: Headroom | None = None
+    derived: ScenarioModel, first: Node, deadline: Deadline, spare: SpareValues | None = None
 ) -> Sought:
     """Search for a matching execution from `first` on. Raises `NoCompiler`."""
-    return _Search(derived, first, headroom, deadline).run()
+    return _Search(derived, first, spare, deadline).run()
 
 
 class _Search:
     def __init__(
-        self, derived: ScenarioModel, first: Node, headroom: Headroom | None, deadline: Deadline
+        self, derived: ScenarioModel, first: Node, spare: SpareValues | None, deadline: Deadline
     ) -> None:
-        self._derived, self._headroom, self._deadline = derived, headroom, deadline
+        self._derived, self._spare, self._deadline = derived, spare, deadline
         model, kept = derived.remainder(first.state)
-        self._model, self._used = with_usage(model, kept, headroom.sorts if headroom else ())
+        self._model, self._used = with_usage(model, kept, spare.sorts if spare else ())
         self._kept = kept.union(self._used.values())
         state = with_own_integers(first.state)
         used = {
@@ -140,16 +140,16 @@ class _Search:
                 sought.found = found[END]
                 return stop
             if any(hit.claim == END for hit in visit.engine.hits):
-                visit.unsure[END] = 1  # there may have been more of them than are told
+                visit.unsure[END] = 1  # there may have been more of them than are reported
             visit.ignore(found.keys() - {END})
             return Stop.TIME
         if stop is Stop.DONE and (END in visit.unsure or progress.limited):
             sought.doubtful = True
         elif stop is Stop.DONE and not progress.dropped:
             sought.whole = True
-            if self._headroom is not None and visit.engine.limits.kept:
-                sought.headroom = all(
-                    self._deadline.remaining > 0 and self._headroom.left(used, self._start)
+            if self._spare is not None and visit.engine.limits.kept:
+                sought.enough_values = all(
+                    self._deadline.remaining > 0 and self._spare.suffice(used, self._start)
                     for used in used_sets(visit.engine, self._used)
                 )
         return stop

@@ -6,7 +6,7 @@ a shortest one. That mostly takes milliseconds. After as much work as a compilat
 native engine takes over (see `native`), unless the model has ticks.
 
 A scenario is impossible only after an exhaustive search. If an execution may only lack ordered
-values (see `Headroom`), the search is repeated with more; if that stays so, it is `unknown`.
+values (see `cutoff`), the search is repeated with more; if that stays so, it is `unknown`.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ from accordant.model.system import (
 )
 from accordant.model.term import Sort, Term, conjuncts, free_variables, negation, symbols_of
 from accordant.model.text import show_condition, show_term
-from accordant.modelcheck.headroom import Headroom
+from accordant.modelcheck.cutoff import SpareValues
 from accordant.modelcheck.initial_states import are_all, starts
 from accordant.modelcheck.instance import fixed_constants, has_all_sets, instance, owners
 from accordant.modelcheck.scenarios.model import END, ScenarioModel
@@ -137,14 +137,14 @@ class _Search:
         self.deadline = deadline
         self.formula = _expected(model, scenario)
         self.derived = ScenarioModel(model, scenario, self.formula)
-        self.headroom: Headroom | None = None
+        self.spare: SpareValues | None = None
         self.furthest: Structure | None = None  # a state that got past the most lines
         self.tried = 0  # the last line whose steps may have been tried
-        self.opened = 0  # no execution with so few open steps matches
+        self.open_steps = 0  # no execution with so few open steps matches
         self.shortest = True  # whether it is known that none has fewer steps than the one found
-        self.cramped = False  # whether one has used so many ordered values that more may help
-        self.left = inf  # the evaluator's work in this instance
-        self.words = ""
+        self.lacks_values = False  # whether more ordered values may help
+        self.work_left = inf  # the evaluator's work in this instance
+        self.described = ""
         self.ordered = bool(model.orders)
         free = any(isinstance(step, OpenSteps) for step in scenario.steps)
         self.drawn = [sort.name for sort in drawn_sorts(model) if free]  # open steps may lack these
@@ -169,10 +169,10 @@ class _Search:
             if not isinstance(found, Unknown):
                 return found
             answer = found
-            if not (self.cramped or self.drawn):
+            if not (self.lacks_values or self.drawn):
                 break
-            self.left = _AGAIN
-            self.headroom = self.headroom or Headroom(self.model, self._concerned(), self.formula)
+            self.work_left = _AGAIN
+            self.spare = self.spare or SpareValues(self.model, self._concerned(), self.formula)
         unknown = answer or late
         assert unknown is not None
         return unknown
@@ -187,19 +187,19 @@ class _Search:
         faster = "the search is faster if the scenario specifies more steps"
         if compiler() is None and not has_ticks(self.model):
             faster += ", or with a C compiler: `pip install ziglang`"
-        tried = f"none with up to {self.opened} open steps, {self.words}{reached}"
+        tried = f"none with up to {self.open_steps} open steps, {self.described}{reached}"
         return Unknown(f"{_LATE}; {tried}; {faster}")
 
     def _within(self, carriers: Mapping[Sort, Sequence[Value]]) -> Reachable | Impossible | Unknown:
         """Search one instance. Raises `OutOfTime`."""
         sizes = tuple((d.sort.name, len(carriers[d.sort])) for d in self.model.sorts if d.atomic)
         scope = Scope(sizes, self.scenario.parameters)
-        self.words = words = f"with {scope.describe(self.model)}"
+        self.described = described = f"with {scope.describe(self.model)}"
         wrong = self._numbers(scope)
         if wrong is not None:
-            return Impossible(self.scenario.span, wrong, words)
+            return Impossible(self.scenario.span, wrong, described)
         self.furthest = None
-        self.cramped = self.ordered if self.headroom is None else not self.headroom.known
+        self.lacks_values = self.ordered if self.spare is None else not self.spare.applies
         parameters = dict(scope.parameters)
         faulty = {b.faulty: frozenset(self._forgers(b.role)) for b in self.model.byzantine}
         owned, fixed = owners(self.model, carriers), fixed_constants(self.scenario)
@@ -209,9 +209,11 @@ class _Search:
                 trace = structs.replace(
                     self.derived.projected(found), parameters=self.scenario.parameters, named=True
                 )
-                return Reachable(self._name, trace, f"{words}, {self._minimality(trace)}")
+                return Reachable(self._name, trace, f"{described}, {self._minimality(trace)}")
         if self.furthest is None:
-            return Unknown(f"no constants were found that satisfy the spec's assumptions, {words}")
+            return Unknown(
+                f"no constants were found that satisfy the spec's assumptions, {described}"
+            )
         span, reason = self._obstacle(self.furthest)
         doubts = list(self._doubts(carriers))
         computed = computed_sorts(self.model)
@@ -221,9 +223,9 @@ class _Search:
         if unbounded or not are_all(self.model, carriers, parameters, faulty, self.deadline, fixed):
             doubts.append("other constants")
         if not doubts:
-            return Impossible(span, reason, f"no such execution {words}")
-        told = "" if span is None else f"`{span.text}`: {reason}; "
-        return Unknown(f"{told}none {words}, but {' or '.join(doubts)} may help")
+            return Impossible(span, reason, f"no such execution {described}")
+        obstacle = "" if span is None else f"`{span.text}`: {reason}; "
+        return Unknown(f"{obstacle}none {described}, but {' or '.join(doubts)} may help")
 
     def _minimality(self, trace: Trace) -> str:
         """Say whether a shorter execution matches.
@@ -241,9 +243,9 @@ class _Search:
     def _doubts(self, carriers: Mapping[Sort, Sequence[Value]]) -> Iterator[str]:
         """Yield what an execution may need that the instance just searched did not allow."""
         ordered = [sort.name for sort in self.model.orders if sort != self.model.positions]
-        if lacking := [*ordered * self.cramped, *self.drawn]:
+        if lacking := [*ordered * self.lacks_values, *self.drawn]:
             yield f"more values of {' and '.join(lacking)}"
-        if self.cramped and self.model.positions is not None:
+        if self.lacks_values and self.model.positions is not None:
             yield "a greater link capacity"
         if has_ticks(self.model):
             yield "other amounts of time"
@@ -297,7 +299,7 @@ class _Search:
 
     def _from(self, start: Structure) -> Trace | None:
         """Return a matching execution of the derived model, if there is one. Raises `OutOfTime`."""
-        with closing(ScenarioVisit(self.derived, start, self.headroom)) as visit:
+        with closing(ScenarioVisit(self.derived, start, self.spare)) as visit:
             if compiler() is not None and not has_ticks(self.model):
                 with suppress(OutOfTime):
                     return self._evaluated(visit, _ALONE)
@@ -308,16 +310,16 @@ class _Search:
 
     def _evaluated(self, visit: ScenarioVisit, work: float = inf) -> Trace | None:
         """Continue the evaluator's search for so much work at most. Raises `OutOfTime`."""
-        work, before = min(work, self.left), visit.work
+        work, before = min(work, self.work_left), visit.work
         visit.deadline = self.deadline.after_work(work)
         visit.deadline.check()
         stop, broken = visit.run(inf)
-        self.left -= visit.work - before
-        self.opened = visit.opened
+        self.work_left -= visit.work - before
+        self.open_steps = visit.open_steps
         self._note(visit.furthest)
-        if self.headroom is not None and not broken:
+        if self.spare is not None and not broken:
             used = {node.used for node in visit.nodes}
-            self.cramped |= not all(self.headroom.left(one, visit.start) for one in used)
+            self.lacks_values |= not all(self.spare.suffice(one, visit.start) for one in used)
         if stop is Stop.TIME:
             raise OutOfTime
         self.shortest = True
@@ -328,10 +330,10 @@ class _Search:
         derived, visit.deadline = self.derived, self.deadline
         first, self.tried = visit.prefix(), len(derived.lines)
         work = self.deadline.work_left * (_SHARE if self.ordered else 1.0)
-        limit = self.deadline.after_work(work if self.left == inf else _FURTHER_WORK)
-        sought = seek(derived, first, limit, None if self.cramped else self.headroom)
+        limit = self.deadline.after_work(work if self.work_left == inf else _FURTHER_WORK)
+        sought = seek(derived, first, limit, None if self.lacks_values else self.spare)
         given = sum(line >= derived.line(first.state) for line in derived.given)
-        self.opened = max(self.opened, sought.depth - given)
+        self.open_steps = max(self.open_steps, sought.depth - given)
         self.shortest = sought.shortest
         self._note(sought.furthest)
         if sought.found is not None:
@@ -340,7 +342,7 @@ class _Search:
             return Trace(states, (*before.steps, *sought.found.steps))
         if sought.doubtful:
             return self._evaluated(visit)  # it has no ranges, and checks each of these states
-        self.cramped |= self.ordered and not sought.headroom
+        self.lacks_values |= self.ordered and not sought.enough_values
         if not sought.whole:
             raise OutOfTime
         return None

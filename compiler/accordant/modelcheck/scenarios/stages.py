@@ -15,8 +15,8 @@ from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
 from accordant.model.system import Action, OpenSteps, Ticked
 from accordant.model.term import Var
+from accordant.modelcheck.cutoff import SpareValues
 from accordant.modelcheck.explicit.breadth_first import Broken, EvaluatedVisit, Node
-from accordant.modelcheck.headroom import Headroom
 from accordant.modelcheck.scenarios.model import END, ScenarioModel
 
 _WAITS = 2
@@ -27,17 +27,17 @@ _KEY = 5e-5
 
 
 class ScenarioVisit(EvaluatedVisit):
-    """A search from an initial state of the base model. With `headroom` it tracks used values.
+    """A search from an initial state of the base model. With `spare` it tracks used values.
 
-    `furthest`: the first state that got past the most lines. `opened`: no execution with so few
-    open steps matches.
+    `furthest`: the first state that got past the most lines. `open_steps`: no execution with so
+    few matches.
     """
 
-    def __init__(self, derived: ScenarioModel, start: Structure, headroom: Headroom | None) -> None:
-        self._derived, self._headroom = derived, headroom
+    def __init__(self, derived: ScenarioModel, start: Structure, spare: SpareValues | None) -> None:
+        self._derived, self._spare = derived, spare
         self._match: Node | None = None
         self._probed = -1  # the last depth from which the deciding steps were tried
-        self.furthest, self.opened = derived.start(start), 0
+        self.furthest, self.open_steps = derived.start(start), 0
         super().__init__(derived.model, self.furthest, ticks=_WAITS, priority=derived.priority)
 
     def prefix(self) -> Node:
@@ -73,7 +73,7 @@ class ScenarioVisit(EvaluatedVisit):
         return next(filter(None, map(self._given, chain((node,), self._ticks(node)))), ())
 
     def _children(self, node: Node) -> Iterator[Node]:
-        self.opened = node.depth
+        self.open_steps = node.depth
         every = chain(self._last_steps(node.depth), self._open(node, self._derived.open))
         children = takewhile(lambda _: self._match is None, every)
         return (replace(child, depth=node.depth + 1) for child in children)
@@ -127,6 +127,6 @@ class ScenarioVisit(EvaluatedVisit):
             values = tuple(step.arguments[parameter] for parameter in action.parameters)
             after, changes = machine(self.model).updates(action).apply(node.state, values)
             used = node.used
-            if self._headroom is not None:
-                used = self._headroom.after(used, step.arguments, changes)
+            if self._spare is not None:
+                used = self._spare.after(used, step.arguments, changes)
             yield Node(after, node, step, node.depth, node.ticks, used)

@@ -1,8 +1,8 @@
-"""A model whose states know which ordered values their execution has used (see `headroom`).
+"""A model whose states know which ordered values their execution has used (see `cutoff`).
 
-So the native engine can tell, once it has seen all states, whether each execution has headroom. A
-step uses its arguments, and the values in the rows that it changes. Symbols outside the cone of
-influence do not count, since no step depends on them.
+These are history variables. They show, once the native engine has seen all states, whether each
+execution leaves enough spare values. A step uses its arguments, and the values in the rows that it
+changes. Symbols outside the cone of influence do not count, since no step depends on them.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from accordant.model.term import (
     exists,
     negation,
 )
-from accordant.modelcheck.headroom import Used
+from accordant.modelcheck.cutoff import Used
 from accordant.native.engine import Engine
 
 
@@ -89,8 +89,8 @@ def _in_changed_rows(update: Update, value: Var) -> Iterator[Term]:
 def used_sets(engine: Engine, used: Mapping[Sort, Symbol]) -> Iterator[Used]:
     """Yield which values the executions have used that a visit has gone through, each set once.
 
-    Sets with more values come first, and there can be very many: whoever has seen enough stops. The
-    visit can't go on after it; its limits have to say that states are kept.
+    Sets with more values come first, and there can be very many: the caller may stop early. The
+    engine must keep its states (see `Limits`), and cannot continue afterwards.
     """
     layout, states = engine.program.layout, engine.keep_all()
     columns: list[tuple[tuple[Sort, Value], int]] = []

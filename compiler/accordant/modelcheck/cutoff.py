@@ -3,8 +3,8 @@
 An ordered type is unbounded, but an instance truncates it, so a goal may be unreachable only for
 lack of values. An execution *uses* the values that its steps take as arguments or write. No step
 distinguishes the others, so removing or inserting unused values gives an execution again. Suppose
-that every execution of an instance leaves enough unused values, its *headroom*, for one more step.
-Then, by induction on the steps, each execution of a larger instance has a counterpart in this one.
+that every execution of an instance leaves enough of these *spare* values for one more step. Then,
+by induction on the steps, each execution of a larger instance has a counterpart in this one.
 
 This requires that no formula depends on unused values. `exists b: Ballot: sent Prepare(b)` does
 not. `forall b: Ballot: b <= highest` does, and then the argument does not apply.
@@ -38,7 +38,7 @@ Used = frozenset[tuple[Sort, Value]]
 NOTHING: Used = frozenset()
 
 
-class Headroom:
+class SpareValues:
     """Tracks the ordered values that executions of some actions use on the way to a formula."""
 
     def __init__(self, model: Model, actions: Iterable[Action], formula: Term) -> None:
@@ -61,7 +61,7 @@ class Headroom:
             self._witnesses = None  # values in constants, sets, lists and maps are not tracked
 
     @property
-    def known(self) -> bool:
+    def applies(self) -> bool:
         """Whether the cutoff argument applies."""
         return self._witnesses is not None
 
@@ -74,7 +74,7 @@ class Headroom:
         self, used: Used, arguments: Mapping[Var, Value], changes: Mapping[Symbol, Change]
     ) -> Used:
         """Return what an execution has used after one more step."""
-        if not self.known or not self._ordered:
+        if not self.applies or not self._ordered:
             return used
         found = {(v.sort, value) for v, value in arguments.items() if v.sort in self._orders}
         for symbol, change in changes.items():
@@ -87,12 +87,14 @@ class Headroom:
     def _among(self, sorts: Sequence[Sort], values: Iterable[Value]) -> set[tuple[Sort, Value]]:
         return {pair for pair in zip(sorts, values, strict=True) if pair[0] in self._orders}
 
-    def left(self, used: Used, state: Structure, first: Mapping[Sort, int] | None = None) -> bool:
-        """Whether an execution that has used these values has headroom for one more step.
+    def suffice(
+        self, used: Used, state: Structure, first: Mapping[Sort, int] | None = None
+    ) -> bool:
+        """Whether an execution that has used these values leaves enough for one more step.
 
         `first`: by sort, the index from which values could be added. By default that is above zero.
         """
-        return self.known and all(
+        return self.applies and all(
             self._needed(d, used, state, (first or {}).get(d.sort, 1))
             <= len(state.carriers[d.sort])
             for d in self._ordered
@@ -133,4 +135,4 @@ def _introducing(action: Action) -> Iterator[Var]:
     yield from (v for v in action.parameters if v not in known)
 
 
-Room = Headroom  # its former name
+Headroom = Room = SpareValues  # its former names
