@@ -1,4 +1,8 @@
-"""`explore`: exhaustive breadth-first search of growing instances, after short probes of them."""
+"""`explore`: exhaustive breadth-first search of growing instances.
+
+Any instance may be too large to finish, so each is first *probed* with a limited amount of work: by
+breadth-first search, and then by beam search or random walks. See `Schedule` for the order.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,7 @@ from accordant.finite.structure import Structure
 from accordant.finite.timed import has_ticks
 from accordant.model.sorts import ListSort
 from accordant.model.system import Model
-from accordant.modelcheck.agenda import Agenda
+from accordant.modelcheck.agenda import Agenda, Entry
 from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.breadth_first import Broken, EvaluatedVisit, Visit
 from accordant.modelcheck.explicit.few_values import few_values
@@ -35,6 +39,7 @@ from accordant.modelcheck.scope import TICKS, Scope
 from accordant.modelcheck.untimed import claims, retimed, simplified, untimed
 from accordant.native.build import NoCompiler
 from accordant.native.engine import BY_INSTANTS, BY_OFFSETS, BY_RANGE, Limits, Progress, Stop
+from accordant.turns import Turns, interleave
 from accordant.verdict import Reachable
 
 _PROBING = 60.0
@@ -43,8 +48,8 @@ _PROBING = 60.0
 _LONGER, _PROBES = 3, 6
 """Each further probe of an instance gets so many times the work, and there are so many at most."""
 
-_LEAN = 1 << 32
-"""The number of the first lean instance, so that these are listed after the planned ones."""
+_EXTRA = 1 << 32
+"""The number of the first extra instance, so that these are listed after the planned ones."""
 
 _UNREDUCED, _BEAM = 1.5, 1 << 11
 """The work of searching an instance again without its reductions, and the width of that beam."""
@@ -61,7 +66,7 @@ class Visited:
     `missing` says in words what the instance lacks of what the spec allows, if anything.
     `limited`: whether a step was left out because it would store a value outside its range.
     `description`: of the instance, if its scope does not say all. `stopped`: whether time stopped
-    in some execution because a zone had no room.
+    in some execution because a zone ran out of instants.
     """
 
     scope: Scope
@@ -85,7 +90,7 @@ class Exploration:
     `found`: an execution that breaks a claim; its bound says if it is a shortest one.
     `unsure`: claims of which nothing is known,
     since they are broken in instances only for lack of further values. `native`: whether the
-    native engine did it; else `without` says why not. `saved`: whether it can go on.
+    native engine did it; else `without` says why not. `saved`: whether it can be resumed.
     """
 
     visited: tuple[Visited, ...]
@@ -116,7 +121,7 @@ class ExploreOptions:
 
     `sizes`: of roles, sorts and parameters, by name; those that are not given grow. `seconds`: None
     for no limit. `memory`: bytes. `claims`: see `Visit`. `saved`: a folder for visits that time or
-    an interrupt has ended; with `resume` these go on. Unless instances are `reduced` (see
+    an interrupt has ended; with `resume` they continue. Unless instances are `reduced` (see
     `searched`), they get only a beam search.
     """
 
@@ -135,7 +140,7 @@ Watch: TypeAlias = Callable[[Scope, Progress], None]
 
 @dataclass(frozen=True, slots=True)
 class Seen:
-    """What came of one instance; `without` and `saved` as in `Exploration`.
+    """The result of one instance; `without` and `saved` as in `Exploration`.
 
     `work`: that of a probe. `inductive`: see `is_inductive`.
     """
@@ -185,7 +190,7 @@ class Turn:
         watch: Callable[[Progress], None] = lambda progress: None,
     ) -> Seen:
         """Search the instance. A probe writes no checkpoint, and ends with a search in depth."""
-        begun = meter().done
+        before = meter().done
         until = None if self.seconds == math.inf else time.monotonic() + self.seconds
         if not self.reduced:
             whole = dataclasses.replace(options, saved=None, reduced=False)
@@ -202,7 +207,7 @@ class Turn:
                 pass
             except KeyboardInterrupt:
                 seen = dataclasses.replace(seen, ending="interrupted")
-        return dataclasses.replace(seen, work=meter().done - begun)
+        return dataclasses.replace(seen, work=meter().done - before)
 
     def _deeper(self, model: Model, options: ExploreOptions, seen: Seen, work: float) -> Seen:
         scope, names = self.scope, options.claims
@@ -269,7 +274,8 @@ class Schedule:
         self.seen: dict[int, Seen] = {}
         self._model, self._options = model, options
         self._deadline = Deadline(options.seconds)
-        self._stopped, self._probed = False, 0.0
+        self._seconds = _PROBING if options.seconds is None else options.seconds
+        self._stopped = False
         self._planned = partial(
             growing_scopes, model, options.sizes, minimum_sizes(model, options.claims)
         )
@@ -282,12 +288,14 @@ class Schedule:
         lemmas = {p.name for p in model.properties if p.kind == "invariant"}
         self._needs = [asked[name] for name in asked if name not in lemmas] or [*asked.values()]
         self._plain = untimed(model, claims(model)) or model
-        self._agenda = Agenda(self._plain, self._numbered(), self._needs, options.sizes or {})
+        self._agenda = Agenda(
+            self._plain, self._probes, self._numbered(), self._needs, options.sizes or {}
+        )
 
     def turns(self) -> Iterator[Turn]:
         """Yield turns until a recorded result ends the search."""
         if not self._options.resume and len([*islice(self._planned(), 2)]) > 1:
-            for count, turn in enumerate(self._probes()):
+            for count, turn in enumerate(filter(None, interleave((), self._choose))):
                 yield turn
                 yield from () if count else self._unreduced(turn.scope)
         last = None
@@ -312,27 +320,32 @@ class Schedule:
     def _unreduced(self, scope: Scope) -> Iterator[Turn]:
         due = not self._stopped and self._deadline.remaining > 0
         if due and (has_ticks(self._plain) or few_values(self._plain, scope).missing):
-            yield Turn(2 * _LEAN, scope, self._deadline.remaining, reduced=False)
+            yield Turn(2 * _EXTRA, scope, self._deadline.remaining, reduced=False)
 
     def _numbered(self) -> Iterator[Scope]:
         for number, scope in enumerate(self._planned()):
             self._numbers.setdefault(scope, number)
             yield scope
 
-    def _probes(self) -> Iterator[Turn]:
-        seconds = _PROBING if self._options.seconds is None else self._options.seconds
-        agenda = self._agenda
-        while not self._stopped and self._probed < seconds / 2 and self._deadline.remaining > 0:
-            scope = agenda.take(lambda scope: any(meets(scope, needs) for needs in self._needs))
-            if scope is None:
-                return
-            number = self._numbers.setdefault(scope, _LEAN + len(self._numbers))
-            # More time buys both longer probes and more of them.
-            probe = math.sqrt(seconds) / 6 * _LONGER ** agenda.turns(scope)
-            probe = min(probe, 0.8 * seconds - self._probed)
-            yield Turn(
-                number, scope, self._deadline.remaining, probe, agenda.may_be_inductive(scope)
-            )
+    @property
+    def _probed(self) -> float:
+        return sum(entry.work for entry in self._agenda.entries.values())
+
+    def _choose(self, _: object) -> Entry[Turn] | None:
+        if self._stopped or self._probed >= self._seconds / 2 or self._deadline.remaining <= 0:
+            return None
+        return self._agenda.choose(lambda scope: any(meets(scope, n) for n in self._needs))
+
+    def _probes(self, scope: Scope) -> Turns[Turn]:
+        """Yield longer and longer probes of an instance. More time also buys longer ones."""
+        entry = self._agenda.entries[scope]
+        number = self._numbers.setdefault(scope, _EXTRA + len(self._numbers))
+        for count in range(_PROBES):
+            work = math.sqrt(self._seconds) / 6 * _LONGER**count
+            work = min(work, 0.8 * self._seconds - self._probed)
+            entry.busy, entry.ended = True, count + 1 == _PROBES
+            induction = self._agenda.may_be_inductive(entry)
+            yield Turn(number, scope, self._deadline.remaining, work, induction)
 
     def record(self, turn: Turn, seen: Seen) -> None:
         """Note a result. Of two unfinished searches of an instance, the larger counts."""
@@ -343,12 +356,12 @@ class Schedule:
         ):
             self._stopped = True
         if turn.probe is not None:
-            finished = seen.ending == "done" or bool(seen.inductive)
+            entry = self._agenda.entries[turn.scope]
+            entry.work += seen.work  # the caller has run the probe, perhaps in another process
+            entry.ended |= seen.ending != "time"
             if turn.induction and seen.ending != "done":
-                self._agenda.record_induction(turn.scope, seen.inductive)
-            again = seen.ending == "time" and self._agenda.turns(turn.scope) + 1 < _PROBES
-            self._agenda.record(turn.scope, seen.work, finished, again)
-            self._probed += seen.work
+                self._agenda.record_induction(entry, seen.inductive)
+            self._agenda.end_attempt(entry, seen.ending == "done" or bool(seen.inductive))
         old = self.seen.get(turn.number)
         if old is not None and seen.ending not in ("done", "broken"):
             if old.ending in ("done", "broken"):
@@ -360,8 +373,8 @@ class Schedule:
     def summary(self, ending: Ending = "done") -> Exploration:
         """Return the results so far; see `summary`."""
         seen = [self.seen[number] for number in sorted(self.seen)]
-        if not self._stopped and any(number >= _LEAN for number in self.seen):
-            # Nobody asked for the lean instances, so they need not be finished
+        if not self._stopped and any(number >= _EXTRA for number in self.seen):
+            # The extra instances were not asked for, so they need not be finished
             planned = set(islice(self._planned(), len(seen) + 1))
             if planned <= {one.visited.scope for one in seen if one.visited.complete}:
                 seen = [one for one in seen if one.visited.complete]
@@ -369,22 +382,22 @@ class Schedule:
 
 
 def summary(seen: Sequence[Seen], ending: Ending = "done") -> Exploration:
-    """Return what came of instances, in their order. Nothing is told of those after a broken one.
+    """Combine the results of instances in their order, up to the first one with a violation.
 
     `ending`: why there are no more, if each was seen whole.
     """
     broken = next((number for number, one in enumerate(seen, 1) if one.found), len(seen))
-    told = seen[:broken]
-    last = told[-1] if told and told[-1].found else None
-    last = last or next((one for one in told if one.ending == "interrupted"), None)
-    unfinished = [one for one in told if not one.visited.complete]
+    reported = seen[:broken]
+    last = reported[-1] if reported and reported[-1].found else None
+    last = last or next((one for one in reported if one.ending == "interrupted"), None)
+    unfinished = [one for one in reported if not one.visited.complete]
     last = last or min(unfinished, key=lambda one: one.work > 0, default=None)  # probes last
     return Exploration(
-        tuple(one.visited for one in told),
+        tuple(one.visited for one in reported),
         ending if last is None or (ending == "interrupted" and not last.found) else last.ending,
         None if last is None else last.found,
-        tuple(sorted(frozenset[str]().union(*(one.unsure for one in told)))),
-        next((one.without for one in told if one.without is not None), None),
+        tuple(sorted(frozenset[str]().union(*(one.unsure for one in reported)))),
+        next((one.without for one in reported if one.without is not None), None),
         last is not None and last.saved,
     )
 
@@ -461,12 +474,12 @@ def _look(
     details = instance.details(endless=done and not stopped)
     words = ", ".join((instance.scope.describe(model), *details)) if details else None
     visited = Visited(scope, states, distinct, depth, done, missing, cut, words, stopped)
-    told = None
+    execution = None
     if found is not None:
         trace = replace(found[1], parameters=scope.parameters)
-        told = Reachable(found[0], trace, instance.bound(model, narrowed))
+        execution = Reachable(found[0], trace, instance.bound(model, narrowed))
     return Seen(
-        visited, ending, told, frozenset(unsure), without if options.reduced else None, saved
+        visited, ending, execution, frozenset(unsure), without if options.reduced else None, saved
     )
 
 
@@ -483,7 +496,7 @@ def _visit(
 
 
 def _run(visit: Visit, watch: Callable[[Progress], None]) -> tuple[Ending, Broken | None]:
-    """Go on until there is an end."""
+    """Run a visit until it ends, and report its progress."""
     while True:
         try:
             stop, found = visit.run(_SLICE)
