@@ -18,7 +18,7 @@ from typing import TypeAlias, TypeVar
 from accordant.cache.keys import key_of, program_key
 from accordant.cache.store import Store, default_directory
 
-__all__ = ["ENCODER", "Cache", "default_directory", "key_of"]
+__all__ = ["ENCODER", "Cache", "default_directory", "key_of", "solver_version"]
 
 ENCODER = "4"
 """The version of the format of entries."""
@@ -34,6 +34,16 @@ Seal: TypeAlias = Callable[[frozenset[str]], str]
 
 def _same(core: frozenset[str]) -> str:
     return ""
+
+
+def solver_version() -> str:
+    """Return the solver's version, without loading it; empty if it is not installed."""
+    import importlib.metadata
+
+    try:
+        return importlib.metadata.version("z3-solver")
+    except importlib.metadata.PackageNotFoundError:
+        return ""
 
 
 class Cache:
