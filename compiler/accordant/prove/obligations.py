@@ -37,6 +37,7 @@ from accordant.model.forms import (
     transform,
     without_finite,
 )
+from accordant.model.membership import mentioned
 from accordant.model.sorts import IntegerSort, ListSort
 from accordant.model.system import Action, Axiom, Model, Update
 from accordant.model.term import (
@@ -266,14 +267,7 @@ def has_sums(term: Term) -> bool:
 
 def uses_sums(model: Model) -> bool:
     """Whether a `Sum` occurs in a property or an action."""
-    if not model.sorts_of(IntegerSort):
-        return False
-    terms = [property_.formula for property_ in model.properties]
-    for action in model.actions:
-        terms += (action.guard, *(update.value for update in action.updates))
-        terms += (content.formula for content in action.contents)
-        terms += (assertion.formula for assertion in action.assertions)
-    return any(map(has_sums, terms))
+    return bool(model.sorts_of(IntegerSort)) and any(map(has_sums, mentioned(model)))
 
 
 @lru_cache(10_000)
@@ -328,7 +322,7 @@ class Transition:
 
         An assertion is an obligation of its own: it holds wherever the action is enabled and the
         properties hold. So what follows from it and them follows from them alone, if it is proved;
-        each assertion is shown without itself and without those behind it.
+        each assertion is shown without itself and without those after it.
         """
         named = _put_names(self.before(formula), self.conditions)
         self.guard += conjuncts(_solver_form(named, True, self.enums))
@@ -437,7 +431,7 @@ def _open(formula: Term, constant: Callable[[Var], Var]) -> list[Term]:
 
 
 def digest(formulas: Iterable[Term], enums: Mapping[Sort, tuple[Element, ...]]) -> str:
-    """Return the SHA-256 of the formulas, as a set, and of the enums they speak of."""
+    """Return the SHA-256 of the formulas, as a set, and of the enums that they mention."""
     written = [*map(_written, formulas)]
     lines = sorted(text for text, _ in written)
     used = set[Sort]().union(*(sorts for _, sorts in written))
