@@ -110,7 +110,7 @@ def test_native_random_executions_keep_the_invariants() -> None:
     model = model_of("clocks")
     start = instance(model, {"Node": 2})
     roamer = Roamer(model, start)
-    found = roamer.roam(1, roamer.pack([start]), steps=12, every=1, most=200)
+    found = roamer.roam(1, roamer.pack([start]), steps=12, every=1, limit=200)
     packed = {found[at : at + roamer.size] for at in range(0, len(found), roamer.size)}
     states = [roamer.layout.unpack(int.from_bytes(bits, "little")) for bits in packed]
     assert len(states) > 20

@@ -1,4 +1,4 @@
-"""An instance, compiled for the search for deep violations that novelty.h describes."""
+"""Searches one instance for deep violations by novelty search (Go-Explore); see novelty.h."""
 
 from __future__ import annotations
 
@@ -14,18 +14,19 @@ from accordant.model.term import symbols_of
 from accordant.native.build import load
 from accordant.native.layout import WORD
 from accordant.native.source import write_novelty
+from accordant.native.walk import Instance
 from accordant.native.zones import Zones
 
 _PARTITIONS, _VIEWS, _FINE = 4, 16, 5
 """As in novelty.h."""
 
-_OF_A_CLAIM = 0.7
+_CLAIM_VARIABLE = 0.7
 """The probability that a partition has a variable that one of the claims mentions."""
 
-_SECOND = 0.2
+_SECOND_VARIABLE = 0.2
 """The probability that it has two arbitrary variables and not one."""
 
-_LONGEST = 250
+_MAX_DEPTH = 250
 """Steps from the initial state at most."""
 
 _FAILURES, _SHORTENING = 3, 2.0
@@ -61,6 +62,7 @@ class Novelty:
         program = write_novelty(model, start, claims, zones)
         self.layout, self._claims = program.layout, program.claims
         self._library, self._tick = load(program.files), program.tick
+        self._instance = Instance(program.layout, program.actions)
         self._library.steps_taken.restype = self._library.ticks_taken.restype = ctypes.c_uint64
         spend(program.compilation)
         numbers = {symbol: number for number, symbol in enumerate(self.layout.cells)}
@@ -83,15 +85,15 @@ class Novelty:
         views = self._views(claims, rng)
         # Of a variable with ordered keys they show all rows, or only two, such as a log's start.
         visible = int.from_bytes(bytes(rng.choice((0x01, 0xFF)) for _ in range(8)), "little")
-        until = allowance(work)
+        budget = allowance(work)
 
-        def attempt(names: Collection[str], longest: int) -> Violation | None:
-            seed, left = rng.getrandbits(64), until.work_left
-            return self._run(seed, views, visible, names, longest, steps, left)
+        def attempt(names: Collection[str], max_depth: int) -> Violation | None:
+            seed, left = rng.getrandbits(64), budget.work_left
+            return self._run(seed, views, visible, names, max_depth, steps, left)
 
-        best, failures = attempt(claims, _LONGEST), 0
-        until = allowance(_SHORTENING)
-        while best is not None and best.steps and failures < _FAILURES and until.remaining > 0:
+        best, failures = attempt(claims, _MAX_DEPTH), 0
+        budget = allowance(_SHORTENING)
+        while best is not None and best.steps and failures < _FAILURES and budget.remaining > 0:
             shorter = attempt((best.claim,), len(best.steps) * 4 // 5)
             best, failures = shorter or best, failures + (shorter is None)
         return best
@@ -102,7 +104,7 @@ class Novelty:
         views: list[int],
         visible: int,
         claims: Collection[str],
-        longest: int,
+        max_depth: int,
         steps: int,
         work: float,
     ) -> Violation | None:
@@ -111,11 +113,12 @@ class Novelty:
         library, long = self._library, ctypes.c_uint64
         try:
             number = library.search(
+                ctypes.byref(self._instance),
                 long(seed),
                 (ctypes.c_uint32 * (_VIEWS * _FINE))(*views),
                 long(visible),
                 (long * len(words))(*(asked >> WORD * word & (1 << WORD) - 1 for word in words)),
-                longest,
+                max_depth,
                 long(steps),
                 long(int(min(work / self._tick, 2.0**60))),
                 ctypes.c_double(time_left()),
@@ -139,9 +142,9 @@ class Novelty:
 
         partitions = [
             (
-                maybe(_OF_A_CLAIM, rng.choice(mentioned)),
+                maybe(_CLAIM_VARIABLE, rng.choice(mentioned)),
                 rng.choice(variables),
-                maybe(_SECOND, variables),
+                maybe(_SECOND_VARIABLE, variables),
             )
             for _ in range(_PARTITIONS)
         ]

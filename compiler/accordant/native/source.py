@@ -7,11 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import lru_cache, reduce
+from functools import lru_cache
 from importlib.resources import files
 from itertools import accumulate
 from math import prod
-from operator import or_
 from struct import iter_unpack
 
 from accordant.finite.integers import with_own_integers
@@ -20,18 +19,7 @@ from accordant.finite.ranges import collection_sorts, sorts_inside
 from accordant.finite.structure import Structure
 from accordant.finite.timed import has_ticks
 from accordant.model.sorts import IntegerSort, MapSort, OpaqueSort, RoleSort
-from accordant.model.system import (
-    Action,
-    Crashed,
-    Forged,
-    Model,
-    Received,
-    Recovered,
-    Requested,
-    Started,
-    Ticked,
-    TimedOut,
-)
+from accordant.model.system import Forged, Model, Requested, Ticked, TimedOut
 from accordant.model.term import BOOL, INT, Sort, Symbol, Term, symbols_of
 from accordant.native.actions import Actions, Function
 from accordant.native.build import TooLarge
@@ -84,12 +72,14 @@ class Program:
     """An instance as C: where its states lie, the names of its claims by number, and the files.
 
     `tick`: the work of one step of the optimized search, or of one round of a loop in a guard.
+    `actions`: the number of each function's action.
     """
 
     layout: Layout
     claims: tuple[str, ...]
     files: tuple[str, ...]
     tick: float = _TICK
+    actions: tuple[int, ...] = ()
 
     @property
     def compilation(self) -> float:
@@ -145,49 +135,17 @@ def write_novelty(
     *firsts, nodes = accumulate(map(layout.size, roles), initial=1)
     about = dict(zip(roles, firsts, strict=True)) | dict.fromkeys(opaque, _OPAQUE)
     about |= {sort: _OPAQUE - 1 - number for number, sort in enumerate(ordered)}
-    bits = {symbol: 1 << number % WORD for number, symbol in enumerate(layout.cells)}
-
-    def kind(action: Action) -> str:
-        """Return the symbols that it reads, the messages among them, and how rarely to take it."""
-        rare, read = rarity(model, action), symbols_of(action.guard)
-        continues = isinstance(action.trigger, Requested) and not rare  # a task, as a reply does
-        messages = (s for s in read if continues or s.kind in ("sent", "pending"))
-        masks = (
-            reduce(or_, (bits.get(symbol, 0) for symbol in symbols), 0)
-            for symbols in (symbols_read(action), messages)
-        )
-        return "{{{:#x}ull,{:#x}ull,{}}}".format(*masks, rare)
-
     main = (
         _cell_table(layout, lambda sort: about.get(sort, 0))
         + _array(
             "const u8 arity[SYMBOLS]", (str(len(s.arguments) - s.unique) for s in layout.cells)
         )
-        + "typedef struct{u64 reads,receives;u32 rarity;}Kind;\n"
-        + _array("const Kind kinds[ACTIONS]", map(kind, model.actions))
+        + _text("walk.h")
         + _text("novelty.h")
     )
     sizes = {"SYMMETRIC": 0, "ELEMENTS": 0, "FEW": 0, "LISTED": 1, "NODES": nodes}
     sizes["OPAQUE"] = _OPAQUE
     return _checking(layout, claims, True, _is_sparse(layout), sizes, lambda writer: main)
-
-
-def rarity(model: Model, action: Action) -> int:
-    """Return 0 for a step that continues something, 1 for one that begins it, and 2 for a fault."""
-    trigger = action.trigger
-    if isinstance(trigger, Requested):
-        if any(trigger.request in (site.runs, site.answered) for site in model.calls):
-            return 0
-        return 1 + any(trigger.request in (site.unknown, site.delayed) for site in model.calls)
-    if isinstance(trigger, Received | Started | Recovered):
-        return 0
-    return 1 + isinstance(trigger, Crashed)
-
-
-def symbols_read(action: Action) -> frozenset[Symbol]:
-    """Return the symbols that decide whether an action has a step that changes the state."""
-    terms = (action.guard, *(c.formula for c in action.contents))
-    return action.changed.union(*map(symbols_of, (*terms, *(u.value for u in action.updates))))
 
 
 def _is_sparse(layout: Layout) -> bool:
@@ -236,7 +194,8 @@ def _checking(
     tick = _SYMMETRIC_TICK if sizes["SYMMETRIC"] else _TICK
     tick = _LIST_TICK if layout.ranged else tick
     tick += _ZONE_WORD * layout.zones.words if layout.zones else 0.0
-    return Program(layout, names, _files(layout, sizes, common, functions, judge, main), tick)
+    texts = _files(layout, sizes, common, functions, judge, main)
+    return Program(layout, names, texts, tick, tuple(function.number for function in functions))
 
 
 @dataclass(frozen=True)
@@ -270,12 +229,12 @@ def write_roaming(model: Model, start: Structure) -> Roaming:
     return Roaming(layout, functions, _common(writer), writer.arrays)
 
 
-def roaming_head() -> str:
-    """Return the C with which roam.c and its actions begin. It has room for any dense state."""
-    sizes = {"W": _WORDS, "LISTED": 1, "FEW": 0}
+def roaming_head(*names: str) -> str:
+    """Return steps.h for templates and any dense state, followed by some other files."""
+    sizes = {"W": _WORDS, "LISTED": 1, "FEW": 0, "TEMPLATES": 1}
     sizes |= dict.fromkeys(("ACTIONS", "CLAIMS", "SYMMETRIC", "ELEMENTS"), 0)
     defined = "".join(f"#define {name} {size}\n" for name, size in sizes.items())
-    return defined + _text("steps.h") + _text("roam.h")
+    return defined + "".join(map(_text, ("steps.h", *names)))
 
 
 @dataclass(frozen=True)

@@ -95,7 +95,8 @@ typedef struct Worker {
     jmp_buf late;
     Waiting waiting[WAITING];
     Block *in, *out;
-    u64 random, seen;                           /* random executions */
+    u64 random, seen;                           /* see walk.h */
+    void (*successor)(struct Worker *, u64 *, u32);
     u64 *list; u32 *list_actions; u64 room, wanted; /* lists */
     u64 recent[SYMMETRIC ? RECENT : 1];
 } Worker;
@@ -190,4 +191,10 @@ INLINE void undo(Worker *w, u64 *t) {
 #else
 #define BEGIN u64 *const t = w->t
 #endif
+#ifdef TEMPLATES                                /* actions are compiled apart; see templates.py */
+#define END(number) w->successor(w, t, number)
+#define left_range(w, t) undo(w, t)
+#define tick(w) ((void)0)
+#else
 #define END(number) successor(w, t, number)
+#endif

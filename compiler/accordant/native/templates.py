@@ -31,9 +31,9 @@ These are tables, generated names, bit masks and numbers. The `fixed` ones stay 
 """
 
 _LEVEL = "-Og"
-"""Compiles in half the time of -O1. Most of the sampling's time is spent in roam.c."""
+"""Compiles in half the time of -O1. Most of the sampling's time is spent in walk.h and roam.c."""
 
-_KEPT = 4_000
+_CAPACITY = 4_000
 """The most templates that a process caches."""
 
 _compiled: dict[str, int] = {}
@@ -56,7 +56,7 @@ def load_actions(program: Roaming) -> list[Loaded]:
         return [Loaded(address, array("Q")) for address in _compile(head, bodies)]
     templates = [template(body, program.arrays) for body in bodies]
     with _lock:
-        if len(_compiled) > _KEPT:
+        if len(_compiled) > _CAPACITY:
             _compiled.clear()
         if new := [*dict.fromkeys(text for text, _ in templates if text not in _compiled)]:
             _compiled.update(zip(new, _compile("", new), strict=True))
