@@ -385,7 +385,7 @@ void go_on(const u64 *ignored, const u64 *told, const u64 *ends) {
 
 static void other_use(Worker *w, const u64 *t, u64 print, u32 action) {
     if (w->wanted && print != w->wanted) return;
-    if (w->seen < w->room) {
+    if (w->seen < w->capacity) {
         memcpy(w->list + w->seen * W, t, W * 8);
         w->list_actions[w->seen] = action;
     }
@@ -405,9 +405,9 @@ static void set_state(Worker *w, const u64 *s) {
 
 /* The states after each step from `s`, with the numbers of the actions; how many there are. If a
    fingerprint is `wanted`, only those that have it. */
-u64 successors(const u64 *s, u64 *states, u32 *by, u64 room, u64 wanted) {
+u64 successors(const u64 *s, u64 *states, u32 *by, u64 capacity, u64 wanted) {
     Worker *w = calloc(1, sizeof(Worker));
-    w->mode = LIST, w->list = states, w->list_actions = by, w->room = room, w->wanted = wanted;
+    w->mode = LIST, w->list = states, w->list_actions = by, w->capacity = capacity, w->wanted = wanted;
     set_state(w, s);
     take_all(w);
     u64 count = w->seen;

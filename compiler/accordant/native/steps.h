@@ -72,7 +72,7 @@ INLINE void set_word(u64 *s, u32 i, u64 x) {
 }
 
 /* Sequences of numbers, each `kept` once after its length; see values.h. */
-typedef struct { Int *at; u32 count, room; } Stack;
+typedef struct { Int *at; u32 count, capacity; } Stack;
 typedef struct { Stack kept, work; u32 *slots, mask; } Pool;
 
 INLINE void free_pool(Pool *pool) {
@@ -97,7 +97,7 @@ typedef struct Worker {
     Block *in, *out;
     u64 random, seen;                           /* see walk.h */
     void (*successor)(struct Worker *, u64 *, u32);
-    u64 *list; u32 *list_actions; u64 room, wanted; /* lists */
+    u64 *list; u32 *list_actions; u64 capacity, wanted; /* lists */
     u64 recent[SYMMETRIC ? RECENT : 1];
 } Worker;
 

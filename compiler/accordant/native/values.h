@@ -17,9 +17,9 @@ typedef struct {
 } Range;
 
 static void put_on(Stack *stack, Int x) {
-    if (stack->count == stack->room) {
-        stack->room = 2 * stack->room + 256;
-        stack->at = realloc(stack->at, (u64)stack->room * sizeof(Int));
+    if (stack->count == stack->capacity) {
+        stack->capacity = 2 * stack->capacity + 256;
+        stack->at = realloc(stack->at, (u64)stack->capacity * sizeof(Int));
         if (!stack->at) abort();
     }
     stack->at[stack->count++] = x;
