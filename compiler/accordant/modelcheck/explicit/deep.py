@@ -102,7 +102,7 @@ class DeepSearch:
         for number in count(1):
             steps = _STEPS * (1 if number % _LONG else _LONGER)
             found = instance.engine.search(_open(instance, self._asked), self._rng, steps, _MOST)
-            yield found and (instance, found)
+            yield None if found is None else (instance, found)
 
     def _next(self, deadline: Deadline) -> Share[_Found] | None:
         """Return the search whose turn it is, which may be that of a new instance."""
