@@ -30,6 +30,7 @@ from accordant.inference.replication.candidates import Candidate, candidates
 from accordant.inference.replication.records import Records
 from accordant.inference.replication.search import LogSelection, situation
 from accordant.inference.sampling import sizes
+from accordant.inference.sampling.evidence import Evidence, is_finite
 from accordant.inference.sampling.walks import Walks
 from accordant.inference.search.cti import Claim
 from accordant.inference.search.loop import MINIMIZING
@@ -46,8 +47,8 @@ _WALKS = 200
 _KEPT, _MINED = 3000, 800
 """The most samples of a replicated log, and those of them on which every candidate is tested."""
 
-_DEEP = 1.0
-"""The work for the first samples of the backward search."""
+_DEEP, _COMPILED = 1.0, 40_000
+"""The work for the first samples of the backward search, and the most of a compiled instance."""
 
 _ABSTRACT = 60.0
 """The most work for one search on an abstraction without arithmetic."""
@@ -196,7 +197,12 @@ class Backward(_OfLemmas):
         states = walks.batch(_DEEP)
         problem.samples.add(self, walks, states[::10])  # they are large, and neighbours are alike
         if self._adopt(houdini, tested=True):
-            search = Search(templates, walks, states, self.deadline)
+            evidence = None
+            if self.options.native and is_finite(model):
+                evidence = Evidence(model, (), self.options.seed, states=_COMPILED)
+                evidence.gather(sizes.many_values(model, problem.scope))
+                evidence.walk_on()
+            search = Search(templates, walks, states, self.deadline, evidence)
             own = (claim for claim in houdini.wanted if isinstance(claim, Property | Assertion))
             search.run((claim for claim in own if claim not in houdini.false), problem.progress)
             houdini.supports = search.argument()

@@ -22,6 +22,8 @@ from accordant.inference.denial.search import compares_logs, is_applicable
 from accordant.inference.logs.shape import find_log
 from accordant.inference.printing.formulas import Inexpressible
 from accordant.inference.sampling import sizes
+from accordant.inference.sampling.evidence import is_finite
+from accordant.inference.shapes import tag_sorts
 from accordant.inference.simplify import Simplified, simplifications
 from accordant.inference.source import LAST_SECONDS, Problem, Source
 from accordant.inference.source import Found as Found
@@ -101,14 +103,22 @@ def _sources(
     def has_share() -> bool:
         return sum(s.work for s in unlikely) < max(_UNLIKELY, sum(s.work for s in likely))
 
+    def have_ended() -> bool:
+        return not any(source.is_wanted and not source.has_ended for source in forward)
+
     def has_turn(backward: Source) -> bool:
         share = max(_BACKWARD, sum(source.work for source in forward) / 8)
-        return backward.work < share or not any(s.is_wanted and not s.has_ended for s in forward)
+        return backward.work < share or have_ended()
 
     for source in unlikely:
         source.is_allowed = has_share
     for source in (source for source in likely if isinstance(source, Backward)):
         source.is_allowed = partial(has_turn, source)
+    if options.native and tag_sorts(model) and is_finite(model):
+        # The general search has atoms for each case of a union. It ends soon, or is lost in them.
+        first = next(s for s in unlikely if isinstance(s, Backward) and not s.problem.simple)
+        first.is_allowed = lambda: sum(s.work for s in likely) >= _UNLIKELY or have_ended()
+        return [first, *likely, *(source for source in unlikely if source is not first)]
     return likely + unlikely
 
 

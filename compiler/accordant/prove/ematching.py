@@ -81,10 +81,11 @@ def _as_variable(term: Term) -> Term:
 class EMatching:
     """One solver for a model. A formula is assumed where its *switch*, a proposition, is true."""
 
-    def __init__(self, model: Model) -> None:
+    def __init__(self, model: Model, *, relevancy: bool = False) -> None:
+        """With `relevancy`, the atoms of a clause that is true anyway trigger no instances."""
         self._context, self._model, self._steps = z3.Context(), model, 0
         self._solver = z3.SimpleSolver(ctx=self._context)
-        self._solver.set(mbqi=False, auto_config=False, relevancy=0, rlimit=_STEPS)
+        self._solver.set(mbqi=False, auto_config=False, relevancy=2 * relevancy, rlimit=_STEPS)
         self._sorts = dict.fromkeys((INT, *model.orders), z3.IntSort(self._context))
         self._sorts[BOOL] = z3.BoolSort(self._context)
         self._terms: dict[Term, Any] = {}

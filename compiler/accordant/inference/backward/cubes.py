@@ -71,6 +71,9 @@ _LITERALS = 70
 _ROUNDS = 2
 """The rounds in which inequalities are added up."""
 
+LONG = 4
+"""With so many literals, a cube may be an accident of its CTI, or just repeat a property."""
+
 _REJECTED = 8
 """The most approximations of one implicant that may turn out to be of no use."""
 
@@ -100,11 +103,16 @@ def _simplified(term: Apply) -> Term:
     return Apply(term.symbol, tuple(row))
 
 
+def _nodes(literals: Collection[Term]) -> set[Term]:
+    """Return the nodes whose variables are read."""
+    read = (x for one in literals for x in subterms(one) if type(x) is Apply and x.symbol.holder)
+    return {term.arguments[0] for term in read}
+
+
 def _columns(literals: Collection[Term]) -> set[Term]:
     """Return the columns of rows, and the nodes whose variables are read."""
-    read = (x for one in literals for x in subterms(one) if type(x) is Apply and x.symbol.holder)
     rows = (x for row in literals for x in (row.arguments if is_row(row) else elements(row)))
-    return {*rows, *(term.arguments[0] for term in read)}
+    return {*rows, *_nodes(literals)}
 
 
 def _substituted(literals: Sequence[Term], may: Callable[[Var, Term], bool]) -> Sequence[Term]:
@@ -137,7 +145,8 @@ class Approximations:
         extra = {literal: cost for literal, cost in given.items() if not is_inequality(literal)}
         for cost in (0, 1):
             known = [literal for literal in given if given[literal] <= cost]
-            sums = [*self._bounds.consequences(known, hidden, _ROUNDS * (amount is None))]
+            bounds = [x for x in known if not (self._samples.evidence and is_equation(x))]
+            sums = [*self._bounds.consequences(bounds, hidden, _ROUNDS * (amount is None))]
             extra = dict.fromkeys((*sums, *_absent(known), *_respelled(known, sums)), cost) | extra
         usable = self._guarded([*filter(self._can_use, extra)])
         cheap = sorted(usable, key=lambda x: (extra[x], self._cost(x)))[:_LITERALS]
@@ -216,18 +225,21 @@ class Approximations:
             return 3 + abs(len(bound.form) - 2) + (bound.constant > 1)
         return 5 if present(atom) else 2 if self._is_tag(literal) else 3
 
-    def of(self, costs: Mapping[Term, int], banned: Collection[object]) -> Cube | None:
-        """Return the cheapest approximation that can be stated and is not `banned`."""
+    def of(self, costs: Mapping[Term, int], banned: Collection[object]) -> Iterator[Cube]:
+        """Yield approximations that can be stated and are not `banned`, the cheapest first."""
         for literals in islice(self._samples.cheapest(costs), _REJECTED):
             used = variables_of(literals)
             tags = [
                 x for x in costs if self._is_tag(x) and free_among(used, x) and x not in literals
             ]
+            if self._samples.evidence and len(literals) >= LONG:
+                nodes = _nodes(literals)  # these keep their modes, and what their variables equal
+                same = (x for x in costs if is_equation(x) and free_variables(x) <= {*used})
+                links = (x for x in same if set() < _nodes([x]) <= nodes and x not in literals)
+                literals = [*literals, *links]
             choices = (literals, literals + tags) if tags else (literals,)
-            for cube in (Cube.of(x) for some in choices for x in (self._weakened(some), some)):
-                if cube not in banned and self.lemmas(cube):
-                    return cube
-        return None
+            cubes = (Cube.of(x) for some in choices for x in (self._weakened(some), some))
+            yield from islice((c for c in cubes if c not in banned and self.lemmas(c)), 1)
 
     def _weakened(self, literals: list[Term]) -> list[Term]:
         """Replace each literal by a weaker one, as far as the samples allow."""
@@ -240,7 +252,7 @@ class Approximations:
             return True
 
         literals, fresh = [*literals], numbered("any ")
-        for number, literal in enumerate(literals):
+        for number, literal in enumerate(() if self._samples.evidence else literals):
             weaker = [*self._bounds.weaker(literal)]
             if isinstance(literal, Equal) and isinstance(literal.right, Element):
                 others = () if self._is_tag(literal) else self._others(literal.right)

@@ -44,6 +44,7 @@ from accordant.model.term import (
     Or,
     Quantified,
     Sort,
+    Symbol,
     Term,
     Var,
     arithmetic,
@@ -96,6 +97,12 @@ def denied(literal: Term) -> Quantified | None:
     """Return the existential formula that a universal literal denies."""
     inner = literal.operand if type(literal) is Not else None
     return inner if type(inner) is Quantified and present(inner) is None else None
+
+
+def unsent(literal: Term) -> Symbol | None:
+    """Return the message or output of which a literal denies a row."""
+    row = atom_of(literal)
+    return row.symbol if row is not literal and is_row(row) and row.symbol.is_history else None
 
 
 def leaves(formula: Term) -> Iterator[Term]:

@@ -21,9 +21,11 @@ from accordant.finite.operations import get
 from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import OTHER, Row, Structure, Value
 from accordant.finite.successors import machine
-from accordant.inference.atoms.atom import occurrences
-from accordant.inference.backward.formulas import definitions, elements, is_row
+from accordant.inference.atoms.atom import FORMALS, occurrences
+from accordant.inference.backward.formulas import definitions, elements, is_inequality, is_row
+from accordant.inference.lemma import Lemma, Part
 from accordant.inference.numeric.frames import row_rank
+from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.sampling.query import Query
 from accordant.model.sorts import QuorumSort, SetSort
 from accordant.model.system import Model
@@ -45,8 +47,10 @@ from accordant.model.term import (
     Truth,
     Var,
     children,
+    exists,
     free_among,
     free_variables,
+    subterms,
 )
 from accordant.prove.ematching import present
 
@@ -58,8 +62,8 @@ _INFIX: Mapping[type, str] = {And: "and", Or: "or", Equal: "==", Iff: "==", AtMo
 _ROWS = 1_000
 """The most rows that a query reads in one state."""
 
-_ROW, _CALL = 3e-7, 3e-6
-"""The work of reading one, and of evaluating a quantifier, a sum or an operation."""
+_ROW, _CALL, _PROPAGATION = 3e-7, 3e-6, 2e-7
+"""The work of reading one, of a quantifier, a sum or an operation, and of a step of MaxSAT."""
 
 _PROPOSALS = 400
 """The most sets of literals that are tried for one CTI."""
@@ -71,6 +75,16 @@ def variables_of(literals: Iterable[Term]) -> list[Var]:
     return [*dict.fromkeys(v for one, free in every for v in occurrences(one) if v in free)]
 
 
+def as_query(literals: Sequence[Term]) -> Lemma:
+    """Return a cube for a truth table, where each free variable multiplies the time of a query."""
+    uses = [variable for literal in literals for variable in free_variables(literal)]
+    parts = [exists([v for v in variables_of([x]) if uses.count(v) == 1], x) for x in literals]
+    free = variables_of(parts)
+    if max(len(parts), len(free)) > 64 or any(len(free_variables(x)) > FORMALS for x in parts):
+        free, parts = [], [Truth(value=False)]  # beyond the limits of table.c, so it finds no state
+    return Lemma(tuple(v.sort for v in free), tuple(Part.of(free, one) for one in parts))
+
+
 def _entry(literal: Term) -> Apply | None:
     """Return the entry of a map with integer keys of which a literal says that it is not zero."""
     match literal:
@@ -78,6 +92,12 @@ def _entry(literal: Term) -> Apply | None:
             return entry if is_keyed(entry.symbol) else None
         case _:
             return None
+
+
+def _ties(literal: Term, variable: Var) -> bool:
+    """Whether a literal defines a variable, or reads the state at it."""
+    cells = (x for x in subterms(literal) if type(x) is Apply and x.symbol.mutable)
+    return variable in dict(definitions(literal)) or any(variable in x.arguments for x in cells)
 
 
 def _keys(table: Mapping[Row, Value]) -> list[Row]:
@@ -121,10 +141,11 @@ class _Scan:
 
 
 class Samples:
-    """Reachable `states`. One that has answered a query moves to the front."""
+    """Reachable `states`. One that answers a query moves to the front, or comes from `evidence`."""
 
-    def __init__(self, model: Model, deadline: Deadline) -> None:
+    def __init__(self, model: Model, deadline: Deadline, evidence: Evidence | None) -> None:
         self.states: list[State] = []
+        self.evidence = evidence
         self._model, self._deadline = model, deadline
         self._options = [symbol for symbol in model.symbols if symbol.unique]
         self._columns = {symbol: n for n, symbol in enumerate(model.symbols, 1)}
@@ -291,7 +312,10 @@ class Samples:
         for number, values in self.matches(literals, self.states):
             self.states.insert(0, self.states.pop(number))
             return values
-        return None
+        if not self.evidence or not (found := self.evidence.counterexample(as_query(literals))):
+            return None
+        self.states.insert(0, self.state(found))
+        return next((values for _, values in self.matches(literals, self.states[:1])), None)
 
     # --- generalization -----------------------------------------------------------------------
 
@@ -315,14 +339,19 @@ class Samples:
         numbers = {literal: n for n, literal in enumerate(literals, 1)}
         for literal, cost in costs.items():
             problem.append([-numbers[literal]], weight=cost)
-        for variable, some in self._binders(literals).items():
+        binders = self._binders(literals)
+        for v in variables_of(filter(is_inequality, literals)) if self.evidence else ():
+            # A variable that is only compared would say that an instance has no further values.
+            binders[v] = [x for x in literals if _ties(x, v)]
+        for variable, some in binders.items():
             users = (literal for literal in literals if free_among((variable,), literal))
             problem.extend([-numbers[one], *(numbers[x] for x in some)] for one in users)
         grown = self._growing(literals)
         with RC2(problem) as solver:
             for _ in range(_PROPOSALS):
-                spend(1e-3)
-                if (solution := solver.compute()) is None:
+                before, solution = solver.oracle.accum_stats()["propagations"], solver.compute()
+                spend(1e-3 + _PROPAGATION * (solver.oracle.accum_stats()["propagations"] - before))
+                if solution is None:
                     return
                 chosen = [literals[n - 1] for n in solution if n > 0]
                 if (values := self.witness(chosen)) is None:

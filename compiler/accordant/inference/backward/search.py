@@ -4,34 +4,42 @@ Each claim must be preserved by each action, given all others. Where a step brea
 pre-image of the violation is approximated by a cube that no sample satisfies, and that cube becomes
 a claim too. If a sample lies in the pre-image, the step is taken from there: the new state refutes
 the claim, and the search backtracks to the claims that used it.
+
+With compiled samples few false cubes survive, and the danger is a cube that is true only for a deep
+reason. So cubes then stay close to their pre-images, and the simplest ones are proved first.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
 from typing import TypeAlias
 
 from accordant.deadline import Deadline, meter
 from accordant.finite.structure import Structure
 from accordant.inference.backward.certificates import certificates
-from accordant.inference.backward.cubes import Approximations, Cube
-from accordant.inference.backward.formulas import Preimages, denied
+from accordant.inference.backward.cubes import LONG, Approximations, Cube
+from accordant.inference.backward.formulas import Preimages, denied, is_inequality, unsent
 from accordant.inference.backward.guesses import Guesses
-from accordant.inference.backward.samples import Samples
+from accordant.inference.backward.samples import Samples, as_query
 from accordant.inference.backward.solver import Cti, Solver
 from accordant.inference.backward.walks import DeepWalks
-from accordant.inference.ledger import reached
+from accordant.inference.ledger import reached, self_supporting
 from accordant.inference.numeric.templates import Templates
+from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.search import cti
 from accordant.model.system import Action, Assertion, Property
 from accordant.model.term import (
     Arithmetic,
     Implies,
+    Not,
     Quantified,
     Term,
+    Var,
+    children,
     conjuncts,
+    equal,
     subterms,
     symbols_of,
 )
@@ -58,11 +66,11 @@ _MOST_WORK, _DEPTH = 60.0, 25
 _MOST_STATES = 30_000
 """The number of samples beyond which there are no new walks from initial states."""
 
-_LONG = 4
-"""With so many literals, a cube that implies a property without a step may just repeat it."""
-
 _FAILURES = 3
 """A claim is given up after so many of its cubes were, although no state refutes them."""
+
+_CHOICES, _HUNTS = 4, {2: 1, 5: 2, 12: 3, 30: 4}
+"""The cubes that are compared for a CTI, and a hunt's effort by the size of a cube's subtree."""
 
 
 class Search:
@@ -74,11 +82,12 @@ class Search:
         walks: DeepWalks,
         states: Iterable[Structure],
         deadline: Deadline,
+        evidence: Evidence | None,
     ) -> None:
         model = self._model = templates.model
-        self._walks, self._preimages = walks, Preimages(model)
-        self._solver = Solver[Claim](model, self._preimages, deadline)
-        self._samples = Samples(model, deadline)
+        self._walks, self._evidence, self._preimages = walks, evidence, Preimages(model)
+        self._solver = Solver[Claim](model, self._preimages, deadline, lean=bool(evidence))
+        self._samples = Samples(model, deadline, evidence)
         self._approximations = Approximations(templates, self._samples)
         self._guesses = Guesses(model, self._preimages)
         self._roots: list[Claim] = []
@@ -86,8 +95,8 @@ class Search:
         self._cores: dict[_Step, list[Claim]] = {}
         self._dropped: set[Claim] = set()
         self._parents: dict[Claim, Claim] = {}
-        self._failures = Counter[Claim]()
-        self._learn(states)
+        self._failures, self._subtrees = Counter[Claim](), Counter[Claim]()
+        self._learn(islice(states, 0, None, 4 if evidence else 1))
 
     def run(self, claims: Iterable[Property | Assertion], log: Callable[[str], None]) -> None:
         """Continue until each of some claims is inductive or given up. Raises `OutOfTime`."""
@@ -99,24 +108,48 @@ class Search:
             for cube in islice(filter(self._approximations.lemmas, cubes), 1):
                 self._add(cube)
         sampled = start = meter().done
-        interval = _SEARCHING
+        interval = first = _SEARCHING * (6 if self._evidence else 1)
         while meter().done < start + _MOST_WORK:
             if meter().done > sampled + interval and len(self._samples.states) < _MOST_STATES:
                 before = len(self._dropped)
-                self._learn(self._walks.batch(_BATCH))
-                interval = _SEARCHING if len(self._dropped) > before else 2 * interval
+                if self._evidence:
+                    self._evidence.walk_on()
+                    self._retest()
+                else:
+                    self._learn(self._walks.batch(_BATCH))
+                interval = first if len(self._dropped) > before else 2 * interval
                 sampled = meter().done
-            needed = self._needed()
-            steps = ((claim, n) for claim in reversed(needed) for n in self._goals[claim])
-            if (step := next((one for one in steps if not self._is_done(one)), None)) is None:
+            needed = self._agenda() if self._evidence else self._needed()[::-1]
+            if (step := next((one for claim in needed for one in self._open(claim)), None)) is None:
                 return
             log(f"{len(needed)} invariants needed, {len(self._dropped)} dropped")
-            found = self._check(step, [c for c in self._goals if c not in self._dropped])
-            if isinstance(found, list):
-                self._cores[step] = found
-            elif found is None or step[1] == _INITIALLY or not self._block(*step, found):
+            found = self._check(step, self._live())
+            is_new = self._subtrees[step[0]] == 1 and _brevity(step[0]) < -LONG
+            if isinstance(found, list) or (is_new and self._spare(step[0], needed)):
+                continue
+            if found is None or step[1] == _INITIALLY or not self._block(*step, found):
                 self._give_up(step[0])
         self._roots.clear()
+
+    def _agenda(self) -> list[Claim]:
+        """Withdraw unproved cubes that have lost their purpose; return the rest, shortest first."""
+        while orphans := [
+            cube
+            for cube, parent in self._parents.items()
+            if parent in self._dropped or not (self._open(parent) or cube in self._used(parent))
+        ]:
+            closed = {claim: self._used(claim) for claim in self._live() if not self._open(claim)}
+            proved = self_supporting(closed, self._roots)
+            for cube in orphans:
+                del self._parents[cube]
+                if cube not in proved and cube not in self._dropped:
+                    self._withdraw(cube)
+        groups = (reached([root], self._used) for root in self._roots if root not in self._dropped)
+        return [claim for group in groups for claim in sorted(group, key=_brevity)[::-1]]
+
+    def _withdraw(self, cube: Claim) -> None:
+        self._dropped.add(cube)
+        del self._goals[cube]  # so it may be proposed again
 
     def _add(self, claim: Claim) -> None:
         actions = [*enumerate(self._model.actions)]
@@ -130,6 +163,7 @@ class Search:
             return
         if claim in self._goals:
             return
+        self._dropped.discard(claim)
         self._solver.assume(claim, claim.formula)
         symbols = symbols_of(claim.formula)
         steps = (_INITIALLY, *(n for n, action in actions if action.changed & symbols))
@@ -140,42 +174,86 @@ class Search:
     def _check(self, step: _Step, given: Iterable[Claim]) -> list[Claim] | Cti | None:
         claim, number = step
         if number == _INITIALLY:
-            return self._solver.check(self._preimages.initially(claim.formula), ())
+            self._goals[claim][number], given = self._preimages.initially(claim.formula), ()
         if (goal := self._goals[claim][number]) is None:
             goal = self._preimages.of(claim.formula, self._model.actions[number])
             self._goals[claim][number] = goal
         usable = (c for c in given if not isinstance(c, Assertion))
         usable = (c for c in usable if isinstance(c, Cube) or number != _COROLLARY)
-        return self._solver.check(goal, [c for c in usable if _COROLLARY not in self._goals[c]])
+        found = self._solver.check(goal, [c for c in usable if _COROLLARY not in self._goals[c]])
+        if isinstance(found, list):
+            self._cores[step] = found
+        return found
 
     def _block(self, claim: Claim, number: int, found: Cti) -> bool:
         """Exclude a CTI by a new cube, or refute its claim; return whether either is possible."""
         action = None if number == _COROLLARY else self._model.actions[number]
-        amount, approximations = self._preimages.amount(action), self._approximations
-        cube = approximations.of(costs := approximations.literals(found, amount), self._goals)
-        if (
-            not cube
-            and action
-            and isinstance(claim, Cube)
-            and self._refute(claim, action, [*costs])
-        ):
-            return True
-        if amount is None and (cube is None or self._is_doubtful(cube, action)):
-            costs = approximations.literals(self._guesses.refined(found), None)
-            cube = approximations.of(costs, self._goals) or cube
+        if self._evidence:  # that a message is new says little, unless the claim denies it
+            wanted = {None, *map(unsent, subterms(self._preimages.normal(claim.formula, False)))}
+            found = Cti([x for x in found.literals if unsent(x) in wanted], (), found.holds)
+        cube = self._choose(found, amount := self._preimages.amount(action))
+        if not cube and action and isinstance(claim, Cube):
+            preimage = self._approximations.literals(found, amount)
+            if self._refute(claim, action, [*preimage]):
+                return True
+        is_exact = self._evidence and not any(map(denied, found.literals))
+        if amount is None and not is_exact and (cube is None or self._is_doubtful(cube, action)):
+            cube = self._choose(self._guesses.refined(found), None) or cube
         if cube is None:
             return False
         self._parents[cube] = claim
         self._add(cube)
-        chain = reached([claim], lambda one: [self._parents[one]] if one in self._parents else [])
-        if len(chain) > _DEPTH:  # as when it counts down from a large number
-            self._dropped.update((cube, *chain))
+        chain = reached([cube], lambda one: [self._parents[one]] if one in self._parents else [])
+        if self._evidence:
+            self._subtrees.update(chain)
+            long = (x for x in chain[::-1] if isinstance(x, Cube) and len(x.literals) > LONG)
+            due = ((x, effort) for x in long if (effort := _HUNTS.get(self._subtrees[x])))
+            if any(self._evidence.hunt(as_query(x.literals), effort) for x, effort in due):
+                self._retest()
+        elif len(chain) > _DEPTH + 1:  # as when it counts down from a large number
+            self._dropped.update(chain[:-1])
+            self._give_up(chain[-2])
         return True
+
+    def _choose(self, found: Cti, amount: Var | None) -> Cube | None:
+        """Return the cheapest cube; with evidence, the one that the fewest actions break."""
+        if not self._evidence:
+            return next(self._cubes(found, amount), None)
+        best, least = None, (len(self._model.actions) + 2, 0)
+        for cube in self._choices(found):
+            self._add(cube)
+            answers = (self._check(step, self._live()) for step in self._open(cube))
+            failures = islice((x for x in answers if not isinstance(x, list)), least[0] + 1)
+            if (merit := (len([*failures]), len(cube.literals))) < least:
+                best, least = cube, merit
+            self._withdraw(cube)
+            if least[0] <= 1:
+                break
+        return best
+
+    def _choices(self, found: Cti) -> Iterator[Cube]:
+        """Yield the cheapest cubes, then shorter ones for the CTI's case of some `a <= b`."""
+        lengths = []
+        for cube in islice(self._cubes(found, None), _CHOICES):
+            lengths.append(len(cube.literals))
+            yield cube
+        for x in found.literals if min(lengths, default=0) > LONG + 1 else ():
+            if type(x) is Not and is_inequality(x):
+                case = same if found.holds(same := equal(*children(x.operand))) else Not(same)
+                split = self._cubes(Cti([*found.literals, case], (), found.holds), None)
+                yield from (cube for cube in islice(split, 1) if len(cube.literals) < min(lengths))
+
+    def _cubes(self, found: Cti, amount: Var | None) -> Iterator[Cube]:
+        return self._approximations.of(self._approximations.literals(found, amount), self._goals)
+
+    def _retest(self) -> None:
+        cubes = (claim for claim in self._live() if isinstance(claim, Cube))
+        self._dropped.update(c for c in cubes if self._samples.witness(c.literals) is not None)
 
     def _is_doubtful(self, cube: Cube, action: Action | None) -> bool:
         """Whether the pre-images of a cube are likely to grow for ever."""
         is_shifted = any(type(x) is Arithmetic for one in cube.literals for x in subterms(one))
-        is_long = action is None and len(cube.literals) >= _LONG
+        is_long = action is None and len(cube.literals) >= LONG
         return is_long or (is_shifted and not self._model.clocks) or any(map(denied, cube.literals))
 
     def _refute(self, cube: Cube, action: Action, preimage: Sequence[Term]) -> bool:
@@ -193,7 +271,7 @@ class Search:
         """Add samples, and drop the cubes that they refute."""
         new = [*map(self._samples.state, structures)]
         self._samples.states += new
-        for cube in [c for c in self._goals if isinstance(c, Cube) and c not in self._dropped]:
+        for cube in (claim for claim in self._live() if isinstance(claim, Cube)):
             if any(self._samples.matches(cube.literals, new)):
                 self._dropped.add(cube)
 
@@ -201,8 +279,14 @@ class Search:
         self._dropped.add(claim)
         if (parent := self._parents.get(claim)) is not None:
             self._failures[parent] += 1
-            if self._failures[parent] == _FAILURES:
+            if self._failures[parent] == _FAILURES and (not self._evidence or type(parent) is Cube):
                 self._give_up(parent)
+
+    def _live(self) -> list[Claim]:
+        return [claim for claim in self._goals if claim not in self._dropped]
+
+    def _open(self, claim: Claim) -> list[_Step]:
+        return [(claim, n) for n in self._goals[claim] if not self._is_done((claim, n))]
 
     def _is_done(self, step: _Step) -> bool:
         return step in self._cores and self._dropped.isdisjoint(self._cores[step])
@@ -214,20 +298,17 @@ class Search:
     def _needed(self) -> list[Claim]:
         return reached((claim for claim in self._roots if claim not in self._dropped), self._used)
 
-    def _minimize(self) -> None:
-        """Remove each cube that the others can do without, the longest first."""
-        cubes = [claim for claim in self._needed() if isinstance(claim, Cube)]
-        for cube in sorted(cubes, key=lambda cube: -len(cube.literals)):
-            others = [claim for claim in self._needed() if claim != cube]
-            steps = [(claim, number) for claim in others for number in self._goals[claim]]
-            for step in (step for step in steps if cube in self._cores.get(step, ())):
-                if not isinstance(core := self._check(step, others), list):
-                    break
-                self._cores[step] = core
+    def _spare(self, cube: Claim, claims: Iterable[Claim]) -> bool:
+        """Prove the steps that use a cube from some other claims; return whether all are."""
+        others = [claim for claim in claims if claim != cube]
+        steps = ((claim, number) for claim in others for number in self._goals[claim])
+        users = [step for step in steps if cube in self._cores.get(step, ())]
+        return all(isinstance(self._check(step, others), list) for step in users)
 
     def argument(self) -> dict[cti.Claim, list[cti.Claim]]:
         """Return few claims that seem inductive together, each with those that it depends on."""
-        self._minimize()
+        for cube in sorted((c for c in self._needed() if isinstance(c, Cube)), key=_brevity):
+            self._spare(cube, self._needed())
 
         def stated(claim: Claim) -> Sequence[cti.Claim]:
             return self._approximations.lemmas(claim) if isinstance(claim, Cube) else [claim]
@@ -238,6 +319,10 @@ class Search:
             for claim, some in texts.items()
             for one in some
         }
+
+
+def _brevity(claim: Claim) -> int:
+    return -len(claim.literals) if isinstance(claim, Cube) else 0
 
 
 def has_universal_premise(formula: Term) -> bool:

@@ -167,11 +167,11 @@ def _implicant(formulas: Iterable[Term], holds: Callable[[Term], bool]) -> Itera
 
 
 class Solver(Generic[_Claim]):
-    """Decides pre-images relative to claims that come and go."""
+    """Decides pre-images relative to claims that come and go. A `lean` one implies no literals."""
 
-    def __init__(self, model: Model, preimages: Preimages, deadline: Deadline) -> None:
+    def __init__(self, model: Model, preimages: Preimages, deadline: Deadline, lean: bool) -> None:
         self._model, self._preimages, self._deadline = model, preimages, deadline
-        self._solver = EMatching(model)
+        self._solver, self._is_lean = EMatching(model, relevancy=lean), lean
         self._claims: dict[_Claim, tuple[Term, list[_Denial]]] = {}
         axioms = [a.formula for a in model.axioms if a.origin not in ("order", "single", "option")]
         always = [invariant.formula for invariant in padding_invariants(model)]
@@ -182,7 +182,8 @@ class Solver(Generic[_Claim]):
     def assume(self, claim: _Claim, formula: Term) -> None:
         """Make a closed formula available as a hypothesis."""
         switch = Var(f"claim {len(self._claims)}", BOOL)
-        self._claims[claim] = switch, [*self._denials(formula, switch)]
+        if claim not in self._claims:
+            self._claims[claim] = switch, [*self._denials(formula, switch)]
 
     def _denials(self, formula: Term, switch: Term) -> Iterator[_Denial]:
         """Yield the clauses of a formula; Z3 gets those without witnesses."""
@@ -218,6 +219,8 @@ class Solver(Generic[_Claim]):
                     literals |= dict.fromkeys(_implicant(more, holds))
                 if query.new and left:
                     continue
+                if self._is_lean:
+                    return Cti([*literals], (), holds)
                 implied = dict.fromkeys(self._implied(denials, [*literals], holds))
                 more = [*query.instances(literals, _Terms((*literals, *filter(is_row, implied))))]
                 if not query.new:
@@ -249,14 +252,17 @@ class Solver(Generic[_Claim]):
         self, denials: Iterable[_Denial], literals: Sequence[Term], holds: Callable[[Term], bool]
     ) -> Iterator[Term]:
         """Yield what lemmas conclude by unit propagation, and whether options have contents."""
-        terms, rows = _Terms(literals).by_sort, [*filter(elements, literals)]
-        symbols = {row.symbol for row in rows if is_row(row)}
+        known, rows = _Terms(literals), [*filter(elements, literals)]
+        terms, symbols = known.by_sort, {row.symbol for row in rows if is_row(row)}
         for sort, _ in self._model.role_sorts():  # else the terms for nodes would nest ever deeper
             terms[sort] = [node for node in terms[sort] if type(node) is Var]
         for denial in (denial for denial in denials if not denial.has_witness):
             parts = conjuncts(denial.body)
             if symbols.issuperset(part.symbol for part in parts if is_row(part)):
                 for values in instances(denial.variables, denial.body, rows, terms):
+                    premises = (instantiate(part, values) for part in parts if is_row(part))
+                    if not all(known.has(row, holds) for row in filter(is_row, premises)):
+                        continue  # such a row may be true only because Z3 completes its model
                     false = (x for part in parts if not holds(x := instantiate(part, values)))
                     if len(units := [*islice(false, 2)]) == 1:
                         # Most other literals only say that the lemma does not apply.

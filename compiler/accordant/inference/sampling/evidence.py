@@ -15,6 +15,7 @@ from re import finditer
 from typing import TypeVar
 
 from accordant.deadline import in_threads, spend
+from accordant.finite.integers import has_computed_values
 from accordant.finite.structure import Structure
 from accordant.inference.atoms.atom import Atom
 from accordant.inference.lemma import Lemma
@@ -27,6 +28,7 @@ from accordant.inference.sampling.samples import (
 )
 from accordant.inference.sampling.store import Known, Pool, Store
 from accordant.inference.sampling.table import AtomLiteral, CompiledTable, Table, Tables, library
+from accordant.model.sorts import SetSort
 from accordant.model.system import Model
 from accordant.model.term import Sort, Term, symbols_of
 from accordant.modelcheck.scope import Scope
@@ -55,8 +57,8 @@ _COMPILING, _STATE = 0.5, 3e-5
 _NEAR, _WAYS = 64, 16
 """A hunt's starting states per omitted literal, and its assignments to the variables."""
 
-_HUNT_STEPS, _HUNT = 16, 10
-"""The length of a hunt's executions, and the known states per state that it generates."""
+_LONG, _HUNT_STEPS, _HUNT = 100, 16, 10
+"""The length of a long walk and of a hunt's, and the known states per state of a hunt."""
 
 _RACES, _STRIDE = 4_000, 4
 """With tasks: the states of a hunt, and the steps between samples. Races need long executions,
@@ -158,6 +160,14 @@ class Evidence:
         spend(3e-4)
         return not any(table.together(literals) for table in self.tables)
 
+    def counterexample(self, lemma: Lemma) -> Structure | None:
+        """Return a known state that a lemma excludes."""
+        for known in (known for pool in self._pools for known in pool.known):
+            spend(3e-4)
+            if column := known.table.together(self._literals(lemma)):
+                return known.states.structure(column.bit_length() - 1)
+        return None
+
     def some_states(self, count: int) -> list[Tabled]:
         """Return about `count` known states. This needs a C compiler."""
         each = count // max(1, len(self._pools)) + 1
@@ -208,15 +218,24 @@ class Evidence:
             return self._fill(self._pools, lemmas)
         self._round += 1
         pool = self._pools[self._round % len(self._pools)]
-        count = pool.common.states.count
-        starts = pool.common.states.chosen(self._some(pool.common.table.all, 8 * _NEAR))
-        if pool.rare is not None:
-            starts = starts.joined(pool.rare.states)
+        count, starts = pool.common.states.count, self._starts(pool)
         if self.model.tasks:
             self._learn(pool, starts.roam(2 * _HUNT_STEPS, _STRIDE, 2 * count, self._seed), lemmas)
         else:
             self._learn(pool, starts.discover(count * _STEPS // 4, count, self._seed), lemmas)
         return self.refuted(lemmas)
+
+    def walk_on(self) -> None:
+        """Replace all but the novel states of each instance by those of long walks."""
+        for pool in self._pools:
+            kept = pool.common.states.chosen(range(min(pool.limit, pool.common.states.count)))
+            new = self._starts(pool).roam(_LONG, 2 * _STRIDE, 4 * pool.limit, self._seed)
+            pool.common = self._known(kept.joined(new))
+            spend(_STATE * pool.common.states.count)
+
+    def _starts(self, pool: Pool) -> States:
+        starts = pool.common.states.chosen(self._some(pool.common.table.all, 8 * _NEAR))
+        return starts if pool.rare is None else starts.joined(pool.rare.states)
 
     def deepen(self, lemmas: Sequence[Lemma]) -> list[Lemma]:
         """Take all samples of the instances in which a hunt has found states that they lacked.
@@ -269,3 +288,9 @@ class Evidence:
         while len(chosen) < most:  # to list all of very many takes longer
             chosen.add(bits.index("1", self._rng.randrange(len(bits))))
         return sorted(chosen)
+
+
+def is_finite(model: Model) -> bool:
+    """Whether small compiled instances show all kinds of behaviour, and there is a C compiler."""
+    others = model.quorums or model.tasks or model.positions or model.sorts_of(SetSort)
+    return not (others or has_computed_values(model)) and library() is not None

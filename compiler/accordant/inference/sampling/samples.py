@@ -126,6 +126,10 @@ class States(ABC):
     def joined(self, others: Self) -> Self:
         """Return these states and others of the same instance."""
 
+    @abstractmethod
+    def structure(self, number: int) -> Structure:
+        """Return one state as the evaluator has it."""
+
 
 def initial_states(model: Model, scope: Scope, seed: int, native: bool = True) -> States:
     """Return initial states of an instance. `native`: whether to compile it, if possible.
@@ -160,20 +164,18 @@ def initial_states(model: Model, scope: Scope, seed: int, native: bool = True) -
 
 
 def _with_least_picks(model: Model, scope: Scope, action: Action) -> Action:
-    """Return an action that picks the least possible value of each sort that is `ON_LINKS` long."""
-    if model.positions is None:
-        return action
+    """Return an action that picks the least possible value of each long sort; see `ON_LINKS`."""
     picked = {v for choice in action.choices for v in choice.variables}.intersection(action.fresh)
     least = []
-    for variable in sorted(picked, key=lambda v: v.name):
-        if scope.size(variable.sort.name) >= ON_LINKS:
+    for variable in sorted((v for v in picked if v.sort in model.orders), key=lambda v: v.name):
+        if scope.size(variable.sort.name) >= ON_LINKS + (model.positions is None):
             parts = (p for p in conjuncts(action.above) if variable in free_variables(p))
             own = conjunction(p for p in parts if not has_position(model, free_variables(p)))
             lower = Var(f"below {variable.name}", variable.sort)
             below = Apply(model.orders[variable.sort], (lower, variable))
             better = conjunction((below, instantiate(own, {variable: lower})))
             least.append(negation(exists((lower,), better)))
-    return replace(action, guard=conjunction((action.guard, *least)))
+    return replace(action, guard=conjunction((action.guard, *least))) if least else action
 
 
 def sample_of(model: Model, states: Sequence[Structure]) -> Sample:
@@ -364,6 +366,9 @@ class _Packed(States):
     def joined(self, others: Self) -> Self:
         return type(self)(self._roamer, self._states + others._states)
 
+    def structure(self, number: int) -> Structure:
+        return self._roamer.layout.unpack(int.from_bytes(self.chosen([number])._states, "little"))
+
     def sample(self, symbols: Collection[Symbol] | None = None) -> Sample:
         layout = self._roamer.layout
         wanted = layout.model.symbols if symbols is None else symbols
@@ -430,6 +435,9 @@ class _Evaluated(States):
 
     def joined(self, others: Self) -> Self:
         return type(self)(self._model, [*self._states, *others._states])
+
+    def structure(self, number: int) -> Structure:
+        return self._states[number]
 
     def sample(self, symbols: Collection[Symbol] | None = None) -> Sample:
         wanted = self._model.symbols if symbols is None else symbols

@@ -47,8 +47,8 @@ _CAPACITY, _LONGEST_LINK = 2, 4
 """The positions on a link in the first instance (two show an order), and in the largest."""
 
 ON_LINKS = 9
-"""Values of an ordered sort in a sample with links and two nodes of each role. Its steps pick the
-least values that they can, since a protocol may need a new one for every delivery."""
+"""Values of an ordered sort in a sample with links and two nodes of each role. There, and in any
+sample with more, steps pick the least values that they can, since each delivery may need one."""
 
 _RACES = ((0, 3), (1, 2), (2, 1))
 """Further nodes and ordered values in the samples of a spec with tasks. A race takes several tasks,
@@ -155,6 +155,18 @@ def long_runs(model: Model, scope: Scope) -> list[Scope]:
     return [
         with_free_quorums(model, one) for one in found if one is not None and scope.free_quorums
     ]
+
+
+def many_values(model: Model, scope: Scope) -> list[Scope]:
+    """Return instances with many ordered values: one with more nodes, and a longer one."""
+
+    def size(nodes: int, declaration: DeclaredSort) -> int:
+        if isinstance(declaration, OrderedSort):
+            return 5 - nodes if declaration.sort in model.counters else ON_LINKS + 3 - 2 * nodes
+        known = scope.size(declaration.sort.name)
+        return known + nodes if isinstance(declaration, RoleSort) else max(1, known - nodes)
+
+    return [_scope(model, partial(size, nodes)) or scope for nodes in (1, 0)]
 
 
 def greater(model: Model, scope: Scope) -> Iterator[Scope]:
