@@ -14,7 +14,7 @@ from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.find import Options, find
 from accordant.inference.numeric.abstraction import Abstraction
 from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
-from accordant.inference.numeric.frames import Samples, Sheet, frames
+from accordant.inference.numeric.frames import Dataset, Samples, frames
 from accordant.inference.numeric.linear import comparison, merged
 from accordant.inference.numeric.mining import Miner
 from accordant.inference.numeric.table import Table
@@ -186,12 +186,12 @@ def printable(templates, states, random, count):
     miner.mine(PLAIN)
     miner.mine(GUARDED)
     columns = []
-    for sheet in (Sheet(frame, samples) for frame in frames(templates)):
-        terms = [column.term for column in sheet.conditions]
-        for column in sheet.quantities:
+    for dataset in (Dataset(frame, samples) for frame in frames(templates)):
+        terms = [column.term for column in dataset.conditions]
+        for column in dataset.quantities:
             form = {column.term: random.choice((1, -1, 2, -3))}
             terms.append(comparison(form, random.randint(-2, 2), exact=random.random() < 0.3))
-        columns += [Candidate(sheet.given, term, PLAIN) for term in terms]
+        columns += [Candidate(dataset.given, term, PLAIN) for term in terms]
     lemmas = [
         candidate.lemma
         for some in (miner.candidates, columns)

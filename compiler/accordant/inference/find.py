@@ -1,7 +1,15 @@
-"""Finding the invariants that make a spec's properties inductive.
+"""Finding the invariants that make a spec's properties inductive, by a portfolio of algorithms.
 
-Several sources of lemmas take turns, on the model and on its simplifications. The shape of a spec
-decides their order, and so their shares of the work. It takes none away that can read the model.
+Each algorithm is a *source* of lemmas:
+
+- `General`: an IC3-style loop that generalizes counterexamples to induction against samples.
+- `Bounded`: that loop over a finite language of clauses about quorums, and a schema for logs.
+- `Backward`: backward reachability with approximations (BRAB), as in Cubicle.
+- `Mined`: dynamic invariant detection as in Daikon, followed by Houdini.
+- `Replicated`: Houdini on the instances of a schema for replicated logs in lists.
+
+The sources are interleaved, on the model and on its simplifications, until one has a proof. The
+shape of a spec decides their order and shares of the work, but excludes none that can read it.
 
 Nothing here is a verdict. The result is text for a spec, and whoever uses it has the spec verified
 with it like any other.

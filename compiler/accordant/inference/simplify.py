@@ -113,7 +113,7 @@ def simplifications(model: Model) -> Iterator[Simplified]:
         if has_computed_values(sliced.model):
             counters = _counters(sliced.model)
             if counters is not None:
-                simple = counters.whole()
+                simple = counters.full_model()
                 waits = bool(counters.classes.erased) and find_log(simple) is None
                 yield Simplified(original, quorums, sliced, counters, simple, True, waits)
             sliced = Slice(start, fields=False)  # the searches for integers print their own lemmas
@@ -137,7 +137,7 @@ def _counters(model: Model) -> Abstraction | None:
     """Return the reading of a model's integers as counters, if its claims need no arithmetic."""
     if not has_integers(model) or collection_sorts(model) or model.clocks is not None:
         return None
-    counters = Abstraction(model, whole=True)
+    counters = Abstraction(model, with_claims=True)
     if not counters.keeps_claims or (scope := sizes.first(model)) is None:
         return None
     lemmas = filter(None, map(counters.concrete, counters.all_bounds(())))

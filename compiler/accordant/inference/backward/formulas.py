@@ -251,12 +251,12 @@ class Preimages:
         term = rebuild(term, self._unfolded)
         if not (type(term) is Operation and term.operator in ("length", "at", "contains")):
             return term
-        (whole, *rest), name = term.arguments, term.operator
+        (container, *rest), name = term.arguments, term.operator
 
         def of(*arguments: Term) -> Term:
             return self._unfolded(structs.replace(term, arguments=arguments))
 
-        match whole if isinstance(self._collections[whole.sort], ListSort) else None:
+        match container if isinstance(self._collections[container.sort], ListSort) else None:
             case Ite(condition=condition, then=then, otherwise=otherwise):
                 return ite(condition, of(then, *rest), of(otherwise, *rest))
             case Operation(operator="+", arguments=(first, second)) if name == "at":
@@ -348,13 +348,15 @@ class Preimages:
         """Yield that what a formula reads from a list is an element of it, or out of range."""
         read = (x for x in subterms(goal) if type(x) is Operation and x.operator == "at")
         free = free_variables(goal)
-        for whole, index in dict.fromkeys(x.arguments for x in read if free_variables(x) <= free):
-            of = self._collections[whole.sort]
+        for container, index in dict.fromkeys(
+            x.arguments for x in read if free_variables(x) <= free
+        ):
+            of = self._collections[container.sort]
             assert isinstance(of, ListSort)
             row = [Var(f"element {i}", sort) for i, sort in enumerate(columns(of.element))]
-            same = (equal(x, at(whole, index, i, x.sort)) for i, x in enumerate(row))
-            inside = exists(row, conjunction((contains(whole, row), *same)))
-            yield disjunction((negated(in_range(whole, index)), inside))
+            same = (equal(x, at(container, index, i, x.sort)) for i, x in enumerate(row))
+            inside = exists(row, conjunction((contains(container, row), *same)))
+            yield disjunction((negated(in_range(container, index)), inside))
 
 
 def _is_opaque(term: Term) -> bool:

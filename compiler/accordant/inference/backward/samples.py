@@ -220,10 +220,10 @@ class Samples:
             case Apply(symbol=symbol, arguments=arguments) if not is_keyed(symbol):
                 table, row = f"s[{self._columns[symbol]}]", self._row(arguments)
                 return f"({row} in {table})" if symbol.result == BOOL else f"{table}[{row}]"
-            case Operation(operator="length", arguments=(whole,)):
-                return f"len({self._text(whole)})"
-            case Operation(operator="get", arguments=(whole, *key, default)):
-                parts = self._text(whole), self._row(key), term.position, self._text(default)
+            case Operation(operator="length", arguments=(container,)):
+                return f"len({self._text(container)})"
+            case Operation(operator="get", arguments=(container, *key, default)):
+                parts = self._text(container), self._row(key), term.position, self._text(default)
                 return "get({}, {}, {}, {})".format(*parts)
             case _ if (atom := present(term)) is not None:
                 keys = atom.arguments[: -atom.symbol.unique]
@@ -245,8 +245,8 @@ class Samples:
             return all(type(x) is Var for x in new)
 
         def is_member(literal: Term) -> bool:
-            whole = children(literal)[0] if elements(literal) and not is_row(literal) else None
-            return whole is not None and is_known(whole)
+            container = children(literal)[0] if elements(literal) and not is_row(literal) else None
+            return container is not None and is_known(container)
 
         while waiting:
             named = ((v, x) for one in waiting for v, x in definitions(one) if v not in bound)

@@ -69,8 +69,8 @@ _MOST_STATES = 30_000
 _FAILURES = 3
 """A claim is given up after so many of its cubes were, although no state refutes them."""
 
-_CHOICES, _HUNTS = 4, {2: 1, 5: 2, 12: 3, 30: 4}
-"""The cubes that are compared for a CTI, and a hunt's effort by the size of a cube's subtree."""
+_CHOICES, _EFFORTS = 4, {2: 1, 5: 2, 12: 3, 30: 4}
+"""The cubes compared for a CTI, and the effort to falsify a cube by the size of its subtree."""
 
 
 class Search:
@@ -207,8 +207,8 @@ class Search:
         if self._evidence:
             self._subtrees.update(chain)
             long = (x for x in chain[::-1] if isinstance(x, Cube) and len(x.literals) > LONG)
-            due = ((x, effort) for x in long if (effort := _HUNTS.get(self._subtrees[x])))
-            if any(self._evidence.hunt(as_query(x.literals), effort) for x, effort in due):
+            due = ((x, effort) for x in long if (effort := _EFFORTS.get(self._subtrees[x])))
+            if any(self._evidence.falsify(as_query(x.literals), effort) for x, effort in due):
                 self._retest()
         elif len(chain) > _DEPTH + 1:  # as when it counts down from a large number
             self._dropped.update(chain[:-1])

@@ -62,8 +62,8 @@ _Claim = TypeVar("_Claim", bound=Hashable)
 _ROUNDS = 20
 """The most implicants of one query that lead to further instances."""
 
-_BLIND = 4
-"""The most variables of a universal literal that take all terms, if no row matches it."""
+_MAX_ENUMERATED = 4
+"""The most variables of a universal literal for enumerative instantiation, if no row matches."""
 
 _DEPTH = 5
 """The generations of instances, such as a lemma's quorum, an intersection, and its member."""
@@ -146,7 +146,7 @@ class _Query:
             found = [*instances(inner.variables, inner.body, terms.rows, terms.by_sort)]
             if (
                 not found
-                and len(inner.variables) <= _BLIND
+                and len(inner.variables) <= _MAX_ENUMERATED
                 and all(s.mutable for s in symbols_of(inner))
             ):
                 found += instances(inner.variables, TRUE, (), terms.by_sort)

@@ -32,7 +32,7 @@ _ROWS = 24
 _KEPT = 0.4
 """The share of the visited states that become samples."""
 
-_INSOMNIA = 0.3
+_RETRY_PROBABILITY = 0.3
 """The probability that an action which has done nothing is tried again, with other arguments."""
 
 _TRIES = 20
@@ -68,14 +68,14 @@ class DeepWalks(Walks):
         weights = [
             (0.1 + rng.random()) ** 2 / rarity.get(type(a.trigger), 1) for a in model.actions
         ]
-        awake, state = [*weights], start
+        active_weights, state = [*weights], start
 
         def attempts() -> Iterator[Action]:
-            """An action that does nothing sleeps until something changes that it reads."""
-            while any(awake):
+            """Draw actions. One without effect is mostly suspended until what it reads changes."""
+            while any(active_weights):
                 spend(3e-5)
-                (number,) = rng.choices(range(len(awake)), awake)
-                awake[number] *= rng.random() < _INSOMNIA
+                (number,) = rng.choices(range(len(active_weights)), active_weights)
+                active_weights[number] *= rng.random() < _RETRY_PROBABILITY
                 yield model.actions[number]
 
         for step, after in islice(self._changes(start, attempts()), rng.choice(lengths)):
@@ -83,7 +83,7 @@ class DeepWalks(Walks):
             changed = {s for s in step.action.changed if _table(after, s) is not _table(state, s)}
             for number, read in enumerate(self._reads):
                 if not changed.isdisjoint(read):
-                    awake[number] = weights[number]
+                    active_weights[number] = weights[number]
             yield (state := after)
             if any(len(after.relations[s]) > _ROWS for s in changed if s.result == BOOL):
                 return

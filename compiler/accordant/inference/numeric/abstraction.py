@@ -1,9 +1,9 @@
 """A model without integers, in which the ordinary search finds the lemmas that need no arithmetic.
 
-A class of integers (see `classes`) whose values are only copied, compared and increased by literals
-becomes a counter, or an enum if it holds only literals, or an opaque type. Any other class becomes
-a sort with one value, and a condition on it becomes a free choice of the step. This is a heuristic:
-lemmas are translated back, and proved over integers.
+This is data abstraction. A class of integers (see `classes`) whose values are only copied, compared
+and increased by literals becomes a counter, or an enum if it holds only literals, or an opaque
+type. Any other class becomes a sort with one value, and a condition on it becomes a free choice of
+the step. It is a heuristic: lemmas are translated back, and proved over integers.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from msgspec import Struct, structs
 from accordant.finite.integer_classes import Slot
 from accordant.inference.atoms.atom import Atom, formals_for, occurrences, witnessed
 from accordant.inference.lemma import Lemma, Part
-from accordant.inference.numeric.classes import Classes, assignment, compared, is_place, offset
+from accordant.inference.numeric.classes import Classes, assignment, compared, has_slot, offset
 from accordant.inference.numeric.guards import taken_from_state
 from accordant.inference.printing.values import Inexpressible
 from accordant.inference.records import records
@@ -109,16 +109,16 @@ class _Inexact(Inexpressible):
 class Abstraction:
     """Translates a model to one without integers, and lemmas about that back.
 
-    `whole`: the result is to prove the model's own claims, and not only to give hints.
+    `with_claims`: the result is to prove the model's own claims, and not only to give hints.
     """
 
-    def __init__(self, model: Model, *, whole: bool = False) -> None:
-        if whole:  # formals of one name would be in one class
+    def __init__(self, model: Model, *, with_claims: bool = False) -> None:
+        if with_claims:  # formals of one name would be in one class
             apart = numbered("x")
             initial = (_mapped(u, {v: apart(v) for v in u.formals}) for u in model.initial)
             model = structs.replace(model, initial=tuple(initial))
-        self._model, self.classes = model, Classes(model, whole=whole)
-        self.is_whole = whole
+        self._model, self.classes = model, Classes(model, with_claims=with_claims)
+        self.with_claims = with_claims
         self.on_links = model.positions is not None
         self._sorts: dict[Hashable, Sort] = {}
         self.counters: dict[Sort, OrderedSort] = {}
@@ -265,7 +265,7 @@ class Abstraction:
         order = self.counters[value.sort]
         return Apply(order.less, (value, Apply(order.zero, ())))
 
-    def whole(self) -> Model:
+    def full_model(self) -> Model:
         """Return the model without integers, with its own claims."""
         claims = tuple(self._claims)
         asserted = {one.name for action in self._actions for one in action.assertions}
@@ -400,10 +400,10 @@ class Abstraction:
     def all_bounds(self, histories: Iterable[Symbol]) -> Iterator[Lemma]:
         """Yield that no variable, column of a relation or element of a set is outside its sort."""
         yield from self.lower_bounds()
-        whole = self.whole()
-        members = {d.sort: d.member for d in whole.sorts_of(SetSort)}
+        full = self.full_model()
+        members = {d.sort: d.member for d in full.sorts_of(SetSort)}
         relations = (s for s in (*self.symbols.values(), *histories) if s.result == BOOL)
-        for record in records(whole, relations, lambda i, sort: Var(f"x{i}", sort)):
+        for record in records(full, relations, lambda i, sort: Var(f"x{i}", sort)):
             own = [*occurrences(record)]
             sorts, there = tuple(v.sort for v in own), Part.of(own, record, kind="atom")
             yield from self._within(sorts, 0, there)
@@ -443,9 +443,9 @@ class Abstraction:
                 return Var(name, self._concrete_sort(sort))
             case Quantified(kind=kind, variables=variables, body=body):
                 bound = (Var(v.name, self._concrete_sort(v.sort)) for v in variables)
-                if self.is_whole and kind == "exists":
+                if self.with_claims and kind == "exists":
                     body = conjunction((*self._bounds(variables, body), body))
-                elif self.is_whole:
+                elif self.with_claims:
                     premise = body.left if isinstance(body, Implies) else negation(body)
                     body = implication(conjunction(self._bounds(variables, premise)), body)
                 return quantified(kind, bound, self._back(body, names))
@@ -477,8 +477,8 @@ class Abstraction:
 class _Translation:
     """Translates one action, the initial state (`owner` is empty), or a closed formula (None)."""
 
-    def __init__(self, whole: Abstraction, owner: str | None) -> None:
-        self._whole, self._owner = whole, owner
+    def __init__(self, parent: Abstraction, owner: str | None) -> None:
+        self._parent, self._owner = parent, owner
         self._variables: dict[Var, Var] = {}
         self._parameters, self._targets = frozenset[Var](), frozenset[Var]()
         self._chosen: dict[Hashable, Var] = {}
@@ -500,8 +500,8 @@ class _Translation:
         return self._formula(formula)
 
     def _infer_sorts(self, term: Term) -> None:
-        if isinstance(term, Apply) and term.symbol in self._whole.symbols:
-            sorts = self._whole.symbols[term.symbol].arguments
+        if isinstance(term, Apply) and term.symbol in self._parent.symbols:
+            sorts = self._parent.symbols[term.symbol].arguments
             for argument, sort in zip(term.arguments, sorts, strict=True):
                 if isinstance(argument, Var):
                     self._variables.setdefault(argument, Var(argument.name, sort))
@@ -513,8 +513,8 @@ class _Translation:
         try:
             return self._update(update)
         except _Inexact:
-            symbol = self._whole.symbols[update.symbol]
-            value = TRUE if symbol.result == BOOL else self._whole.literal(1, symbol.result)
+            symbol = self._parent.symbols[update.symbol]
+            value = TRUE if symbol.result == BOOL else self._parent.literal(1, symbol.result)
             return Update(symbol, tuple(map(self._variable, update.formals)), value)
 
     def action(self, action: Action) -> Action:
@@ -547,7 +547,9 @@ class _Translation:
             (*parameters.values(), *self._chosen.values()),
             conjunction((*kept.values(), *loose, *self._above)),
             updates,
-            tuple(self._assertions(action)) if self._whole.on_links or self._whole.is_whole else (),
+            tuple(self._assertions(action))
+            if self._parent.on_links or self._parent.with_claims
+            else (),
             action.span,
             assumption=among(action.assumption),
             sets=among(action.sets),
@@ -558,7 +560,7 @@ class _Translation:
     def _assertions(self, action: Action) -> Iterator[Assertion]:
         """Yield the assertions that translate exactly."""
         for assertion in action.assertions:
-            own = _Translation(self._whole, self._owner)
+            own = _Translation(self._parent, self._owner)
             formula = own._formula(lift_conditionals(assertion.formula))
             if not own._chosen:
                 yield structs.replace(assertion, formula=formula)
@@ -578,7 +580,7 @@ class _Translation:
 
     def _update(self, update: Update) -> Update:
         self._targets |= {*update.formals}
-        symbol = self._whole.symbols[update.symbol]
+        symbol = self._parent.symbols[update.symbol]
         formals = tuple(map(self._variable, update.formals))
         return Update(symbol, formals, self._value(update.value, symbol.result))
 
@@ -586,7 +588,7 @@ class _Translation:
         if variable.sort != INT:
             return variable
         if self._owner is not None:
-            return Var(variable.name, self._whole.sort((self._owner, variable)))
+            return Var(variable.name, self._parent.sort((self._owner, variable)))
         if variable not in self._variables:
             raise _Inexact
         return self._variables[variable]
@@ -599,7 +601,7 @@ class _Translation:
 
     def _sort(self, place: Term) -> Sort:
         if isinstance(place, Apply):
-            return self._whole.symbols[place.symbol].result
+            return self._parent.symbols[place.symbol].result
         return self._variable(place).sort if isinstance(place, Var) else _ERASED.sort
 
     def _value(self, term: Term, sort: Sort) -> Term:
@@ -615,26 +617,26 @@ class _Translation:
         if isinstance(term, Ite):
             then, otherwise = (self._value(case, sort) for case in (term.then, term.otherwise))
             return ite(self._value(term.condition, BOOL), then, otherwise)
-        if term.sort != INT or (is_place(term) and self._sort(term) == sort):
+        if term.sort != INT or (has_slot(term) and self._sort(term) == sort):
             return self._formula(term)
         base, constant = offset(term) or (term, 0)
-        is_member = sort not in self._whole.counters or self._owner == ""
-        if base is None and (is_member or constant <= self._whole.least[sort] + 1):
-            return self._whole.literal(constant, sort)
-        if base is not None and abs(constant) == 1 and self._whole.is_whole:
+        is_member = sort not in self._parent.counters or self._owner == ""
+        if base is None and (is_member or constant <= self._parent.least[sort] + 1):
+            return self._parent.literal(constant, sort)
+        if base is not None and abs(constant) == 1 and self._parent.with_claims:
             return self._neighbour(term, self._value(base, sort), constant)
-        if base is not None and constant == 0 and self._whole.is_whole:
+        if base is not None and constant == 0 and self._parent.with_claims:
             return self._value(base, sort)
         chosen = self._choice(term, sort)
         if base is not None and constant > 0 and free_variables(base) <= self._parameters:
-            counter, below = self._whole.counters[sort], self._value(base, sort)
+            counter, below = self._parent.counters[sort], self._value(base, sort)
             less = Apply(counter.less, (below, chosen))
             self._above.append(_next(counter, below, chosen) if constant == 1 else less)
         return chosen
 
     def _neighbour(self, term: Term, base: Term, step: int) -> Term:
         """Return a variable for the value after or before another; nothing is before the least."""
-        counter, known = self._whole.counters[base.sort], {*map(self._variable, self._parameters)}
+        counter, known = self._parent.counters[base.sort], {*map(self._variable, self._parameters)}
         is_fixed = free_variables(base) <= known | {*self._chosen.values()}
         inner = None if is_fixed else self._inner
         value = (
@@ -665,7 +667,7 @@ class _Translation:
             case Quantified(kind=kind, variables=variables, body=body):
                 return quantified(kind, map(self._variable, variables), self._formula(body))
             case Apply(symbol=symbol, arguments=arguments):
-                abstract = self._whole.symbols[symbol]
+                abstract = self._parent.symbols[symbol]
                 return Apply(abstract, tuple(map(self._value, arguments, abstract.arguments)))
             case AtMost() | Equal() if term.left.sort == INT:
                 if (assigned := assignment(term, self._targets)) is not None:
@@ -684,17 +686,17 @@ class _Translation:
             return None
         left, gap, right = sides
         sort, *others = {self._sort(side) for side in (left, right) if side is not None}
-        if (members := self._whole.enums.get(sort)) and not others:
+        if (members := self._parent.enums.get(sort)) and not others:
             return self._by_cases(atom, sides, members)
-        if sort in self._whole.opaques and not others:
-            one = self._whole.literal(gap, sort) if left is None else self._formula(left)
+        if sort in self._parent.opaques and not others:
+            one = self._parent.literal(gap, sort) if left is None else self._formula(left)
             return equal(
-                one, self._whole.literal(-gap, sort) if right is None else self._formula(right)
+                one, self._parent.literal(-gap, sort) if right is None else self._formula(right)
             )
-        counter = self._whole.counters.get(sort)
+        counter = self._parent.counters.get(sort)
         if counter is None or others:
             return None
-        gap += self._whole.least[sort] * ((right is None) - (left is None))
+        gap += self._parent.least[sort] * ((right is None) - (left is None))
         a, b = (Apply(counter.zero, ()) if s is None else self._formula(s) for s in (left, right))
         below, above = Apply(counter.less, (a, b)), Apply(counter.less, (b, a))
         if isinstance(atom, Equal):

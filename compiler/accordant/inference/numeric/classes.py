@@ -1,8 +1,10 @@
-"""Classes of integers that can share a sort: a coarser form of `finite.integer_classes`.
+"""Classes of integers that can share a sort, by unification-based flow analysis (Steensgaard).
 
-Two slots are also in one class if their values are compared, or if one gets the other's value plus
-a literal. Parameters and the insides of lists and maps belong to no class. The classes only steer
-inference, whose lemmas are verified.
+A *slot* is a variable or a column of a symbol, and a *class* is a set of slots in a union-find
+structure. `finite.integer_classes` joins two slots if a value is copied between them. Here they are
+also joined if their values are compared, or if one is assigned the other's value plus a literal.
+Parameters and the contents of lists and maps belong to no class. The classes only guide inference,
+whose lemmas are verified.
 """
 
 from __future__ import annotations
@@ -28,34 +30,34 @@ from accordant.model.term import INT, ONE, Apply, AtMost, Equal, Ite, Sort, Term
 
 
 def offset(term: Term) -> tuple[Term | None, int] | None:
-    """Return a term as a variable, stored value or conditional plus a literal, if it is one."""
+    """Return `(x, k)` for a term `x + k` where `x` has a slot; `x` is None for a literal."""
     parts = coefficients(term)
     constant = parts.pop(ONE, 0)
     if not parts:
         return None, constant
     (base, factor), *others = parts.items()
-    return (base, constant) if factor == 1 and not others and is_place(base) else None
+    return (base, constant) if factor == 1 and not others and has_slot(base) else None
 
 
-def is_place(term: Term) -> bool:
-    """Whether an integer term belongs to a class."""
+def has_slot(term: Term) -> bool:
+    """Whether an integer term is a variable, a conditional or a stored value, but no parameter."""
     return isinstance(term, Var | Ite) or (
         isinstance(term, Apply) and term.symbol.kind != "parameter"
     )
 
 
 def compared(atom: AtMost | Equal) -> tuple[Term | None, int, Term | None] | None:
-    """Return a comparison as one of `a + k` with `b`, if it is one; None stands for 0."""
+    """Return `(a, k, b)` for a difference constraint between `a + k` and `b`; None stands for 0."""
     parts = difference(atom.left, atom.right)
     constant = parts.pop(ONE, 0)
-    sides = {factor: term for term, factor in parts.items() if is_place(term)}
+    sides = {factor: term for term, factor in parts.items() if has_slot(term)}
     if not parts or len(sides) < len(parts) or not sides.keys() <= {1, -1}:
         return None
     return sides.get(1), constant, sides.get(-1)
 
 
 def assignment(atom: Term, targets: Iterable[Var]) -> tuple[Var, Term] | None:
-    """Return the variable and value of an equation that gives one of `targets` its value."""
+    """Return the variable and value of an equation that defines one of `targets`."""
     if isinstance(atom, Equal):
         for side, other in ((atom.left, atom.right), (atom.right, atom.left)):
             if isinstance(side, Var) and side in targets:
@@ -63,7 +65,7 @@ def assignment(atom: Term, targets: Iterable[Var]) -> tuple[Var, Term] | None:
     return None
 
 
-def _given(model: Model) -> Iterator[Slot]:
+def _external_slots(model: Model) -> Iterator[Slot]:
     """Yield the slots of inputs and constants."""
     yield from ((action.name, v) for action in model.actions for v in inputs(action))
     for symbol in model.symbols:
@@ -72,18 +74,19 @@ def _given(model: Model) -> Iterator[Slot]:
 
 
 class Classes(IntegerClasses):
-    """The classes of a model's actions and initial state, whose place is the empty name.
+    """The classes of a model's actions and initial state. The scope of the latter is "".
 
-    `erased`: those that hold results of other arithmetic. `least`: the least value of each.
+    `erased`: the classes that hold results of arithmetic other than adding a literal, and whose
+    values the abstraction drops. `least`: a lower bound of 0 and of each class's literals.
 
-    `whole`: claims join classes too, and a class may also be decreased by one. It then has the
-    `values` of each class that holds nothing but literals, and the `opaque` classes, whose values
-    come from outside and are only tested for equality.
+    `with_claims`: claims join classes too, and a value may also be decremented. Then `values` has
+    the values of each class that is assigned only literals, and `opaque` has the classes whose
+    values are inputs or constants and are only tested for equality.
     """
 
-    def __init__(self, model: Model, *, whole: bool = False) -> None:
-        self._least_step = -1 if whole else 0
-        self._moved: list[Slot] = []
+    def __init__(self, model: Model, *, with_claims: bool = False) -> None:
+        self._min_offset = -1 if with_claims else 0
+        self._shifted: list[Slot] = []
         self._ordered: list[Slot] = []
         self._literals: list[tuple[Slot, int]] = []
         timed = ("clock", "start") if model.clocks else ()
@@ -93,9 +96,9 @@ class Classes(IntegerClasses):
             formals = (v for update in action.updates for v in update.formals)
             self._targets[action.name] = {*action.definitions, *formals}
         actions = model.actions
-        if not (whole or model.positions):  # `Abstraction` then drops the assertions
+        if not (with_claims or model.positions):  # `Abstraction` then drops the assertions
             actions = tuple(replace(action, assertions=()) for action in actions)
-        claims = model.properties if whole else ()
+        claims = model.properties if with_claims else ()
         super().__init__(replace(model, initial=(), axioms=(), actions=actions, properties=claims))
         self._read("", model.initial, ())
         for signature in (*model.messages, *model.requests, *model.outputs):
@@ -109,11 +112,11 @@ class Classes(IntegerClasses):
         self.erased = {*map(self.find, self._computed)}
         self.least: dict[Slot, int] = {}
         self.values: dict[Slot, set[int]] = {}
-        moved = {*self.erased, *map(self.find, self._moved)}
-        given = {*map(self.find, _given(model))} if whole else set()
-        self.opaque = given - moved - {*map(self.find, self._ordered)}
+        shifted = {*self.erased, *map(self.find, self._shifted)}
+        external = {*map(self.find, _external_slots(model))} if with_claims else set()
+        self.opaque = external - shifted - {*map(self.find, self._ordered)}
         for slot, value in self._literals:
-            if whole and self.find(slot) not in moved | given:
+            if with_claims and self.find(slot) not in shifted | external:
                 self.values.setdefault(self.find(slot), set()).add(value)
             self.least[self.find(slot)] = min(value, self.least.get(self.find(slot), 0))
 
@@ -129,7 +132,7 @@ class Classes(IntegerClasses):
                     self.join((one, column), (other, column))
 
     def _parts(self, term: Term) -> Iterator[Term]:
-        """Leave out what is inside other arithmetic, which `Abstraction` does not translate."""
+        """Yield the subterms, except inside arithmetic that `Abstraction` does not translate."""
         yield term
         if isinstance(term, AtMost | Equal) and term.left.sort == INT and not compared(term):
             return
@@ -137,7 +140,7 @@ class Classes(IntegerClasses):
             yield from (part for child in children(term) for part in self._parts(child))
 
     def _slot(self, place: Place, term: Term) -> Slot:
-        """Return the slot of a term that `is_place`. A conditional has one of its own."""
+        """Return the slot of a term that `has_slot`. A conditional has one of its own."""
         for branch in (term.then, term.otherwise) if isinstance(term, Ite) else ():
             self._flow((place, term), place, branch)
         return result_of(term.symbol) if isinstance(term, Apply) else (place, term)
@@ -145,22 +148,22 @@ class Classes(IntegerClasses):
     def _flow(self, slot: Slot, place: Place, term: Term) -> None:
         if isinstance(slot[0], Sort):
             return
-        base, step = offset(term) or (term, self._least_step - 1)
+        base, step = offset(term) or (term, self._min_offset - 1)
         if base is None:
             self._literals.append((slot, step))
-        elif step < self._least_step:
+        elif step < self._min_offset:
             self._computed.append(slot)
         else:
-            self._moved += [slot] * bool(step)
+            self._shifted += [slot] * bool(step)
             self.join(slot, self._slot(place, base))
 
     def _compared(self, place: Place, atom: Equal | AtMost) -> None:
         if (assigned := assignment(atom, self._targets.get(place, ()))) is not None:
             self._flow((place, assigned[0]), place, assigned[1])
         elif (sides := compared(atom)) is not None:
-            left, gap, right = sides
+            left, constant, right = sides
             first, *others = (self._slot(place, t) for t in (left, right) if t is not None)
-            if isinstance(atom, AtMost) or (others and gap):
+            if isinstance(atom, AtMost) or (others and constant):
                 self._ordered.append(first)
             for other in others:
                 self.join(first, other)

@@ -1,5 +1,8 @@
 """Frames: the variables that a lemma quantifies over, and their values in sampled states.
 
+A frame is a quantifier prefix with a guard, and plays the part of a program point in Daikon. Its
+`Dataset` has a row for each sampled state and assignment, and a column for each template.
+
 A plain frame has a few variables for nodes and keys. Other frames have a variable for each column
 of a history, or of a set, option or map that holds integers or lists; its rows guard them.
 """
@@ -35,7 +38,7 @@ _ROWS = 2_500
 _COLUMNS = 48
 """The most quantities of a frame, and the most conditions."""
 
-_WHOLES = 8
+_CONTAINERS = 8
 """The most lists and maps of a frame."""
 
 
@@ -163,7 +166,7 @@ def widened(templates: Templates, frame: Frame) -> Iterator[Frame]:
 
 def _plain(templates: Templates) -> list[Frame]:
     """Return frames for each pair of stored variables, and for two nodes of a role."""
-    every = (*templates.quantities, *templates.conditions, *templates.wholes)
+    every = (*templates.quantities, *templates.conditions, *templates.containers)
     stored = (t.formals for t in every if t.origin == "stored")
     keys = {tuple(v.sort for v in row if v.sort not in templates.computed) for row in stored} | {()}
     keys |= {
@@ -200,7 +203,7 @@ class Samples:
         return self._functions[term, variables].function
 
 
-class Sheet:
+class Dataset:
     """A frame's `quantities` and `conditions`, evaluated in rows drawn from the samples.
 
     `given` is what holds of all rows: the frame's guard, and that its nodes are not faulty.
@@ -218,7 +221,7 @@ class Sheet:
             *(Column(self._value, (v,), v) for v in integers),
         ]
         self.conditions = [*islice(self._columns(templates.conditions), _COLUMNS)]
-        self.wholes = [*islice(self._columns(templates.wholes), _WHOLES)]
+        self.containers = [*islice(self._columns(templates.containers), _CONTAINERS)]
         self.values = [*islice(self._columns(templates.values), _COLUMNS)]
         self.rows = samples.rows[frame] = self._drawn()
 

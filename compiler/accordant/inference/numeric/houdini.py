@@ -1,4 +1,8 @@
-"""Houdini for candidates about integers and lists: its hypotheses and solver attempts."""
+"""The inductive subset of the candidates about integers and lists, by the Houdini algorithm.
+
+A candidate that is not inductive relative to the others is dropped, until a fixed point. The loop
+is in `selection`; this module chooses the hypotheses and the solver attempts of each obligation.
+"""
 
 from __future__ import annotations
 
@@ -78,11 +82,13 @@ class Houdini(Selection[Lemma]):
         usable = {*self._candidates}
         dropped = self.dropped
 
-        def stands(reason: Candidate) -> bool:
+        def is_alive(reason: Candidate) -> bool:
             return reason in usable and reason.lemma not in dropped
 
-        awake = (c for c in self._candidates if not (c.reasons and all(map(stands, c.reasons))))
-        lemmas = sorted(awake, key=lambda c: (c.level, c.lemma.price))
+        irredundant = (
+            c for c in self._candidates if not (c.reasons and all(map(is_alive, c.reasons)))
+        )
+        lemmas = sorted(irredundant, key=lambda c: (c.level, c.lemma.price))
         claims = (*self.wanted, *self.hints, *(candidate.lemma for candidate in lemmas))
         distinct: dict[str, Claim] = {}
         for claim in claims:

@@ -1,4 +1,8 @@
-"""Frames that extend another one: by an element of a list, a key of a map, or a second message."""
+"""Frames that extend another one: by an element of a list, a key of a map, or a second message.
+
+They are enumerated from the types of the frame's lists and maps, and give `mining` the quantifier
+prefixes for lemmas about their contents. See `frames` for the term.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +13,7 @@ from typing import cast
 
 from accordant.finite.evaluate import carrier, evaluate
 from accordant.finite.structure import Row, Structure, Value
-from accordant.inference.numeric.frames import Frame, Inner, Sheet, row_rank, variable
+from accordant.inference.numeric.frames import Dataset, Frame, Inner, row_rank, variable
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.shapes import cases_of, stored_parts
 from accordant.model.forms import instantiate
@@ -41,24 +45,26 @@ _PAIRED = 4
 """The most cases of an element that are paired with something else."""
 
 
-def element_at(whole: Term, index: Term, columns: Sequence[Term]) -> Term:
+def element_at(container: Term, index: Term, columns: Sequence[Term]) -> Term:
     """Return that a list has some element at an index."""
-    same = (equal(at(whole, index, i, column.sort), column) for i, column in enumerate(columns))
-    return conjunction((in_range(whole, index), *same))
+    same = (equal(at(container, index, i, column.sort), column) for i, column in enumerate(columns))
+    return conjunction((in_range(container, index), *same))
 
 
-def contents(templates: Templates, sheet: Sheet) -> Iterator[Frame]:
+def contents(templates: Templates, dataset: Dataset) -> Iterator[Frame]:
     """Yield frames for the elements of a frame's own lists and sets, keys of maps, and cases."""
-    frame = sheet.frame
-    for whole in _own(sheet):
-        match templates.collections[whole.sort]:
+    frame = dataset.frame
+    for container in _own(dataset):
+        match templates.collections[container.sort]:
             case ListSort(element=shape):
                 for columns in _cases(frame, shape):
-                    rows = partial(_elements, whole)
-                    yield _extended(frame, contains(whole, columns), columns, rows)
+                    rows = partial(_elements, container)
+                    yield _extended(frame, contains(container, columns), columns, rows)
             case MapSort(key=shape, value=None):
                 for columns in _cases(frame, shape):
-                    yield _extended(frame, contains(whole, columns), columns, partial(_keys, whole))
+                    yield _extended(
+                        frame, contains(container, columns), columns, partial(_keys, container)
+                    )
             case MapSort(key=shape) if len(leaves(shape)) == 1:
                 yield from _with_any(templates, frame, leaves(shape))
             case _:
@@ -74,51 +80,55 @@ def contents(templates: Templates, sheet: Sheet) -> Iterator[Frame]:
                     yield _extended(frame, guard, columns, partial(_value, own))
 
 
-def indexed(templates: Templates, sheet: Sheet) -> Iterator[Frame]:
+def indexed(templates: Templates, dataset: Dataset) -> Iterator[Frame]:
     """Yield frames for the elements of a frame's own lists, with their index."""
-    for whole in _own(sheet):
-        declaration = templates.collections[whole.sort]
+    for container in _own(dataset):
+        declaration = templates.collections[container.sort]
         if isinstance(declaration, ListSort):
-            for columns in _cases(sheet.frame, declaration.element):
-                taken = (*sheet.frame.variables, *columns)
+            for columns in _cases(dataset.frame, declaration.element):
+                taken = (*dataset.frame.variables, *columns)
                 index = Var(f"index #{len(taken)}", INT)
-                guard, rows = element_at(whole, index, columns), partial(_numbered, whole)
-                yield _extended(sheet.frame, guard, (*columns, index), rows)._replace(further=True)
+                guard, rows = element_at(container, index, columns), partial(_numbered, container)
+                yield _extended(dataset.frame, guard, (*columns, index), rows)._replace(
+                    further=True
+                )
 
 
-def paired(templates: Templates, sheet: Sheet) -> Iterator[Frame]:
+def paired(templates: Templates, dataset: Dataset) -> Iterator[Frame]:
     """Yield frames that pair an element with a later one of its list, or with a history's row."""
-    frame = sheet.frame
-    for whole in (column.term for column in sheet.wholes if isinstance(column.term, Apply)):
-        declaration = templates.collections[whole.sort]
+    frame = dataset.frame
+    for container in (
+        column.term for column in dataset.containers if isinstance(column.term, Apply)
+    ):
+        declaration = templates.collections[container.sort]
         if not isinstance(declaration, ListSort):
             continue
         sorts = {*leaves(declaration.element)} - {BOOL}
         for columns in _cases(frame, declaration.element)[:_PAIRED]:
             if frame.inner is None:
                 if frame.source and not sorts.isdisjoint(v.sort for v in frame.variables):
-                    rows = partial(_elements, whole)
-                    yield _extended(frame, contains(whole, columns), columns, rows, pair=True)
+                    rows = partial(_elements, container)
+                    yield _extended(frame, contains(container, columns), columns, rows, pair=True)
             elif frame.further and _is_index(
-                first := frame.variables[-1], whole, frame.inner.guard
+                first := frame.variables[-1], container, frame.inner.guard
             ):
                 index = Var(f"later {first.name}", INT)
                 guard = conjunction(
-                    (element_at(whole, index, columns), negation(at_most(index, first)))
+                    (element_at(container, index, columns), negation(at_most(index, first)))
                 )
-                rows = partial(_later, whole, first)
+                rows = partial(_later, container, first)
                 yield _extended(frame, guard, (*columns, index), rows, pair=True)
 
 
-def _is_index(index: Var, whole: Term, guard: Term) -> bool:
-    return index.sort == INT and {*conjuncts(in_range(whole, index))} <= {*conjuncts(guard)}
+def _is_index(index: Var, container: Term, guard: Term) -> bool:
+    return index.sort == INT and {*conjuncts(in_range(container, index))} <= {*conjuncts(guard)}
 
 
 def joined(templates: Templates, frame: Frame, later: Iterable[Frame]) -> Iterator[Frame]:
     """Yield a guarded frame with any node that has a list, and with the row of a `later` frame."""
     if frame.source is None or frame.inner is not None:
         return
-    owners = (t.formals for t in templates.wholes if isinstance(t.term, Apply))
+    owners = (t.formals for t in templates.containers if isinstance(t.term, Apply))
     yield from _with_any(templates, frame, {f[0].sort for f in owners if len(f) == 1})
     lists = {v.sort for v in frame.variables} & templates.collections.keys()
     for other in later:
@@ -131,10 +141,10 @@ def joined(templates: Templates, frame: Frame, later: Iterable[Frame]) -> Iterat
             )
 
 
-def _own(sheet: Sheet) -> Iterator[Term]:
+def _own(dataset: Dataset) -> Iterator[Term]:
     """Yield the lists and maps that belong to no smaller frame."""
-    for column in sheet.wholes if sheet.frame.inner is None else ():
-        if isinstance(column.term, Var) or sheet.is_own(column):
+    for column in dataset.containers if dataset.frame.inner is None else ():
+        if isinstance(column.term, Var) or dataset.is_own(column):
             yield column.term
 
 
@@ -173,20 +183,22 @@ def _extended(
 # --- the rows that extend one of the outer frame --------------------------------------------------
 
 
-def _elements(whole: Term, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
-    return cast("Iterable[Row]", evaluate(whole, state, values))
+def _elements(container: Term, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
+    return cast("Iterable[Row]", evaluate(container, state, values))
 
 
-def _numbered(whole: Term, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
-    return [(*row, index) for index, row in enumerate(_elements(whole, state, values))]
+def _numbered(container: Term, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
+    return [(*row, index) for index, row in enumerate(_elements(container, state, values))]
 
 
-def _later(whole: Term, first: Var, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
-    return [*_numbered(whole, state, values)][cast(int, values[first]) + 1 :][:_LATER]
+def _later(
+    container: Term, first: Var, state: Structure, values: Mapping[Var, Value]
+) -> Iterable[Row]:
+    return [*_numbered(container, state, values)][cast(int, values[first]) + 1 :][:_LATER]
 
 
-def _keys(whole: Term, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
-    entries = cast("Iterable[tuple[Row, Row]]", evaluate(whole, state, values))
+def _keys(container: Term, state: Structure, values: Mapping[Var, Value]) -> Iterable[Row]:
+    entries = cast("Iterable[tuple[Row, Row]]", evaluate(container, state, values))
     return sorted((key for key, _ in entries), key=row_rank)
 
 

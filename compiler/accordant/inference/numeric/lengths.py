@@ -1,7 +1,7 @@
 """A model in which each list is its length, so that `abstraction` can make a counter of it.
 
-What a step reads from a list or map becomes a free choice of that step. This is a heuristic: the
-lemmas are translated back, and proved over real lists.
+This is a size abstraction: what a step reads from a list or map becomes a free choice of that step.
+It is a heuristic: the lemmas are translated back, and proved over real lists.
 """
 
 from __future__ import annotations
@@ -146,10 +146,10 @@ class Lengths:
                     if sort in self.collections and row[i] == ZERO:
                         row[i] = empty(sort)
                     elif sort in self.collections:
-                        bound.append(whole := names.fresh("list", sort))
+                        bound.append(container := names.fresh("list", sort))
                         if row[i] not in hidden or arguments.count(arguments[i]) > 1:
-                            lengths.append(equal(length(whole), row[i]))
-                        row[i] = whole
+                            lengths.append(equal(length(container), row[i]))
+                        row[i] = container
                 atom = Apply(symbol, tuple(row))
                 if symbol.result in self.collections:
                     return length(atom)
@@ -161,8 +161,8 @@ class Lengths:
 class _Step:
     """Translates the terms of one action, or of the initial state."""
 
-    def __init__(self, whole: Lengths, action: Action | None) -> None:
-        self._whole, self._action = whole, action
+    def __init__(self, parent: Lengths, action: Action | None) -> None:
+        self._parent, self._action = parent, action
         self._targets = set[Var]()
         if action is not None:
             self._targets.update(action.definitions, *(u.formals for u in action.updates))
@@ -175,7 +175,7 @@ class _Step:
         bare = structs.replace(
             self._action, assertions=(), conditions=(), arming=(), restarts=(), effects=()
         )
-        action = self._whole.converted(bare, self.term)
+        action = self._parent.converted(bare, self.term)
         return structs.replace(
             action,
             parameters=(*action.parameters, *self._chosen.values()),
@@ -184,7 +184,7 @@ class _Step:
 
     def term(self, term: Term) -> Term:
         """Translate a term; a list becomes its length."""
-        converted = self._whole.converted
+        converted = self._parent.converted
         match term:
             case Var():
                 return converted(term)
@@ -194,7 +194,7 @@ class _Step:
                 return quantified(kind, converted(variables), self.term(body))
             case Sum(variables=variables, body=body):
                 return summation(converted(variables), self.term(body))
-            case Equal(left=left, right=right) if left.sort in self._whole.collections:
+            case Equal(left=left, right=right) if left.sort in self._parent.collections:
                 same = equal(self.term(left), self.term(right))
                 exact = any(side in self._targets or is_empty(side) for side in (left, right))
                 return same if exact else conjunction((same, self._choice(term)))
@@ -206,25 +206,25 @@ class _Step:
                 return rebuild(term, self.term)
 
     def _operation(self, term: Operation) -> Term:
-        is_list = isinstance(self._whole.collections.get(term.sort), ListSort)
+        is_list = isinstance(self._parent.collections.get(term.sort), ListSort)
         match term.operator, term.arguments:
             case ("empty", _):
                 return ZERO
             case ("unit", _):
                 return ONE
-            case ("length", (whole,)):
-                return self.term(whole)
+            case ("length", (container,)):
+                return self.term(container)
             case ("prefix", (left, right)):
                 return conjunction((at_most(self.term(left), self.term(right)), self._choice(term)))
             case ("+", (left, right)) if is_list:
                 if _is_literal(right):
                     return arithmetic("+", self.term(left), self.term(right))
                 return self._bounded(term, left, longer=True)
-            case ("slice", (whole, start, _)) if start == ZERO:
-                return self._bounded(term, whole, longer=False)
+            case ("slice", (container, start, _)) if start == ZERO:
+                return self._bounded(term, container, longer=False)
             case _:
                 return (
-                    self._unknown() if term.sort in self._whole.collections else self._choice(term)
+                    self._unknown() if term.sort in self._parent.collections else self._choice(term)
                 )
 
     def _bounded(self, term: Term, other: Term, *, longer: bool) -> Term:
@@ -236,7 +236,7 @@ class _Step:
         return chosen
 
     def _choice(self, term: Term) -> Term:
-        sort = self._whole.converted(term.sort)
+        sort = self._parent.converted(term.sort)
         return self._chosen.setdefault(term, Var(f"read {len(self._chosen)}", sort))
 
     def _unknown(self) -> Term:

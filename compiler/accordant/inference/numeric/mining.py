@@ -1,4 +1,4 @@
-"""Dynamic invariant detection: the equalities, bounds and implications that hold in all samples.
+"""The equalities, bounds and implications of all samples: invariant detection as in Daikon.
 
 Equalities are a basis of the null space of a frame's table. Bounds are on one quantity, on the sum
 or difference of two, on three, and on the linear forms that the spec itself compares; the constant
@@ -17,9 +17,9 @@ from accordant.deadline import Deadline, spend
 from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
 from accordant.inference.numeric.frames import (
     Column,
+    Dataset,
     Frame,
     Samples,
-    Sheet,
     frames,
     variable,
     widened,
@@ -122,22 +122,24 @@ class Miner:
         """Add the candidates of the next level. Raises `OutOfTime`."""
         templates, old = self._samples.templates, len(self.candidates)
         if level == PLAIN:
-            sheets = [*self._sheets(frames(templates))]
-            sheets += self._sheets([f for sheet in sheets for f in contents(templates, sheet)])
-            self._frames = [_FrameMiner(self, s) for s in sheets if s.quantities or s.conditions]
+            datasets = [*self._datasets(frames(templates))]
+            datasets += self._datasets(
+                [f for dataset in datasets for f in contents(templates, dataset)]
+            )
+            self._frames = [_FrameMiner(self, s) for s in datasets if s.quantities or s.conditions]
             self.expressed.update(*(miner.expressed() for miner in self._frames))
             for miner in self._frames:
                 self.tick()
                 miner.plain()
-            self._relate(sheets)
+            self._relate(datasets)
         else:
             for miner in self._frames:
                 self.tick()
                 miner.guarded()
                 for frame in widened(templates, miner.frame):
-                    sheet = Sheet(frame, self._samples)
-                    if sheet.rows:
-                        _FrameMiner(self, sheet).plain()
+                    dataset = Dataset(frame, self._samples)
+                    if dataset.rows:
+                        _FrameMiner(self, dataset).plain()
             self._relate_further()
         expressible = templates.are_flat and templates.model.clocks is None
         self.candidates[old:] = [
@@ -151,31 +153,31 @@ class Miner:
         restates = given.issuperset(conjuncts(candidate.conclusion))
         return not restates and self._samples.templates.can_state(candidate.lemma)
 
-    def _sheets(self, some: Iterable[Frame]) -> Iterator[Sheet]:
+    def _datasets(self, some: Iterable[Frame]) -> Iterator[Dataset]:
         for frame in some:
             self.tick()
-            if (sheet := Sheet(frame, self._samples)).rows:
-                yield sheet
+            if (dataset := Dataset(frame, self._samples)).rows:
+                yield dataset
 
-    def _relate(self, sheets: Iterable[Sheet]) -> None:
+    def _relate(self, datasets: Iterable[Dataset]) -> None:
         """Add what always holds of the lists and maps of some frames."""
-        for sheet in () if self._samples.templates.are_flat else sheets:
+        for dataset in () if self._samples.templates.are_flat else datasets:
             self.tick()
-            self._relations.append(Relations(sheet, self._samples, self._related))
+            self._relations.append(Relations(dataset, self._samples, self._related))
             self.candidates += self._relations[-1].plain()
 
     def _relate_further(self) -> None:
         """Add relations in larger frames, and those that hold under conditions."""
         templates = self._samples.templates
-        sheets = [relations.sheet for relations in self._relations]
-        numbered = [*self._sheets(f for one in sheets for f in indexed(templates, one))]
-        pairs = (f for one in (*sheets, *numbered) for f in paired(templates, one))
-        for sheet in chain(numbered, self._sheets(pairs)):
-            _FrameMiner(self, sheet).plain()
+        datasets = [relations.dataset for relations in self._relations]
+        numbered = [*self._datasets(f for one in datasets for f in indexed(templates, one))]
+        pairs = (f for one in (*datasets, *numbered) for f in paired(templates, one))
+        for dataset in chain(numbered, self._datasets(pairs)):
+            _FrameMiner(self, dataset).plain()
         self._relate(numbered)
-        known = [sheet.frame for sheet in sheets]
+        known = [dataset.frame for dataset in datasets]
         larger = (f for i, one in enumerate(known) for f in joined(templates, one, known[i:]))
-        self._relate(self._sheets(larger))
+        self._relate(self._datasets(larger))
         for relations in self._relations:
             self.candidates += relations.guarded(self.tick)
 
@@ -208,21 +210,21 @@ def _restates(condition: Term, source: Apply, *, by_key: bool) -> bool:
 
 
 class _FrameMiner:
-    def __init__(self, miner: Miner, sheet: Sheet) -> None:
-        self._miner, self._sheet, self._table = miner, sheet, sheet.table
-        self.frame, self._columns = sheet.frame, sheet.quantities
+    def __init__(self, miner: Miner, dataset: Dataset) -> None:
+        self._miner, self._dataset, self._table = miner, dataset, dataset.table
+        self.frame, self._columns = dataset.frame, dataset.quantities
         self._number = {column.term: i for i, column in enumerate(self._columns)}
-        self._plain = sheet.frame.is_plain
+        self._plain = dataset.frame.is_plain
         self._bounds: dict[Form, _Bound] = dict(self._evident())
         self._foreign = {
             i
             for i, column in enumerate(self._columns)
-            if isinstance(column.term, Sum) and not sheet.is_own(column)
+            if isinstance(column.term, Sum) and not dataset.is_own(column)
         }
         """Sums of smaller frames. They are compared only with the integers of a row."""
         self._directions: dict[Form, list[int]] = {}
         """The forms that the spec compares, and the constants that it compares them with."""
-        for form, constant in (self._compared(column.term) for column in sheet.conditions):
+        for form, constant in (self._compared(column.term) for column in dataset.conditions):
             for half, value in ((form, constant), (negated(form), -constant)) if form else ():
                 self._directions.setdefault(half, []).append(value)
         self._independent: list[int] = []
@@ -231,7 +233,7 @@ class _FrameMiner:
         self._guards = [
             _Guard(column, truth, rows if truth else every & ~rows)
             for truth in (True, False)
-            for column, rows in zip(sheet.conditions, sheet.truths, strict=True)
+            for column, rows in zip(dataset.conditions, dataset.truths, strict=True)
             if source is None or not _restates(column.term, source, by_key=self.frame.is_pair)
             if truth or not isinstance(column.term, And)
         ]
@@ -240,11 +242,11 @@ class _FrameMiner:
 
     def expressed(self) -> Iterator[Symbol]:
         """Yield variables whose entries are linear combinations of other entries and their sums."""
-        variables = self._sheet.frame.variables
+        variables = self._dataset.frame.variables
         own = [
             i
             for i, column in enumerate(self._columns)
-            if self._sheet.is_own(column) and len(column.row) == len(variables) > 0
+            if self._dataset.is_own(column) and len(column.row) == len(variables) > 0
         ]
         for form, constant in self._table.equalities(own, self._table.everywhere):
             stored = (self._columns[i].term for i, _ in reversed(form) if not constant)
@@ -331,11 +333,11 @@ class _FrameMiner:
         """Add an equality, and its halves in case that only one of them is inductive."""
         if constant not in self._miner.constants:
             return
-        whole = self._candidate(form, constant, guard, equal=True)
-        self._miner.candidates.append(whole)
+        equality = self._candidate(form, constant, guard, equal=True)
+        self._miner.candidates.append(equality)
         for half, bound in ((form, constant), (negated(form), -constant)):
             candidate = self._candidate(half, bound, guard)
-            candidate.reasons = (whole,)
+            candidate.reasons = (equality,)
             self._miner.candidates.append(candidate)
             if guard is None:
                 self._bounds[half] = _Bound(bound, candidate)
@@ -503,7 +505,9 @@ class _FrameMiner:
                 orders = (self._bounds.get(half) for half in (form, negated(form)))
                 reasons = tuple(b.candidate for b in orders if b and b.value < 0 and b.candidate)
                 differ = Not(Equal(self._columns[first].term, self._columns[second].term))
-                self._miner.candidates.append(Candidate(self._sheet.given, differ, PLAIN, reasons))
+                self._miner.candidates.append(
+                    Candidate(self._dataset.given, differ, PLAIN, reasons)
+                )
 
     # --- conditions as conclusions ------------------------------------------------------------
 
@@ -539,7 +543,10 @@ class _FrameMiner:
     def _add_clause(self, premises: Sequence[_Guard], then: _Guard, level: int) -> None:
         parts = [*((g.column, g.truth) for g in premises), (then.column, not then.truth)]
         if self._is_new(parts, 0):
-            given = (*self._sheet.given, *(t for guard in premises for t in conjuncts(guard.term)))
+            given = (
+                *self._dataset.given,
+                *(t for guard in premises for t in conjuncts(guard.term)),
+            )
             self._miner.candidates.append(Candidate(given, then.term, level))
 
     def _is_premise(self, guard: _Guard) -> bool:
@@ -550,7 +557,7 @@ class _FrameMiner:
         return guard.rows not in (0, self._table.everywhere)
 
     def _is_evidence(self, guard: _Guard, broken: int) -> bool:
-        return guard.rows.bit_count() * broken.bit_count() >= _EVIDENCE * len(self._sheet.rows)
+        return guard.rows.bit_count() * broken.bit_count() >= _EVIDENCE * len(self._dataset.rows)
 
     # --- bookkeeping --------------------------------------------------------------------------
 
@@ -588,7 +595,9 @@ class _FrameMiner:
         origins = {self._columns[column].template.origin for column, _ in form}
         rare = origins & ({"conditional"} if equal else {"added", "conditional"})
         return Candidate(
-            self._sheet.given if guard is None else (*self._sheet.given, *conjuncts(guard.term)),
+            self._dataset.given
+            if guard is None
+            else (*self._dataset.given, *conjuncts(guard.term)),
             comparison(merged(terms), constant, exact=equal),
             GUARDED if rare or guard is not None else PLAIN,
         )

@@ -1,7 +1,8 @@
 """Candidate lemmas about the contents of lists: prefixes, slices, elements, and their provenance.
 
-Lengths and the entries of maps are quantities like any other (see `mining`). A relation here is a
-candidate if it holds in all rows of a frame, or in all that satisfy one or two conditions.
+This is dynamic invariant detection, as in Daikon: an instance of a template is a candidate if it
+holds in all rows of a frame, or in all that satisfy one or two conditions. Lengths and the entries
+of maps are quantities like any other (see `mining`).
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from typing import NamedTuple
 from accordant.finite.structure import Row, Structure, Value
 from accordant.inference.atoms.atom import canonicalize
 from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
-from accordant.inference.numeric.frames import Samples, Sheet
+from accordant.inference.numeric.frames import Dataset, Samples
 from accordant.inference.numeric.inner import element_at
 from accordant.inference.shapes import cases_of
 from accordant.model.forms import instantiate
@@ -76,23 +77,23 @@ class _Relation(NamedTuple):
 class Relations:
     """Mines one frame. `known` has the relations that plain frames have found to hold always."""
 
-    def __init__(self, sheet: Sheet, samples: Samples, known: set[Term]) -> None:
-        self.sheet, self._samples, self._known = sheet, samples, known
-        self._frame, self._declared = sheet.frame, samples.templates.collections
-        self._some = sheet.rows[:: 1 + len(sheet.rows) // _ROWS]
+    def __init__(self, dataset: Dataset, samples: Samples, known: set[Term]) -> None:
+        self.dataset, self._samples, self._known = dataset, samples, known
+        self._frame, self._declared = dataset.frame, samples.templates.collections
+        self._some = dataset.rows[:: 1 + len(dataset.rows) // _ROWS]
         self._every = (1 << len(self._some)) - 1
         self._masks: dict[Term, int] = {}
         self._open: list[_Relation] = []
-        self._lists = [c.term for c in sheet.wholes if self._mask(_has_elements(c.term))]
+        self._lists = [c.term for c in dataset.containers if self._mask(_has_elements(c.term))]
         if self._frame.is_pair:
             self._lists = [term for term in self._lists if isinstance(term, Var)]
         self._roles = {sort for sort, _ in samples.templates.model.role_sorts()}
-        plain = (c.term for c in sheet.quantities if c.template.origin == "stored")
+        plain = (c.term for c in dataset.quantities if c.template.origin == "stored")
         integers = [term for term in plain if not isinstance(term, Operation)]
         self._offsets = sorted(integers, key=lambda term: not isinstance(term, Var))[:_OFFSETS]
         own = (v for v in self._frame.variables if v.sort != INT and v.sort not in self._declared)
-        self._values = [*own, *integers, *(column.term for column in sheet.values)]
-        self._values += (column.term for column in sheet.wholes)
+        self._values = [*own, *integers, *(column.term for column in dataset.values)]
+        self._values += (column.term for column in dataset.containers)
 
     def plain(self) -> Iterator[Candidate]:
         """Yield the relations that hold in all rows."""
@@ -101,14 +102,14 @@ class Relations:
             key = canonicalize(self._frame.variables, relation.term)[1]
             if key in self._known:
                 continue
-            if not self._holds(relation.term, self.sheet.rows):
+            if not self._holds(relation.term, self.dataset.rows):
                 self._open += [relation] * relation.guardable
             elif self._covers(relation.term):
                 if self._frame.is_plain:
                     self._known.add(key)
                 reasons = tuple(found[term] for term in relation.stronger if term in found)
                 found[relation.term] = Candidate(
-                    self.sheet.given, relation.term, relation.level, reasons[:1]
+                    self.dataset.given, relation.term, relation.level, reasons[:1]
                 )
                 yield found[relation.term]
         yield from self._provenance()
@@ -122,7 +123,7 @@ class Relations:
             for guard in self._guards_of(relation):
                 stronger = ((term, guard) for term in relation.stronger)
                 reasons = tuple(found[key] for key in stronger if key in found)[:1]
-                given = (*self.sheet.given, *(part for term in guard for part in conjuncts(term)))
+                given = (*self.dataset.given, *(part for term in guard for part in conjuncts(term)))
                 found[relation.term, guard] = Candidate(given, relation.term, GUARDED, reasons)
                 yield found[relation.term, guard]
 
@@ -137,15 +138,15 @@ class Relations:
                 yield _Relation(Equal(*pair), pair)
                 if isinstance(self._declared[pair[0].sort], ListSort):
                     yield from self._between(*pair)
-        for whole in self._lists:
-            if inner is not None and of_element and whole in subterms(inner.guard):
+        for container in self._lists:
+            if inner is not None and of_element and container in subterms(inner.guard):
                 continue
-            declaration = self._declared[whole.sort]
+            declaration = self._declared[container.sort]
             if isinstance(declaration, ListSort):
-                yield from self._within(whole, declaration.element)
+                yield from self._within(container, declaration.element)
             elif declaration.value is None:
                 for columns in self._elements(declaration.key):
-                    yield _Relation(contains(whole, columns), (whole,))
+                    yield _Relation(contains(container, columns), (container,))
 
     def _between(self, first: Term, second: Term) -> Iterator[_Relation]:
         pair = (first, second)
@@ -153,35 +154,37 @@ class Relations:
         yield from (_Relation(term, pair, (Equal(*pair),)) for term in either)
         yield _Relation(disjunction(either), pair, either)
         others = [length(t) for t in self._lists if t.sort == first.sort and t not in pair]
-        for part, whole in permutations(pair):
+        for part, container in permutations(pair):
             for offset in (*self._offsets, *others):
                 yield _Relation(
-                    _is_slice(part, whole, offset, end=False), pair, guardable=offset not in others
+                    _is_slice(part, container, offset, end=False),
+                    pair,
+                    guardable=offset not in others,
                 )
             for offset in self._offsets:
-                yield _Relation(_is_slice(part, whole, offset, end=True), pair)
-                agreed = (at_most(ZERO, offset), prefix(sliced(part, ZERO, offset), whole))
-                yield _Relation(conjunction(agreed), pair, (prefix(part, whole),), GUARDED)
+                yield _Relation(_is_slice(part, container, offset, end=True), pair)
+                agreed = (at_most(ZERO, offset), prefix(sliced(part, ZERO, offset), container))
+                yield _Relation(conjunction(agreed), pair, (prefix(part, container),), GUARDED)
 
-    def _within(self, whole: Term, shape: Flat) -> Iterator[_Relation]:
+    def _within(self, container: Term, shape: Flat) -> Iterator[_Relation]:
         indexes = [
             index for offset in self._offsets for index in (offset, arithmetic("-", offset, ONE))
         ]
-        indexes.append(arithmetic("-", length(whole), ONE))
-        wholes: list[Term] = []
+        indexes.append(arithmetic("-", length(container), ONE))
+        positioned: list[Term] = []
         for columns in self._elements(shape):
-            placed = tuple(element_at(whole, index, columns) for index in indexes)
-            yield from (_Relation(term, (whole,)) for term in placed)
-            yield _Relation(contains(whole, columns), (whole,), placed)
-            wholes += placed
+            placed = tuple(element_at(container, index, columns) for index in indexes)
+            yield from (_Relation(term, (container,)) for term in placed)
+            yield _Relation(contains(container, columns), (container,), placed)
+            positioned += placed
         sorts = leaves(shape)
         for position, sort in enumerate(sorts) if len(sorts) > 1 else ():
             for value, index in product((v for v in self._values if v.sort == sort), indexes):
-                field = equal(at(whole, index, position, sort), value)
-                term = conjunction((in_range(whole, index), field))
+                field = equal(at(container, index, position, sort), value)
+                term = conjunction((in_range(container, index), field))
                 if self._samples.templates.is_expressible(term):
                     yield _Relation(
-                        term, (whole,), tuple(t for t in wholes if field in conjuncts(t))
+                        term, (container,), tuple(t for t in positioned if field in conjuncts(t))
                     )
 
     def _elements(self, shape: Flat) -> Iterator[tuple[Term, ...]]:
@@ -210,7 +213,7 @@ class Relations:
     @cached_property
     def _conditions(self) -> dict[int, Term]:
         """The first condition for each set of rows that some condition selects."""
-        terms = [column.term for column in self.sheet.conditions]
+        terms = [column.term for column in self.dataset.conditions]
         orders = self._samples.templates.model.orders
         for one, other in combinations(dict.fromkeys((*self._offsets, *self._values)), 2):
             if one.sort == other.sort == INT:
@@ -219,8 +222,8 @@ class Relations:
                 terms.append(Equal(one, other))
                 if less := orders.get(one.sort):
                     terms += (Apply(less, (one, other)), Apply(less, (other, one)))
-        for offset, whole in product(self._offsets, self._lists):
-            terms += (at_most(offset, length(whole)), at_most(length(whole), offset))
+        for offset, container in product(self._offsets, self._lists):
+            terms += (at_most(offset, length(container)), at_most(length(container), offset))
         found: dict[int, Term] = {}
         positive = [negation(at_most(t, ZERO)) for t in (*self._offsets, *map(length, self._lists))]
         for term in dict.fromkeys((*positive, *terms)):
@@ -236,8 +239,8 @@ class Relations:
 
     def _guards_of(self, relation: _Relation) -> Iterator[tuple[Term, ...]]:
         broken, informative = self._every & ~self._mask(relation.term), self._every
-        for whole in relation.lists:
-            informative &= self._mask(_has_elements(whole))
+        for container in relation.lists:
+            informative &= self._mask(_has_elements(container))
         least = _EVIDENCE * len(self._some) / max(1, (broken & informative).bit_count())
         least *= informative.bit_count() / len(self._some)
         conditions = {
@@ -262,7 +265,7 @@ class Relations:
                         yield guard
 
     def _holds_if(self, term: Term, guard: Sequence[Term]) -> bool:
-        return self._holds(disjunction((negation(conjunction(guard)), term)), self.sheet.rows)
+        return self._holds(disjunction((negation(conjunction(guard)), term)), self.dataset.rows)
 
     def _reader(self, term: Term) -> Callable[..., Value]:
         return self._samples.function(term, self._frame.variables)
@@ -301,7 +304,7 @@ class Relations:
                     if cause is not None and cause not in found:
                         found.add(cause)
                         always = premise == TRUE or self._holds(cause, self._some)
-                        given = (*self.sheet.given, *(() if always else (premise,)))
+                        given = (*self.dataset.given, *(() if always else (premise,)))
                         yield Candidate(given, cause, PLAIN)
 
     def _provenance_in_lists(self) -> Iterator[Candidate]:
@@ -314,7 +317,7 @@ class Relations:
                     case ListSort(element=shape) | MapSort(key=shape, value=None):
                         for premises, anchor in self._held():
                             for cause in self._carriers(premises, anchor, symbol, column, shape):
-                                yield Candidate((*self.sheet.given, *premises), cause, PLAIN)
+                                yield Candidate((*self.dataset.given, *premises), cause, PLAIN)
                     case _:
                         pass
 
@@ -328,8 +331,8 @@ class Relations:
             if not frame.is_plain:
                 yield (), one
                 continue
-            for column in self.sheet.conditions:
-                stored = column.template.origin == "stored" and self.sheet.is_own(column)
+            for column in self.dataset.conditions:
+                stored = column.template.origin == "stored" and self.dataset.is_own(column)
                 if stored and isinstance(column.term, Apply | Equal):
                     yield (column.term,), one
 
@@ -399,16 +402,16 @@ class Relations:
         return exists(hidden.values(), Apply(symbol, arguments))
 
 
-def _has_elements(whole: Term) -> Term:
-    return negation(at_most(length(whole), ZERO))
+def _has_elements(container: Term) -> Term:
+    return negation(at_most(length(container), ZERO))
 
 
-def _is_slice(part: Term, whole: Term, offset: Term, *, end: bool) -> Term:
+def _is_slice(part: Term, container: Term, offset: Term, *, end: bool) -> Term:
     """Return that a list is the slice of another that starts, or ends, at an offset."""
     if end:
         least, start, stop = length(part), arithmetic("-", offset, length(part)), offset
     else:
         least, start, stop = ZERO, offset, arithmetic("+", offset, length(part))
     evident = isinstance(start, Operation)
-    same = Equal(part, sliced(whole, start, stop))
+    same = Equal(part, sliced(container, start, stop))
     return same if evident else conjunction((at_most(least, offset), same))

@@ -1,4 +1,8 @@
-"""The search for the invariants of a model with integers, from cheap candidates to costly ones."""
+"""The search for the invariants of a model with integers, from cheap candidates to costly ones.
+
+It is guess and check: `mining` proposes the candidates that hold in samples, and Houdini keeps an
+inductive subset. If that is too weak, a search on an abstraction without arithmetic adds lemmas.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Finite support: which sums and which quantifiers over integers a spec may state."""
+"""Finite support: which sums and which quantifiers over integers a spec may state.
+
+This is a syntactic check of range restriction, as for safe queries in relational calculus.
+"""
 
 from __future__ import annotations
 
@@ -97,8 +100,8 @@ def _unrestricted(
         case Equal(left=left, right=right):
             pairs = ((left, right), (right, left))
             return free.difference(a for a, b in pairs if free.isdisjoint(free_variables(b)))
-        case Operation(operator="contains", arguments=(whole, *columns)):
-            return free.difference(columns) if free.isdisjoint(free_variables(whole)) else free
+        case Operation(operator="contains", arguments=(container, *columns)):
+            return free.difference(columns) if free.isdisjoint(free_variables(container)) else free
         case And(operands=operands):
             before = None
             while free != before:

@@ -1,8 +1,8 @@
 """A table of sampled integers, in which a linear inequality is tested on all rows at once.
 
-A column is packed into one Python integer, with a lane of fixed width for each row. Packing is
-linear, so a linear form of columns is that form of their packed integers. A set of rows is a mask
-with the top bit of each of their lanes.
+This is SIMD within a register (SWAR): a column is packed into one Python integer, with a lane of
+fixed width for each row. Packing is linear, so a linear form of columns is that form of their
+packed integers. A set of rows is a mask with the top bit of each of their lanes.
 """
 
 from __future__ import annotations

@@ -88,7 +88,7 @@ class Template(Struct, frozen=True, cache_hash=True):
 class Templates:
     """The `quantities` and `conditions` of a model, simplest first, and the `literals` in it.
 
-    `wholes` are its lists and maps, and `values` what else is stored or is in a map.
+    `containers` are its lists and maps, and `values` what else is stored or is in a map.
     """
 
     def __init__(self, model: Model) -> None:
@@ -109,8 +109,8 @@ class Templates:
         stored = [s for s in model.symbols if s.holder or s.kind in ("variable", "parameter")]
         entries = [*self._entries()]
         held = [*map(self.atom, stored), *(Var("x", sort) for sort in self.collections), *entries]
-        wholes = [term for term in held if term.sort in self.collections]
-        self.wholes = self._made(wholes, "stored")
+        containers = [term for term in held if term.sort in self.collections]
+        self.containers = self._made(containers, "stored")
         self.values = self._made(
             (t for t in held if t.sort not in (BOOL, *self.computed)), "stored"
         )
@@ -121,7 +121,7 @@ class Templates:
         self.quantities = [
             *self._made(readings, "stored"),
             *self._made((term for term in held if term.sort == INT), "stored"),
-            *self._made(map(length, wholes), "stored"),
+            *self._made(map(length, containers), "stored"),
             *self._made(filter(_is_quantity, written), "written"),
         ]
         stepped = {

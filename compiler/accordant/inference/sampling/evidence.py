@@ -1,8 +1,8 @@
 """The sampled reachable states against which one search tests its lemmas.
 
-A false lemma leads to many more, so rare states matter. A *hunt* tries to refute a lemma by random
-executions from the states that satisfy all but one of its literals. Refuting states are kept as
-further starting points, since rare states are near each other.
+A false lemma leads to many more, so rare states matter. *Falsification* is directed random testing:
+it tries to refute a lemma by random walks from the states that satisfy all but one of its literals.
+Refuting states are kept as further starting points, since rare states are near each other.
 """
 
 from __future__ import annotations
@@ -55,14 +55,14 @@ _COMPILING, _STATE = 0.5, 3e-5
 """The work of compiling an instance, and of discovering a state."""
 
 _NEAR, _WAYS = 64, 16
-"""A hunt's starting states per omitted literal, and its assignments to the variables."""
+"""For `falsify`: the starting states per omitted literal, and the assignments to the variables."""
 
-_LONG, _HUNT_STEPS, _HUNT = 100, 16, 10
-"""The length of a long walk and of a hunt's, and the known states per state of a hunt."""
+_LONG, _SHORT, _KNOWN_PER_NEW = 100, 16, 10
+"""The length of a long walk and of one in `falsify`, and the known states per state it visits."""
 
 _RACES, _STRIDE = 4_000, 4
-"""With tasks: the states of a hunt, and the steps between samples. Races need long executions,
-whose steps cost a tenth of those of `States.discover`."""
+"""With tasks: the states that `falsify` visits, and the steps between samples. Races need long
+executions, whose steps cost a tenth of those of `States.discover`."""
 
 
 class Evidence:
@@ -131,7 +131,7 @@ class Evidence:
         if not self.model.tasks:
             return self._known(first.discover(limit * _STEPS, limit, seed))
         new = first.discover(limit * _STEPS // 4, limit // 2, seed)
-        return self._known(new.joined(new.roam(2 * _HUNT_STEPS, _STRIDE, 2 * _RACES + limit, seed)))
+        return self._known(new.joined(new.roam(2 * _SHORT, _STRIDE, 2 * _RACES + limit, seed)))
 
     def _in_threads(self, work: Callable[[_From, int], _To], items: Sequence[_From]) -> list[_To]:
         """Call `work` on each item with a seed. The threads mostly wait for the compiler and C."""
@@ -187,11 +187,11 @@ class Evidence:
         return [(table.sizes, table.state(number)) for number in self._some(column, count)]
 
     def refuted(self, lemmas: Sequence[Lemma]) -> list[Lemma]:
-        """Return the lemmas that a state violates which was added by a hunt or by `suppose`."""
+        """Return the lemmas that a state violates which was added by `falsify` or `suppose`."""
         later = [*(pool.rare.table for pool in self._pools if pool.rare), *self._supposed]
         return [one for one in lemmas if any(t.together(self._literals(one)) for t in later)]
 
-    def hunt(self, lemma: Lemma, effort: int = 1) -> bool:
+    def falsify(self, lemma: Lemma, effort: int = 1) -> bool:
         """Search for states that violate a lemma; return whether any were found and kept."""
         literals = self._literals(lemma)
         nearly = [
@@ -204,15 +204,15 @@ class Evidence:
                 for rest in nearly:
                     near = self._some(known.table.together(rest, _WAYS), _NEAR * effort)
                     starts = starts.joined(known.states.chosen(near))
-            count = effort * pool.common.states.count // _HUNT + 1
+            count = effort * pool.common.states.count // _KNOWN_PER_NEW + 1
             count = effort * _RACES if self.model.tasks else count
-            if self._learn(pool, starts.roam(_HUNT_STEPS, 3, count, self._seed), [lemma]):
-                self.store.batches.sort(key=partial(is_, pool))  # the next hunt begins there
+            if self._learn(pool, starts.roam(_SHORT, 3, count, self._seed), [lemma]):
+                self.store.batches.sort(key=partial(is_, pool))  # the next call begins there
                 return True
         return False
 
-    def look_further(self, lemmas: Sequence[Lemma]) -> list[Lemma]:
-        """Look at new states, of each instance in turn; return the lemmas that they refute."""
+    def sample_more(self, lemmas: Sequence[Lemma]) -> list[Lemma]:
+        """Sample new states, of each instance in turn; return the lemmas that they refute."""
         if self._limit < self._states or not self._pools:
             self._limit = self._states
             return self._fill(self._pools, lemmas)
@@ -220,10 +220,12 @@ class Evidence:
         pool = self._pools[self._round % len(self._pools)]
         count, starts = pool.common.states.count, self._starts(pool)
         if self.model.tasks:
-            self._learn(pool, starts.roam(2 * _HUNT_STEPS, _STRIDE, 2 * count, self._seed), lemmas)
+            self._learn(pool, starts.roam(2 * _SHORT, _STRIDE, 2 * count, self._seed), lemmas)
         else:
             self._learn(pool, starts.discover(count * _STEPS // 4, count, self._seed), lemmas)
         return self.refuted(lemmas)
+
+    hunt, look_further = falsify, sample_more  # their former names
 
     def walk_on(self) -> None:
         """Replace all but the novel states of each instance by those of long walks."""
@@ -238,7 +240,7 @@ class Evidence:
         return starts if pool.rare is None else starts.joined(pool.rare.states)
 
     def deepen(self, lemmas: Sequence[Lemma]) -> list[Lemma]:
-        """Take all samples of the instances in which a hunt has found states that they lacked.
+        """Take all samples of the instances in which `falsify` has found states that they lacked.
 
         Return the lemmas that they refute. Many protocols need no more than the first samples.
         """
@@ -263,7 +265,7 @@ class Evidence:
         numbers = {number for column in refuting for number in self._some(column, _LEARNT)}
         if numbers:
             found = states.chosen(sorted(numbers))
-            found = found.joined(found.roam(_HUNT_STEPS, 3, 4 * _LEARNT, self._seed))
+            found = found.joined(found.roam(_SHORT, 3, 4 * _LEARNT, self._seed))
             pool.rare = self._known(found if pool.rare is None else pool.rare.states.joined(found))
         return bool(numbers)
 

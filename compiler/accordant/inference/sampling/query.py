@@ -1,4 +1,7 @@
-"""The rows of a state at which a formula holds."""
+"""The rows of a state at which a formula holds.
+
+This is a relational query, which `finite.stepping` compiles to loops over indexed rows.
+"""
 
 from __future__ import annotations
 

@@ -26,7 +26,7 @@ from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import initial_structure
 from accordant.inference.pending import has_position
 from accordant.inference.sampling.free_quorums import freed, of_nodes
-from accordant.inference.sampling.sets import making
+from accordant.inference.sampling.sets import set_constructors
 from accordant.inference.sampling.sizes import ON_LINKS
 from accordant.model.forms import instantiate
 from accordant.model.layout import Flat, leaves
@@ -152,7 +152,7 @@ def initial_states(model: Model, scope: Scope, seed: int, native: bool = True) -
         if not all_sets(d.element, first[0].carriers, limit=_SETS)
     ]
     actions = (_with_least_picks(model, scope, action) for action in model.actions)
-    model = replace(model, actions=(*actions, *making(model, lacking)))
+    model = replace(model, actions=(*actions, *set_constructors(model, lacking)))
     if native:
         from accordant.native.build import NoCompiler
 

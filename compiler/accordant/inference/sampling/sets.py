@@ -30,8 +30,8 @@ from accordant.model.term import (
 )
 
 
-def making(model: Model, sorts: Collection[Sort]) -> Iterator[Action]:
-    """Yield steps that make the sets of some sorts which the steps of a model lack."""
+def set_constructors(model: Model, sorts: Collection[Sort]) -> Iterator[Action]:
+    """Yield actions that construct the sets of some sorts which a model's actions need to send."""
     for action in model.actions:
         for number, needed in enumerate(_needed(action.sets, sorts)):
             (one,) = needed.variables
@@ -78,3 +78,6 @@ def _unused(model: Model, one: Var) -> Iterator[Term]:
             if symbol.mutable and sort == one.sort:
                 row = [Var(f"column {i}", other) for i, other in enumerate(symbol.arguments)]
                 yield negation(exists(row, Apply(symbol, (*row[:at], one, *row[at + 1 :]))))
+
+
+making = set_constructors  # its former name

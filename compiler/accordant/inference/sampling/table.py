@@ -1,6 +1,7 @@
 """Truth tables of atoms over all states of a sample, and conjunctive queries on them.
 
-Columns are computed on demand by table.c, or without a C compiler by the slower `Columns`.
+A column is a bitmap of states, and a query is a backtracking join that intersects columns. They are
+computed on demand by table.c, or without a C compiler by the slower `Columns`.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ AtomLiteral: TypeAlias = tuple[int, tuple[int, ...], bool]
 
 HOLDS: Final = 1
 ALIKE: Final = 2
-"""The flags that `Table.look` returns."""
+"""The flags that `Table.flags` returns."""
 
 _PART = struct.Struct(f"H?B{FORMALS}s")
 
@@ -49,15 +50,19 @@ class Table(ABC):
         """Return states that satisfy all `literals`, for up to `ways` variable assignments."""
 
     @abstractmethod
-    def look(self, near: Mapping[Sort, int]) -> bytes:
+    def flags(self, near: Mapping[Sort, int]) -> bytes:
         """Return for each column whether it `HOLDS` in the first state, and is `ALIKE` in all.
 
         Only the first `near` elements of each sort are covered.
         """
 
+    def look(self, near: Mapping[Sort, int]) -> bytes:
+        """Return `flags`, under its former name."""
+        return self.flags(near)
+
 
 class Tables:
-    """Makes the tables of some atoms. `Table.look` covers these; `number` adds others."""
+    """Makes the tables of some atoms. `Table.flags` covers these; `number` adds others."""
 
     def __init__(self, model: Model, atoms: Sequence[Atom]) -> None:
         self._model, self._first, self._atoms = model, len(atoms), [*atoms]
@@ -99,7 +104,7 @@ class PlainTable(Table):
         """See `Table`."""
         return reduce(or_, (states for _, states in islice(self.matches(literals), ways)), 0)
 
-    def look(self, near: Mapping[Sort, int]) -> bytes:
+    def flags(self, near: Mapping[Sort, int]) -> bytes:
         """See `Table`."""
         return bytes(
             (column & HOLDS) + ALIKE * (column in (0, self.all))
@@ -136,7 +141,7 @@ class CompiledTable(Table):
     def __init__(
         self, compiled: ctypes.CDLL, program: Program, sample: Sample, first: int | None = None
     ) -> None:
-        """`first`: the number of atoms that `look` covers; by default all."""
+        """`first`: the number of atoms that `flags` covers; by default all."""
         super().__init__(sample)
         self._library, self._program, self._atoms = compiled, program, program.update()
         self._first = self._atoms if first is None else first
@@ -208,11 +213,11 @@ class CompiledTable(Table):
         self._library.together(self.address, parts, len(literals), ways, next(self._seeds), out)
         return int.from_bytes(out.raw, "little")
 
-    def look(self, near: Mapping[Sort, int]) -> bytes:
+    def flags(self, near: Mapping[Sort, int]) -> bytes:
         """See `Table`."""
         heads, columns = self._program.heads_for(near, self._first)
         out = ctypes.create_string_buffer(columns)
-        self._library.look(self.address, heads.tobytes(), columns, out)
+        self._library.column_flags(self.address, heads.tobytes(), columns, out)
         return out.raw
 
 
@@ -251,7 +256,7 @@ def library() -> ctypes.CDLL | None:
         "close_table": (None, pointer),
         "column": (pointer, pointer, pointer, pointer),
         "together": (None, pointer, pointer, whole, whole, u64, pointer),
-        "look": (None, pointer, pointer, long, pointer),
+        "column_flags": (None, pointer, pointer, long, pointer),
         "open_finder": (pointer, whole, *[pointer] * 6, whole, u64),
         "close_finder": (None, pointer),
         "ban": (None, pointer, whole),
