@@ -22,8 +22,8 @@ def test_states_are_chosen_from_a_column(ones: int, zeros: int) -> None:
     assert all(bits >> number & 1 for number in chosen)
 
 
-@pytest.mark.parametrize("hunted", [True, False])
-def test_what_a_sample_has_missed_is_seen_in_other_states(hunted: bool) -> None:
+@pytest.mark.parametrize("directed", [True, False])
+def test_what_a_sample_has_missed_is_seen_in_other_states(directed: bool) -> None:
     """Where only first states were seen, nothing was sent."""
     model = registration()
     evidence = Evidence(model, vocabulary(model), seed=1, states=500)
@@ -39,13 +39,13 @@ def test_what_a_sample_has_missed_is_seen_in_other_states(hunted: bool) -> None:
     ]
     assert alone
     assert all(map(evidence.allows, alone))
-    if hunted:
-        assert all(evidence.hunt(lemma, 1_000) for lemma in alone)
+    if directed:
+        assert all(evidence.falsify(lemma, 1_000) for lemma in alone)
         assert evidence.refuted(alone) == alone
     else:
-        assert evidence.look_further(alone) == alone
+        assert evidence.sample_more(alone) == alone
     assert not any(map(evidence.allows, alone))
-    assert evidence.look_further([]) == []  # and once more, from the rare states too
+    assert evidence.sample_more([]) == []  # and once more, from the rare states too
 
 
 def test_a_lemma_says_more_without_an_accident() -> None:

@@ -42,7 +42,7 @@ def test_both_ways_say_the_same(path: str) -> None:
     assert columns == [plain.column(*row) for row in rows]
     assert len(set(columns)) > len(atoms) / 4  # they tell the states apart
     near = {sort: min(size, 2) for sort, size in sample.sizes.items()}
-    assert quick.look(near) == plain.look(near)
+    assert quick.flags(near) == plain.flags(near)
     for lemma in random_lemmas(atoms, 20):
         said = [(atoms.index(part.atom), part.row, part.truth) for part in lemma.parts]
         excluded = sample.all ^ Columns(model, sample).formula(lemma.formula)()

@@ -350,7 +350,7 @@ class DenialSearch(Search):
             found = replace(steps.breaking(claim, others=False), plain=True)
             if (lemma := next(self._language.against(found, given), None)) is None:
                 return None
-            if not self._evidence.hunt(lemma, _EFFORT):
+            if not self._evidence.falsify(lemma, _EFFORT):
                 given.append(lemma)
         return None
 

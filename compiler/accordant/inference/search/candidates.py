@@ -81,11 +81,11 @@ class Generalizer:
         while sum(near.values()) > ELEMENTS and max(near.values()) > 1:
             near[max(near, key=near.__getitem__)] -= 1
         solver, firsts = self._finder(frozenset(near.items()))
-        flags = evidence.tabulate(found.worlds(model, self._rng)).look(near)
+        flags = evidence.tabulate(found.worlds(model, self._rng)).flags(near)
         truth, places = flags.translate(_TRUTH), [*map(add, firsts, flags)]
         if found.others:
             others = evidence.tabulate(sample_of(model, [found.state, *found.others]))
-            places = [*map(add, places, others.look(near).translate(_FOLLOWING))]
+            places = [*map(add, places, others.flags(near).translate(_FOLLOWING))]
         banned = [i for i, given in solver.facts.given.items() if not all(truth[j] for j in given)]
         if found.plain:
             existential = [atom.hides for atom in evidence.atoms]

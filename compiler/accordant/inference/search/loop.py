@@ -119,7 +119,7 @@ class Search:
         self._evidence.forget_supposed()
         kept = {lemma for lemma in self.argument.closed() if not lemma.existential}
         self._drop([lemma for lemma in self.argument.lemmas if lemma not in kept])
-        self._drop(self._evidence.look_further([*self.argument.lemmas]))
+        self._drop(self._evidence.sample_more([*self.argument.lemmas]))
         self._explainer = Generalizer(self._evidence, seed, self.steps.deadline)
         self._supports.clear()
         self._attempts = Attempts(self.argument, self.proofs)
@@ -237,7 +237,7 @@ class Search:
 
     def _falsify(self, lemma: Lemma, effort: int) -> bool:
         """Drop a lemma if a state is found that violates it; return whether one is."""
-        refuted = self._evidence.hunt(lemma, effort)
+        refuted = self._evidence.falsify(lemma, effort)
         if refuted:
             self._drop(self._evidence.refuted([*self.argument.lemmas]))
         elif refuted := not self.is_plausible(lemma):
@@ -279,7 +279,7 @@ class Search:
             lemmas = [*self.argument.lemmas]
             early = self._excluded == _RESAMPLE
             self._drop(
-                self._evidence.deepen(lemmas) if early else self._evidence.look_further(lemmas)
+                self._evidence.deepen(lemmas) if early else self._evidence.sample_more(lemmas)
             )
 
     # --- minimization -------------------------------------------------------------------------
