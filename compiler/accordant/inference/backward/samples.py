@@ -26,6 +26,7 @@ from accordant.inference.backward.formulas import definitions, elements, is_ineq
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.numeric.frames import row_rank
 from accordant.inference.sampling.evidence import Evidence
+from accordant.inference.sampling.program import LITERALS, VARIABLES
 from accordant.inference.sampling.query import Query
 from accordant.model.sorts import QuorumSort, SetSort
 from accordant.model.system import Model
@@ -79,9 +80,9 @@ def as_query(literals: Sequence[Term]) -> Lemma:
     """Return a cube for a truth table, where each free variable multiplies the time of a query."""
     uses = [variable for literal in literals for variable in free_variables(literal)]
     parts = [exists([v for v in variables_of([x]) if uses.count(v) == 1], x) for x in literals]
-    free = variables_of(parts)
-    if max(len(parts), len(free)) > 64 or any(len(free_variables(x)) > FORMALS for x in parts):
-        free, parts = [], [Truth(value=False)]  # beyond the limits of table.c, so it finds no state
+    free, is_wide = variables_of(parts), any(len(free_variables(x)) > FORMALS for x in parts)
+    if len(parts) > LITERALS or len(free) > VARIABLES or is_wide:
+        free, parts = [], [Truth(value=False)]  # a table would refuse it, so it finds no state
     return Lemma(tuple(v.sort for v in free), tuple(Part.of(free, one) for one in parts))
 
 

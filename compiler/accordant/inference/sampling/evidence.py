@@ -19,6 +19,7 @@ from accordant.finite.integers import has_computed_values
 from accordant.finite.structure import Structure
 from accordant.inference.atoms.atom import Atom
 from accordant.inference.lemma import Lemma
+from accordant.inference.sampling.program import AtomLiteral, TooLarge
 from accordant.inference.sampling.samples import (
     NoInitialState,
     Places,
@@ -27,7 +28,7 @@ from accordant.inference.sampling.samples import (
     sample_of,
 )
 from accordant.inference.sampling.store import Known, Pool, Store
-from accordant.inference.sampling.table import AtomLiteral, CompiledTable, Table, Tables, library
+from accordant.inference.sampling.table import CompiledTable, Table, Tables, library
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
 from accordant.model.term import Sort, Term, symbols_of
@@ -158,13 +159,13 @@ class Evidence:
         """Whether no state is known that a lemma excludes."""
         literals = self._literals(lemma)
         spend(3e-4)
-        return not any(table.together(literals) for table in self.tables)
+        return not any(_matching(table, literals) for table in self.tables)
 
     def counterexample(self, lemma: Lemma) -> Structure | None:
         """Return a known state that a lemma excludes."""
         for known in (known for pool in self._pools for known in pool.known):
             spend(3e-4)
-            if column := known.table.together(self._literals(lemma)):
+            if column := _matching(known.table, self._literals(lemma)):
                 return known.states.structure(column.bit_length() - 1)
         return None
 
@@ -178,7 +179,7 @@ class Evidence:
         """Return up to `count` known states that violate a lemma. This needs a C compiler."""
         literals = self._literals(lemma)
         for table in self.tables:
-            if column := table.together(literals, count):
+            if column := _matching(table, literals, count):
                 return self._states_in(table, column, count)
         return []
 
@@ -189,7 +190,7 @@ class Evidence:
     def refuted(self, lemmas: Sequence[Lemma]) -> list[Lemma]:
         """Return the lemmas that a state violates which was added by `falsify` or `suppose`."""
         later = [*(pool.rare.table for pool in self._pools if pool.rare), *self._supposed]
-        return [one for one in lemmas if any(t.together(self._literals(one)) for t in later)]
+        return [one for one in lemmas if any(_matching(t, self._literals(one)) for t in later)]
 
     def falsify(self, lemma: Lemma, effort: int = 1) -> bool:
         """Search for states that violate a lemma; return whether any were found and kept."""
@@ -202,7 +203,7 @@ class Evidence:
             starts = pool.common.states.chosen([0])
             for known in pool.known:
                 for rest in nearly:
-                    near = self._some(known.table.together(rest, _WAYS), _NEAR * effort)
+                    near = self._some(_matching(known.table, rest, _WAYS), _NEAR * effort)
                     starts = starts.joined(known.states.chosen(near))
             count = effort * pool.common.states.count // _KNOWN_PER_NEW + 1
             count = effort * _RACES if self.model.tasks else count
@@ -261,7 +262,7 @@ class Evidence:
         spend(_STATE / 3 * states.count)
         atoms = {part.atom for lemma in lemmas for part in self._defined(lemma).parts}
         table = self.tabulate(states.sample({s for atom in atoms for s in symbols_of(atom.term)}))
-        refuting = (table.together(self._literals(lemma), _WAYS) for lemma in lemmas)
+        refuting = (_matching(table, self._literals(lemma), _WAYS) for lemma in lemmas)
         numbers = {number for column in refuting for number in self._some(column, _LEARNT)}
         if numbers:
             found = states.chosen(sorted(numbers))
@@ -290,6 +291,17 @@ class Evidence:
         while len(chosen) < most:  # to list all of very many takes longer
             chosen.add(bits.index("1", self._rng.randrange(len(bits))))
         return sorted(chosen)
+
+
+def _matching(table: Table, literals: Sequence[AtomLiteral], ways: int = 1) -> int:
+    """Return states that satisfy a query, or none if it is too large for the table.
+
+    That is sound: samples only discard lemmas, and those that remain must still be proved.
+    """
+    try:
+        return table.together(literals, ways)
+    except TooLarge:
+        return 0
 
 
 def is_finite(model: Model) -> bool:

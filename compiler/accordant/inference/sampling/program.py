@@ -5,7 +5,7 @@ from __future__ import annotations
 from array import array
 from collections.abc import Mapping, Sequence
 from math import prod
-from typing import assert_never
+from typing import TypeAlias, assert_never
 
 from accordant.inference.atoms.atom import FORMALS, SLOTS, Atom
 from accordant.inference.pending import scoped
@@ -38,11 +38,25 @@ from accordant.model.term import (
 _ELEMENT, _VARIABLE, _SYMBOL, _EQUAL, _NOT, _AND, _OR, _IFF, _CHOICE, _ALL, _SOME = range(11)
 """The operations, as in table.c."""
 
+LITERALS = VARIABLES = 64
+"""The most literals and variables of a query: `PARTS` and `ELEMENTS` in table.c."""
+
+_ATOMS, _COLUMNS = 1 << 16, 1 << 31
+"""table.c numbers the atoms with a `uint16_t`, and their columns with an `int`."""
+
+AtomLiteral: TypeAlias = tuple[int, tuple[int, ...], bool]
+"""The number of an atom, the numbers of its variables, and its sign."""
+
+
+class TooLarge(ValueError):
+    """A query exceeds the fixed sizes of table.c, which does not check them itself."""
+
 
 class Program:
     """The `code` of all terms, the `heads` of the atoms, and how many `columns` these have.
 
     `first`: where the rows of a symbol begin among all `cells`; a function has one for each value.
+    `refused`: the numbers of the atoms that have too many variables or columns for table.c.
     """
 
     def __init__(self, model: Model, atoms: Sequence[Atom], sizes: Mapping[Sort, int]) -> None:
@@ -55,6 +69,7 @@ class Program:
         self._sizes = sizes
         self._enums = model.enums
         self._atoms: list[tuple[Atom, int]] = []
+        self.refused: set[int] = set()
         self._slots: dict[Var, int] = {}
         self._terms: dict[Term, int] = {}
         self._source, self.heads, self.columns = atoms, array("i"), 0
@@ -66,10 +81,22 @@ class Program:
             self._slots = {formal: slot for slot, formal in enumerate(atom.formals)}
             self._terms = {}
             term, row = self._term(scoped(atom.term)), [self._sizes[v.sort] for v in atom.formals]
+            is_wide = len(row) > FORMALS or len(self._slots) > SLOTS
+            if is_wide or self.columns + prod(row) >= _COLUMNS:
+                self.refused.add(len(self._atoms))
+                row = []  # it keeps its number, so that later atoms are usable
             self._atoms.append((atom, term))
             self.heads.extend((term, len(row), self.columns, *row, *[0] * (FORMALS - len(row))))
             self.columns += prod(row)
         return len(self._atoms)
+
+    def check(self, literals: Sequence[AtomLiteral]) -> None:
+        """Raise `TooLarge` unless table.c can evaluate a query on atoms that have been written."""
+        if len(literals) > LITERALS or any(
+            atom >= _ATOMS or atom in self.refused or max(row, default=0) >= VARIABLES
+            for atom, row, _ in literals
+        ):
+            raise TooLarge("a query has too many literals, variables or columns for a truth table")
 
     def heads_for(self, sizes: Mapping[Sort, int], count: int) -> tuple[array[int], int]:
         """Return the heads of the first atoms for smaller `sizes`, and their number of columns."""
@@ -82,9 +109,7 @@ class Program:
         return heads, columns
 
     def _slot(self, variable: Var) -> int:
-        slot = self._slots.setdefault(variable, len(self._slots))
-        assert slot < SLOTS, "an atom has too many variables"
-        return slot
+        return self._slots.setdefault(variable, len(self._slots))
 
     def _put(self, *numbers: int) -> int:
         self.code.extend(numbers)

@@ -15,18 +15,15 @@ from functools import cache, cached_property, reduce
 from itertools import compress, count, islice, product
 from math import prod
 from operator import or_
-from typing import Final, TypeAlias
+from typing import Final
 from weakref import finalize
 
 from accordant.inference.atoms.atom import FORMALS, Atom
 from accordant.inference.sampling.columns import Columns
-from accordant.inference.sampling.program import Program
+from accordant.inference.sampling.program import AtomLiteral, Program
 from accordant.inference.sampling.samples import Places, Sample
 from accordant.model.system import Model
 from accordant.model.term import BOOL, Sort
-
-AtomLiteral: TypeAlias = tuple[int, tuple[int, ...], bool]
-"""The number of an atom, the numbers of its variables, and its sign."""
 
 HOLDS: Final = 1
 ALIKE: Final = 2
@@ -136,7 +133,7 @@ class PlainTable(Table):
 
 
 class CompiledTable(Table):
-    """A table that table.c holds at an `address`."""
+    """A table that table.c holds at an `address`. Beyond its limits, queries raise `TooLarge`."""
 
     def __init__(
         self, compiled: ctypes.CDLL, program: Program, sample: Sample, first: int | None = None
@@ -145,6 +142,8 @@ class CompiledTable(Table):
         super().__init__(sample)
         self._library, self._program, self._atoms = compiled, program, program.update()
         self._first = self._atoms if first is None else first
+        # `flags` and explain.c read the first atoms without a query.
+        program.check([(atom, (), True) for atom in program.refused if atom < self._first])
         self._size = -(-sample.count // 64) * 8
         self._where = array("i", bytes(4 * program.cells))
         columns, last, at = [0, self.all], None, 0
@@ -200,15 +199,20 @@ class CompiledTable(Table):
             found += [(at, (number, row, value)) for at, (row, value) in stored]
         return [meaning for _, meaning in sorted(found)]
 
+    def _packed(self, literals: Sequence[AtomLiteral]) -> bytes:
+        self._program.update()
+        self._program.check(literals)
+        return b"".join(packed(*one) for one in literals)
+
     def column(self, atom: int, places: Sequence[int]) -> int:
         """See `Table`."""
-        part, given = packed(atom, range(len(places)), True), array("i", places).tobytes()
-        found = self._library.column(self.address, part, given)
+        part = self._packed([(atom, (*range(len(places)),), True)])
+        found = self._library.column(self.address, part, array("i", places).tobytes())
         return int.from_bytes(ctypes.string_at(found, self._size), "little")
 
     def together(self, literals: Sequence[AtomLiteral], ways: int = 1) -> int:
         """See `Table`."""
-        parts = b"".join(packed(*one) for one in literals)
+        parts = self._packed(literals)
         out = ctypes.create_string_buffer(self._size)
         self._library.together(self.address, parts, len(literals), ways, next(self._seeds), out)
         return int.from_bytes(out.raw, "little")
