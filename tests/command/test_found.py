@@ -61,9 +61,11 @@ def test_one_property_is_proved_though_time_runs_out_for_another(
     text = f"""{REGISTRATION}
 safety asked: forall a: Applicant, h: Handle: h in a.handles implies requested Register(h)
 """
-    whole = Search.run
+    whole, attempts = Search.run, []
 
     def first_alone(search: Search) -> None:
+        assert not attempts, "with no search for counterexamples, there is one attempt"
+        attempts.append(search)
         asked = search.argument.wanted.pop()
         assert whole(search) is None
         search.argument.wanted.append(asked)

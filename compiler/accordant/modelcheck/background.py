@@ -61,8 +61,8 @@ class Beside:
         self._answers: dict[str, Execution | Reachable | NotReached] = {}
         self._turns = self._stack.enter_context(closing(coroutine(self._search)))
         self._process: Aside | None = None
-        self._ended = False
-        if question.jobs > 1:
+        self._ended = not question.names
+        if question.jobs > 1 and not self._ended:
             aside = Aside("accordant.modelcheck.background", question, self._keep)
             self._process = self._stack.enter_context(aside)
 
