@@ -203,7 +203,8 @@ class Search:
             return False
         self._parents[cube] = claim
         self._add(cube)
-        chain = reached([cube], lambda one: [self._parents[one]] if one in self._parents else [])
+        parents = self._parents
+        chain: list[Claim] = reached([cube], lambda x: [parents[x]] if x in parents else [])
         if self._evidence:
             self._subtrees.update(chain)
             long = (x for x in chain[::-1] if isinstance(x, Cube) and len(x.literals) > LONG)
