@@ -14,8 +14,8 @@ from accordant.model.term import Equal, Or, Var
 from accordant.pipeline.claims import verify
 from accordant.pipeline.lemmas import extended
 
-from tests.compiling import compile_text
-from tests.inference.patiently import CHECK
+from tests.compiling import compile_spec, compile_text
+from tests.inference.patiently import CHECK, infer
 
 
 def searched(name, old="", new=""):
@@ -49,6 +49,16 @@ def test_a_finite_spec_is_proved_with_compiled_samples():
     assert is_finite(one.model)
     assert not source.reason
     assert verify(extended(one, source.proof()).model, CHECK).status == "proved"
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(library() is None, reason="these samples take a C compiler")
+def test_a_log_that_is_fenced_and_compacted_is_proved():
+    """Its lemmas are about long executions, in which the general search gets lost."""
+    one = compile_spec("tests/inference/fenced_log.accord")
+    found = infer(one.model)
+    assert found.complete, found.reason
+    assert verify(extended(one, found.invariants).model, CHECK).status == "proved"
 
 
 def test_a_literal_with_too_many_variables_for_a_table_finds_no_state():
