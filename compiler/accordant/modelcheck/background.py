@@ -62,7 +62,7 @@ class Beside:
         self._turns = self._stack.enter_context(closing(coroutine(self._search)))
         self._process: Aside | None = None
         self._ended = not question.names
-        if question.jobs > 1 and not self._ended:
+        if question.jobs > 1:
             aside = Aside("accordant.modelcheck.background", question, self._keep)
             self._process = self._stack.enter_context(aside)
 
