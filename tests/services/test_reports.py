@@ -83,7 +83,7 @@ scenario late:
     assert "happens (4 steps)" in out
 
 
-def test_simulate_shows_lists_in_brackets(tmp_path, capsys):
+def test_simulate_shows_lists_in_brackets(tmp_path, capsys, monkeypatch):
     (path := tmp_path / "p.accord").write_text(
         """protocol P
 request Go
@@ -100,6 +100,7 @@ role Worker single never crashes:
 safety never: Worker.pair is none
 """
     )
+    monkeypatch.chdir(tmp_path)  # where the schedule is saved
     assert main(["simulate", str(path), "--faults", "none", "--jobs", "1"]) == 1
     out = capsys.readouterr().out
     assert "Log.add([7]) → [7]" in out
