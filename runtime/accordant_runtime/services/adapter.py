@@ -26,6 +26,7 @@ from accordant_runtime.payload_boundary import converted
 from accordant_runtime.payloads import pack, unpack
 from accordant_runtime.services.connection import ADAPTED, Caller, ServiceError, Unknown
 from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.identity import Identity
 from accordant_runtime.types import NodeShape, Shape, within
 from accordant_runtime.user_modules import import_user_module
 from accordant_runtime.wire.fragments import DEFAULT_MESSAGE_LIMIT
@@ -87,6 +88,7 @@ class Adapter:
     """The connection to an adapter. Raises `ServiceError` unless that has all operations."""
 
     instance: str | None = ADAPTED
+    seen: str | None = None
 
     def __init__(self, declaration: Declaration, adapter: object, caller: Caller) -> None:
         self.resources = AsyncExitStack()
@@ -131,6 +133,9 @@ class Adapter:
             if all(type(one) in module.OUTPUTS.values() for one in outputs):
                 return [self._checked(shape_of(type(one)), one) for one in outputs]
         raise self._unknown(RECORD, "returned something other than a list of the module's outputs")
+
+    async def update_identity(self, change: Callable[[Identity], Identity]) -> None:
+        """Do nothing: an adapter stores no identity."""
 
     async def state(self) -> None:
         """Return None: the variables exist only in the declaration."""

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.calls import Values
 from accordant_runtime.contract import Message, NodeId, Role
 from accordant_runtime.storage.directory import StorageError
+
+if TYPE_CHECKING:
+    from accordant_runtime.services.identity import Identity
 
 ADAPTED: Final = "adapter"
 """The instance of every adapter, which has no name of its own."""
@@ -24,6 +28,10 @@ class ServiceError(StorageError):
     """This node cannot use a service until somebody acts; the message says what to do."""
 
 
+def _ignore(reason: str) -> None:
+    """Do nothing."""
+
+
 @dataclass(frozen=True, slots=True)
 class Caller:
     """Who connects. Relative paths start from `directory`.
@@ -31,6 +39,12 @@ class Caller:
     `instance` is the one that this node has used before, if any. A place that has another one, or
     no state at all, is refused, and nothing is created there. With `keep_outputs`, the service
     stores the outputs and the `Declaration.record` of this caller's calls with their writes.
+
+    `seen` is a `Connection.seen` from an earlier run of this node, on the same instance. A place
+    calls `went_back` when it finds a state older than one that it has seen, in this run or in that
+    one. It does so from any thread, once per event, and before any call runs on the older state.
+    The argument says what was found, without the service's name. `went_back` may raise
+    `ServiceError`; then no call runs, and `connect` or `call` raises that error.
     """
 
     node: NodeId
@@ -38,6 +52,8 @@ class Caller:
     directory: Path = Path()
     instance: str | None = None
     keep_outputs: bool = False
+    seen: str | None = None
+    went_back: Callable[[str], None] = _ignore
 
 
 class State(NamedTuple):
@@ -58,6 +74,22 @@ class Connection(Protocol):
     """
 
     instance: str | None
+
+    @property
+    def seen(self) -> str | None:
+        """An opaque mark of the latest state that this connection has seen; None if it has none.
+
+        It is cheap to read. It never marks a state that an intact service may still lose.
+        """
+
+    async def update_identity(self, change: Callable[[Identity], Identity]) -> None:
+        """Atomically replace the stored identity by the result of `change`, if that differs.
+
+        `change` gets the identity that is stored now. It is pure, may be called several times and
+        from any thread, and may raise `ServiceError`. Raises `Unknown` or `ServiceError` like
+        `call`; after `Unknown` the caller may repeat the update. An adapter stores no identity and
+        does not call `change`.
+        """
 
     async def call(self, operation: str, arguments: Values) -> object:
         """Run an operation at most once, and return its result.
