@@ -18,6 +18,7 @@ from tempfile import TemporaryDirectory
 from types import SimpleNamespace
 
 import accordant
+import msgspec
 import psycopg
 import pytest
 from accordant.emit import Previous, emit
@@ -600,6 +601,30 @@ def test_a_running_node_notices_replaced_state(url):
                 await connection.call("add", ())
 
     asyncio.run(main())
+
+
+def test_concurrent_changes_of_the_identity_are_all_kept(url):
+    def adding(name):
+        return lambda old: msgspec.structs.replace(old, founding=old.founding | {name: ""})
+
+    def refusing(old):
+        raise ServiceError("refused")
+
+    async def main():
+        async with opened(of_text(), url) as one, opened(of_text(), url) as other:
+            await asyncio.gather(
+                *(
+                    c.update_identity(adding(n))
+                    for c, n in zip([one, other] * 3, "abcdef", strict=True)
+                )
+            )
+            with pytest.raises(ServiceError, match="refused"):
+                await one.update_identity(refusing)
+            assert await one.call("add", ()) == 1
+
+    asyncio.run(main())
+    [(stored,)] = sql(url, "SELECT value FROM tally__store WHERE id = 'identity'")
+    assert sorted(msgspec.json.decode(stored)["founding"]) == list("abcdef")
 
 
 def having(name):

@@ -20,8 +20,9 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from queue import SimpleQueue
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
 from uuid import uuid4
 
 from accordant_runtime.calls import Values
@@ -30,11 +31,11 @@ from accordant_runtime.contract import clock_drift
 from accordant_runtime.plain_json import PlainCodec
 from accordant_runtime.services.connection import Caller, ServiceError, State, Unknown
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.identity import admit, stored_variables
+from accordant_runtime.services.identity import Identity, admit, stored_variables
 from accordant_runtime.services.lazy import Loader
+from accordant_runtime.services.outcomes import Committed, Draft, commit
 from accordant_runtime.services.tables import Table, digest, dumps, loads, table_name
 from accordant_runtime.services.transaction import (
-    Conflict,
     Database,
     Failure,
     Read,
@@ -52,13 +53,26 @@ _BATCH: Final = 128
 _Changes: TypeAlias = dict[str, dict[str, tuple[str, str] | None]]
 """By table and id, the key and value of a row; None deletes it."""
 
+_Answers: TypeAlias = Sequence[tuple[asyncio.Future[Any], object]]
+"""Futures, each with its result or exception."""
 
-class _Job(NamedTuple):
-    """A call, or other work for the thread."""
+
+T = TypeVar("T")
+
+
+class _Call(NamedTuple):
+    """A call of an operation, which may share its transaction with others."""
 
     future: asyncio.Future[Any]
-    work: str | Callable[[], object]
-    arguments: Values = ()
+    operation: str
+    arguments: Values
+
+
+class _Task(NamedTuple):
+    """A function that the thread runs between the transactions of calls."""
+
+    future: asyncio.Future[Any]
+    function: Callable[[], object]
 
 
 class DatabaseConnection:
@@ -82,7 +96,7 @@ class DatabaseConnection:
         self._identity = ""
         # What each operation has read last time, with the positions of its arguments as keys.
         self._habits: dict[str, set[Read]] = {}
-        self._queue: SimpleQueue[_Job] = SimpleQueue()
+        self._queue: SimpleQueue[_Call | _Task] = SimpleQueue()
         self._open: set[asyncio.Future[Any]] = set()
         self._loop, self._closed = asyncio.get_running_loop(), False
         threading.Thread(target=self._serve, name=declaration.name, daemon=True).start()
@@ -90,7 +104,7 @@ class DatabaseConnection:
     async def opened(self) -> DatabaseConnection:
         """Create, migrate or check the stored state. Raises `ServiceError`."""
         try:
-            await self._ask(self._start)
+            self._adopt(await self._ask(partial(self._commit, lambda _: self._start())))
         except BaseException as error:
             await self.close()
             raise ServiceError(str(error)) if isinstance(error, Unknown) else error from None
@@ -98,30 +112,43 @@ class DatabaseConnection:
 
     async def call(self, operation: str, arguments: Values) -> object:
         """Run an operation at most once, and return its result."""
-        return await self._ask(operation, arguments)
+        return await self._submit(_Call(self._loop.create_future(), operation, arguments))
 
     async def state(self) -> State:
         """Read the whole state."""
-        state: State = await self._ask(self._state)
+        state: State = await self._ask(partial(self._commit, self._state))
         return state
+
+    async def update_identity(self, change: Callable[[Identity], Identity]) -> None:
+        """Replace the stored identity atomically. `change` is pure, and may raise `ServiceError`.
+
+        Raises `Unknown` if the change may or may not have been stored.
+        """
+        await self._ask(partial(self._commit, lambda _: self._change_identity(change)))
 
     async def close(self) -> None:
         """Make the open calls unknown, and disconnect as soon as the thread is free."""
         if not self._closed:
             self._closed, waiting, done = True, list(self._open), self._loop.create_future()
             _settle([(one, Unknown(f"{self._declaration.name} is closed")) for one in waiting])
-            self._queue.put(_Job(done, self._database.close))
+            self._queue.put(_Task(done, self._database.close))
             await asyncio.wait([done], timeout=0 if waiting else 1)
 
-    async def _ask(self, work: str | Callable[[], object], arguments: Values = ()) -> Any:
+    async def _ask(self, function: Callable[[], object]) -> Any:
+        return await self._submit(_Task(self._loop.create_future(), function))
+
+    async def _submit(self, job: _Call | _Task) -> Any:
         if self._closed:
             raise Unknown(f"{self._declaration.name} is closed")
-        self._open.add(future := self._loop.create_future())
-        self._queue.put(_Job(future, work, arguments))
+        self._open.add(job.future)
+        self._queue.put(job)
         try:
-            return await future
+            return await job.future
         finally:
-            self._open.discard(future)
+            self._open.discard(job.future)
+
+    def _adopt(self, identity: Identity) -> None:
+        self.instance, self._identity = identity.instance, identity.text
 
     # --- the thread ---
 
@@ -131,46 +158,57 @@ class DatabaseConnection:
             jobs, began = [self._queue.get()], time.thread_time()
             while len(jobs) < limit and not self._queue.empty():
                 jobs.append(self._queue.get())
-            self._attempt([job for job in jobs if isinstance(job.work, str)])
+            if calls := [job for job in jobs if isinstance(job, _Call)]:
+                self._answer(self._run_calls(calls))
             # Many long scans in one transaction would look like a paused client.
             slow = time.thread_time() - began > 1
             limit = max(len(jobs) // 2, 1) if slow else min(limit + 1, _BATCH)
             for job in jobs:
-                if callable(job.work):
-                    self._attempt([job])
-                    if job.work == self._database.close:
+                if isinstance(job, _Task):
+                    if not job.future.done():
+                        self._answer([(job.future, self._run_task(job))])
+                    if job.function == self._database.close:
                         return
 
-    def _attempt(self, jobs: list[_Job]) -> None:
-        """Answer jobs. They are repeated only after an attempt that certainly had no effect."""
-        deadline, attempts = time.monotonic() + PATIENCE, 0
-        outcomes: list[object] | None = None
-        while outcomes is None and (jobs := [job for job in jobs if not job.future.done()]):
-            self._committing, attempts = False, attempts + 1
-            try:
-                work = jobs[0].work
-                outcomes = [work()] if callable(work) else self._transact(jobs, attempts > 1)
-            except Exception as error:
-                self._database.rollback()
-                if isinstance(error, Conflict) and time.monotonic() < deadline:
-                    time.sleep(0.005 * (attempts > 1))
-                elif type(error) is not Failure or self._committing or attempts > 1:
-                    outcomes = [self._public(error) for _ in jobs]
-        if outcomes is not None:
-            with suppress(RuntimeError):  # the loop is closed
-                pairs = [(job.future, one) for job, one in zip(jobs, outcomes, strict=True)]
-                self._loop.call_soon_threadsafe(_settle, pairs)
+    def _run_calls(self, calls: Sequence[_Call]) -> _Answers:
+        try:
+            return self._commit(partial(self._transact, calls))
+        except Exception as error:
+            return [(call.future, self._public(error)) for call in calls]
+
+    def _run_task(self, task: _Task) -> object:
+        try:
+            return task.function()
+        except Exception as error:
+            return self._public(error)
+
+    def _answer(self, answers: _Answers) -> None:
+        with suppress(RuntimeError):  # the loop is closed
+            self._loop.call_soon_threadsafe(_settle, answers)
+
+    def _commit(self, body: Callable[[bool], Draft[T]]) -> T:
+        """Return the value of a transaction that has committed, or raise the cause of the doubt."""
+
+        def unless_closed(again: bool) -> Draft[T]:
+            if self._closed:
+                raise Unknown("it is closed")
+            return body(again)
+
+        outcome = commit(self._database, unless_closed, PATIENCE)
+        if isinstance(outcome, Committed):
+            return outcome.value
+        raise outcome.cause
 
     def _public(self, error: Exception) -> Exception:
         if isinstance(error, ServiceError):
-            return ServiceError(str(error))
+            return error
         text = f"{self._declaration.name}: {error if isinstance(error, Failure) else repr(error)}"
         return ServiceError(text) if isinstance(error, Unusable) else Unknown(text)
 
     def _sql(self, kind: str, table: str = "", *values: str | list[str]) -> Statement:
         return statement(self._database, kind, table or self._own, *values)
 
-    def _start(self) -> None:
+    def _start(self) -> Draft[Identity]:
         run, sql = self._database.run, self._sql
         *_, exists = run([sql("setup"), sql("alone"), sql("exists", "", self._own)])
         rows = {name: value for name, value, _ in run([sql("own")])[0]} if exists else {}
@@ -186,8 +224,23 @@ class DatabaseConnection:
             run([sql("put", "", ["identity"], ["null"], [identity.text])])
         # These change nothing, but fail if a table or a right is missing.
         run([s for name in names for s in (sql("put", name, [], [], []), sql("delete", name, []))])
-        run([sql("commit")])
-        self.instance, self._identity = identity.instance, identity.text
+        return Draft(identity)
+
+    def _change_identity(self, change: Callable[[Identity], Identity]) -> Draft[None]:
+        # A node that starts holds only `alone` between reading the identity and replacing it.
+        *_, own = self._database.run([*map(self._sql, ("setup", "alone", "exclusive", "own"))])
+        old = self._admit({name: value for name, value, _ in own}.get("identity"))
+        if (new := change(old)) == old:
+            return Draft(None)
+        return Draft(None, [self._sql("put", "", ["identity"], ["null"], [new.text])])
+
+    def _admit(self, stored: str | None) -> Identity:
+        """Return the stored identity, if this running node may still use it."""
+        identity, is_new = admit(self._declaration, stored, self.instance)
+        if is_new:
+            raise Unusable("its state has gone back to an earlier version; restart this node")
+        self._identity = stored or identity.text
+        return identity
 
     def _begin(self, reads: Iterator[Read], exclusive: bool) -> tuple[Transaction, int, int]:
         """Check the identity; return the stored clock in ms, and the database's in µs, too."""
@@ -196,18 +249,18 @@ class DatabaseConnection:
         *_, own = transaction.read(reads, first)
         rows = {name: value for name, value, _ in own}
         if (stored := rows.get("identity")) != self._identity:
-            identity, is_new = admit(self._declaration, stored, self.instance)
-            if is_new:
-                raise Unusable("its state has gone back to an earlier version; restart this node")
-            self._identity = stored or identity.text
+            self._admit(stored)
         self._records = int(rows.get("records", 0))
         return transaction, int(rows.get("clock", 0)), int(own[0][2])
 
-    def _transact(self, calls: Sequence[_Job], again: bool) -> list[object]:
-        by_operation, timed = defaultdict[Any, list[Values]](list), False
+    def _transact(self, calls: Sequence[_Call], again: bool) -> Draft[_Answers]:
+        calls = [call for call in calls if not call.future.done()]
+        if not calls:
+            raise Unknown("all calls were cancelled")
+        by_operation, timed = defaultdict[str, list[Values]](list), False
         for call in calls:
-            by_operation[call.work].append(call.arguments)
-            timed |= call.work in self._timed
+            by_operation[call.operation].append(call.arguments)
+            timed |= call.operation in self._timed
         reads = (
             Read(table, tuple(arguments[at] for at in positions), along)
             for name, several in by_operation.items()
@@ -231,14 +284,13 @@ class DatabaseConnection:
                 statements.append(self._sql("delete", table, gone))
             if kept := [(at, *row) for at, row in rows.items() if row is not None]:
                 statements.append(self._sql("put", table, *map(list, zip(*kept, strict=True))))
-        self._committing = True
-        self._database.run([*statements, self._sql("commit")])
-        return outcomes
+        futures = [call.future for call in calls]
+        return Draft(list(zip(futures, outcomes, strict=True)), statements)
 
     def _run(
         self,
         rows: Transaction,
-        calls: Sequence[_Job],
+        calls: Sequence[_Call],
         now: int,
         clock: int,
         failed: dict[int, Unknown],
@@ -249,7 +301,6 @@ class DatabaseConnection:
         changes: _Changes = defaultdict(dict)
         count = self._records
         for number, (_, name, arguments) in enumerate(calls):
-            assert isinstance(name, str)
             if number in failed:
                 outcomes.append(failed[number])
                 continue
@@ -280,26 +331,27 @@ class DatabaseConnection:
         self._habits |= habits
         return outcomes, changes
 
-    def _state(self) -> State:
+    def _state(self, again: bool) -> Draft[State]:
         module, tables = self._declaration.module, self._tables
-        transaction, _, _ = self._begin((Read(table, ()) for table in tables.values()), False)
+        transaction, _, _ = self._begin((Read(table, ()) for table in tables.values()), again)
         writes = [
             module.Write(name, keys, value if name == table.variable else value is not None)
             for name, table in tables.items()
             for keys, value in transaction.known(table)
         ]
         scans = [self._sql("scan", self._outputs, *ids) for ids in (("", "~"), ("~", "~~"))]
-        kept, records, _ = self._database.run([*scans, self._sql("commit")])
+        kept, records = self._database.run(scans)
         outputs = None
         with suppress(KeyError, CodecError):  # another version's outputs need not fit this one
             outputs = [
                 self._plain.decode_fields(module.OUTPUTS[loads(n)], loads(v)) for n, v in kept
             ]
-        return State(self._declaration.code(writes), outputs, [loads(text) for _, text in records])
+        code = self._declaration.code(writes)
+        return Draft(State(code, outputs, [loads(text) for _, text in records]))
 
 
-def _settle(outcomes: Sequence[tuple[asyncio.Future[Any], object]]) -> None:
-    for future, outcome in outcomes:
+def _settle(answers: _Answers) -> None:
+    for future, outcome in answers:
         if future.done():
             continue
         if isinstance(outcome, Exception):
