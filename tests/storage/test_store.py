@@ -7,7 +7,7 @@ import resource
 import shutil
 import sqlite3
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import replace
 from pathlib import Path
 
@@ -49,6 +49,30 @@ def contents(directory: Path) -> dict[tuple[str, tuple[object, ...]], object]:
         return {(w.variable, w.keys): w.value for w in store.load()}
     finally:
         store.close()
+
+
+@pytest.mark.parametrize("name", [".", DATABASE, LOG])
+@pytest.mark.parametrize("replaced", [False, True])
+def test_no_commit_succeeds_once_the_data_has_moved(
+    tmp_path: Path, name: str, replaced: bool
+) -> None:
+    store, path = opened(tmp_path / "data"), tmp_path / "data" / name
+    store.commit([write("log", "x", 1)])
+    moved = path.rename(tmp_path / "moved")
+    if replaced:
+        (shutil.copytree if moved.is_dir() else shutil.copy)(moved, path)
+    with pytest.raises(StoreFailure, match="while it was in use"):
+        store.commit([write("log", "y", 1)])
+    store.close()
+
+
+def test_no_other_connection_can_write_or_checkpoint(tmp_path: Path) -> None:
+    """That rules out the WAL-reset bug, in a new store and in one that is opened again."""
+    for _ in range(2):
+        with closing(opened(tmp_path)), closing(sqlite3.connect(tmp_path / DATABASE, 0)) as other:
+            for statement in ("PRAGMA wal_checkpoint", "BEGIN IMMEDIATE"):
+                with pytest.raises(sqlite3.OperationalError, match="locked"):
+                    other.execute(statement)
 
 
 def test_writes_are_there_again(tmp_path: Path) -> None:

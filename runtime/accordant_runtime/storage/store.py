@@ -23,6 +23,13 @@ The node knows the number of the row of each place, so SQLite needs no index to 
 writes for the first time comes to lie side by side at the end, in one page or two, where rows in
 the order of their places would have touched a page each.
 
+SQLite's WAL-reset bug (`services/sqlite_file.py`) needs two connections that write or checkpoint at
+once. The store has one, whose exclusive lock keeps out even other programs; a copy or a backup is
+read through that same connection into a new file without a log.
+
+A commit succeeds only if the database and its log are still at their paths afterwards. Otherwise
+the next start would not find it.
+
 The log has its full size from the start. To sync a file that grows takes about twice as long, since
 the file system has to write down its new size as well.
 
@@ -57,6 +64,7 @@ from accordant_runtime.storage.counter_file import CountFile, read_count
 from accordant_runtime.storage.directory import LOCK, DirectoryLock, StorageError, sync_data
 from accordant_runtime.storage.files import Place, ValueFiles
 from accordant_runtime.storage.lazy_deletion import PendingDeletions
+from accordant_runtime.storage.locations import Locations
 from accordant_runtime.storage.values import StoredValueError, ValueCodec
 from accordant_runtime.storage.wal import DATABASE as DATABASE
 from accordant_runtime.storage.wal import KEPT as KEPT
@@ -282,6 +290,7 @@ class SqliteStore:
         remove_copies(self.directory)
         make_room(self.directory)
         self._count = CountFile(self.directory / COMMITS)
+        self._locations = Locations(path, self.directory / LOG)
 
     def _check(self, identity: Identity) -> bool:
         """Read what there is, and refuse what is not right, with all files left as they are.
@@ -469,6 +478,8 @@ class SqliteStore:
                     executemany(_DELETE, [(number,) for number in gone])
                 executemany(_WRITE, rows)
                 execute("COMMIT")
+                if problem := self._locations.problem():
+                    raise StoreFailure(f"{problem}. {_MOVED}")
                 assert self._count is not None
                 self._count.write(count)
                 self.files.sweep()
@@ -560,6 +571,10 @@ class SqliteStore:
 _ADVICE: Final = (
     "Nothing was changed. Restore an up-to-date copy, or leave the node down; starting it with an "
     "empty directory would lose its promises"
+)
+_MOVED: Final = (
+    "Start the node again only on its complete, latest data; an empty directory or an older copy "
+    "would lose its promises"
 )
 _MIGRATE: Final = ". Migrate it first: start the node, or use `accordant cluster upgrade`"
 _WHAT: Final = {
