@@ -78,7 +78,10 @@ class Transfer(NamedTuple):
 
 
 def connect(directory: Path, bank: str) -> sqlite3.Connection:
-    """Open a bank's database."""
+    """Open a bank's database.
+
+    It has one connection at a time. With several, WAL mode can lose commits before SQLite 3.51.3.
+    """
     database = sqlite3.connect(directory / f"{bank}.sqlite")
     database.execute("PRAGMA journal_mode = WAL")
     database.execute("PRAGMA synchronous = FULL")

@@ -6,7 +6,6 @@ import json
 import sqlite3
 import time
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -14,6 +13,7 @@ from accordant_runtime.services.connection import Caller, Connection, ServiceErr
 from accordant_runtime.services.database import DatabaseConnection
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import admit
+from accordant_runtime.services.sqlite_file import SharedFile, create
 from accordant_runtime.services.transaction import (
     SQL,
     Conflict,
@@ -22,10 +22,12 @@ from accordant_runtime.services.transaction import (
     Statement,
     Unusable,
 )
+from accordant_runtime.storage.locations import Locations
 
+_BEGIN: Final = "BEGIN IMMEDIATE"
 _SQL: Final = {kind: text.replace("$1", "?").replace("$2", "?") for kind, text in SQL.items()} | {
     # Readers lock too: one that overtook a paused writer would make that writer's `now` stale.
-    **dict.fromkeys(("begin", "setup"), "BEGIN IMMEDIATE"),
+    **dict.fromkeys(("begin", "setup"), _BEGIN),
     **dict.fromkeys(("shared", "exclusive", "alone"), ""),
     "exists": "SELECT 1 FROM sqlite_master WHERE name = ?",
     "create": 'CREATE TABLE "{0}" (id TEXT PRIMARY KEY, key TEXT NOT NULL, value TEXT NOT NULL)',
@@ -36,6 +38,7 @@ _SQL: Final = {kind: text.replace("$1", "?").replace("$2", "?") for kind, text i
     "put": 'INSERT INTO "{0}" VALUES (?, ?, ?) '
     "ON CONFLICT (id) DO UPDATE SET value = excluded.value",
 }
+_INTACT: Final = "it must be an intact SQLite file, or a new one, in a writable directory"
 _PERMANENT: Final = (
     *(sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB),
     *(sqlite3.SQLITE_READONLY, sqlite3.SQLITE_CANTOPEN),
@@ -53,7 +56,12 @@ async def connect(declaration: Declaration, place: str, caller: Caller) -> Conne
     path = (caller.directory / name).absolute()
     if caller.instance is not None and not path.exists():
         admit(declaration, None, caller.instance)  # refuses, before the file is created
-    return await DatabaseConnection(declaration, _SQLite(path), caller).opened()
+    try:
+        create(path)
+        database = _SQLite(path)
+    except OSError as error:
+        raise ServiceError(f"{declaration.name}: {path}: {error.strerror}; {_INTACT}") from None
+    return await DatabaseConnection(declaration, database, caller).opened()
 
 
 class _SQLite:
@@ -61,49 +69,64 @@ class _SQLite:
 
     def __init__(self, path: Path) -> None:
         self._path = path
-        self._connection: sqlite3.Connection | None = None
+        self._location = Locations(path)
+        self._file: SharedFile | None = None
+        self._moved: str | None = None
 
     def run(self, statements: Sequence[Statement]) -> list[Result]:
         try:
-            connection, results = self._connection or self._connect(), list[Result]()
-            for text, values in statements:
-                if text.startswith("INSERT"):
-                    cursor = connection.executemany(text, zip(*values, strict=True))
-                else:
-                    given = [one if isinstance(one, str) else json.dumps(one) for one in values]
-                    cursor = connection.execute(text, given)
-                results.append(cursor.fetchall())
-            return results
+            file = self._file or self._open()
+            return [self._execute(file, *one) for one in statements]
+        except OSError as error:
+            raise Failure(f"{self._path}: {error.strerror}") from None
         except sqlite3.Error as error:
             code, text = getattr(error, "sqlite_errorcode", 0) & 0xFF, f"{self._path}: {error}"
             if code == sqlite3.SQLITE_BUSY:
                 raise Conflict(f"{text}; is a process that uses it paused?") from None
             if code in _PERMANENT:
-                advice = "it must be an intact SQLite file, or a new one, in a writable directory"
-                raise Unusable(f"{text}; {advice}") from None
+                raise Unusable(f"{text}; {_INTACT}") from None
             raise Failure(text) from None
 
-    def _connect(self) -> sqlite3.Connection:
-        connection = sqlite3.connect(self._path, timeout=0.25, isolation_level=None)
-        try:
-            for pragma in ("journal_mode = WAL", "synchronous = FULL", "fullfsync = ON"):
-                connection.execute(f"PRAGMA {pragma}")
-        except sqlite3.Error:
-            connection.close()
-            raise
-        connection.create_function("microseconds", 0, lambda: time.time_ns() // 1000)
-        self._connection = connection
-        return connection
+    def _open(self) -> SharedFile:
+        self._check_locations()
+        self._file = file = SharedFile(self._path)
+        file.connection.create_function("microseconds", 0, lambda: time.time_ns() // 1000)
+        return file
+
+    def _execute(self, file: SharedFile, text: str, values: Sequence[str | list[str]]) -> Result:
+        if text == _BEGIN:
+            self._check_locations()
+            file.begin()
+        elif text == _SQL["commit"]:
+            file.commit()
+            # Only a check after the commit shows that it went to the file that others will open.
+            self._check_locations()
+        elif text.startswith("INSERT"):
+            file.connection.executemany(text, zip(*values, strict=True))
+        else:
+            given = [one if isinstance(one, str) else json.dumps(one) for one in values]
+            return file.connection.execute(text, given).fetchall()
+        return []
+
+    def _check_locations(self) -> None:
+        """Raise `Unusable`, from then on, once one of the files is no longer at its path."""
+        self._moved = self._moved or self._location.problem()
+        if self._moved is None and self._file is not None:
+            self._moved = self._file.locations.problem()
+        if self._moved is not None:
+            raise Unusable(
+                f"{self._moved}. Stop all nodes that use {self._path.name}, put the right file "
+                "there, with its own -wal file or none, and start them again"
+            )
 
     def rollback(self) -> None:
         try:
-            if self._connection is not None:
-                self._connection.rollback()
-        except sqlite3.Error:
+            if self._file is not None:
+                self._file.rollback()
+        except (sqlite3.Error, OSError):
             self.close()
 
     def close(self) -> None:
-        connection, self._connection = self._connection, None
-        if connection is not None:
-            with suppress(sqlite3.Error):
-                connection.close()
+        if self._file is not None:
+            self._file.close()
+            self._file = None
