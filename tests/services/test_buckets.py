@@ -7,6 +7,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import shutil
 import signal
 import socket
 import sys
@@ -20,7 +21,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from random import Random
 from types import SimpleNamespace
+from urllib.parse import quote
 
+import msgspec
 import pytest
 from accordant.emit import emit
 from accordant.pipeline.upgrade_records import previous
@@ -32,6 +35,7 @@ from accordant_runtime.services import bucket, directory, places
 from accordant_runtime.services.connection import Caller, ServiceError, Unknown
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.objects import Format
+from accordant_runtime.services.s3 import S3
 from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
@@ -356,6 +360,7 @@ def test_every_answer_follows_a_sync(module, tmp_path, monkeypatch):
         events.extend(["rename"] * (objects in (Path(source).parent, Path(target).parent)))
 
     monkeypatch.setattr(bucket, "LEASE", float("inf"))
+    opened("delete", 0)  # the first write also raises the progress counter
     monkeypatch.setattr(os, "rename", renaming)
     monkeypatch.setattr(directory, "sync", lambda file: events.append(os.fstat(file).st_size))
     monkeypatch.setattr(directory, "sync_directory", events.append)
@@ -386,6 +391,42 @@ def test_what_a_killed_process_leaves_is_no_object(tmp_path, monkeypatch):
     assert opened.objects() == {}
     assert opened("put_if_absent", 0, bucket_log.Fence("s"))
     assert not [*log.glob("drafts/*"), *log.glob("lock/*")]
+
+
+@pytest.mark.parametrize("during_a_call", [False, True])
+@pytest.mark.parametrize("replaced", [False, True])
+def test_nothing_is_answered_once_the_directory_has_moved(
+    tmp_path, monkeypatch, replaced, during_a_call
+):
+    monkeypatch.setattr(bucket, "LEASE", float("inf"))
+    opened, fence = Opened(bucket_log, "Log", f"file:{tmp_path}/store"), bucket_log.Fence("s")
+    assert opened("put_if_absent", 0, fence)
+
+    def move(*_):
+        (tmp_path / "store").rename(tmp_path / "moved")
+        if replaced:
+            shutil.copytree(tmp_path / "moved", tmp_path / "store")
+
+    if during_a_call:
+        monkeypatch.setattr(directory, "sync_directory", move)
+    else:
+        move()
+    for call in [("put_if_absent", 1, fence), ("get", 0), ("get", 1)]:
+        with pytest.raises(ServiceError, match="while it was in use"):
+            opened(*call)
+    assert len([*tmp_path.glob("*/Log/objects/*1")]) == (1 + replaced if during_a_call else 0)
+
+
+@pytest.mark.parametrize(("prepared", "modes"), [(False, {0o700, 0o600}), (True, {0o770, 0o660})])
+def test_a_new_directory_is_private_and_a_prepared_one_shared(tmp_path, request, prepared, modes):
+    umask = os.umask(0o002)
+    request.addfinalizer(lambda: os.umask(umask))
+    if prepared:
+        (tmp_path / "store").mkdir(0o770)
+        (tmp_path / "store/Log").mkdir(0o770)
+    opened = Opened(bucket_log, "Log", f"file:{tmp_path}/store")
+    assert opened("put_if_absent", 0, bucket_log.Fence("s"))
+    assert {path.stat().st_mode & 0o777 for path in tmp_path.rglob("*")} == modes
 
 
 # --- S3 ---
@@ -534,6 +575,80 @@ def test_a_store_that_would_undo_a_deletion_is_refused(module, s3):
     assert s3.names() == ["data/Numbers/identity.json"]
 
 
+def listing(monkeypatch, rule):
+    """Let `rule(keys, after, count)` choose the page from all keys that MinIO has in the folder."""
+    send = S3._send
+
+    def sending(self, method, *refusals, **parameters):
+        if method != "list_objects_v2":
+            return send(self, method, *refusals, **parameters)
+        found = send(self, method, Prefix=parameters["Prefix"]).get("Contents", ())
+        after = parameters.get("ContinuationToken") or parameters.get("StartAfter", "")
+        page = rule([one["Key"] for one in found], after, parameters["MaxKeys"])
+        if isinstance(page, dict):
+            return page
+        return {"Contents": [{"Key": key} for key in page], "IsTruncated": False}
+
+    monkeypatch.setattr(S3, "_send", sending)
+
+
+def above(keys, after):
+    return [key for key in keys if key > after]
+
+
+def without_start_after(keys, after, count):
+    if after:
+        raise bucket.Refused("501 NotImplemented")
+    return keys[:count]
+
+
+DISORDERS = {
+    "reversed": lambda keys, after, count: above(keys, after)[::-1][:count],
+    "sorts each page": lambda keys, after, count: above(keys, after)[-count:],
+    "ignores StartAfter": lambda keys, _, count: keys[:count],
+    "refuses StartAfter": without_start_after,
+    "includes StartAfter": lambda keys, after, count: [k for k in keys if k >= after][:count],
+    "encodes": lambda keys, after, count: [quote(key) for key in above(keys, after)][:count],
+}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("disorder", DISORDERS)
+def test_a_store_that_lists_out_of_order_is_refused(module, s3, monkeypatch, disorder):
+    listing(monkeypatch, DISORDERS[disorder])
+    assert "general purpose bucket" in refusal(module, "Cells", s3.url())
+    assert s3.names() == []
+    monkeypatch.delitem(declared(module, "Cells").operations, "next_key")
+    assert Opened(module, "Cells", s3.url()).objects() == {}
+
+
+@pytest.mark.ci
+def test_a_faulty_listing_gives_no_wrong_answer(module, s3, monkeypatch):
+    opened = Opened(module, "Cells", s3.url())
+    for key in (1, 2, 3):
+        opened("put", key, "v")
+    s3.server.client.put_object(Bucket=s3.name, Key="data/Cells/objects/", Body=b"")
+    assert [opened("next_key", after) for after in (None, 1, 3)] == [1, 2, None]
+    for disorder in ("reversed", "ignores StartAfter", "includes StartAfter"):
+        with monkeypatch.context() as patch:
+            listing(patch, DISORDERS[disorder])
+            with pytest.raises(ServiceError, match="does not list names in order"):
+                opened("next_key", 1)
+
+    def empty_at_first(keys, after, _):
+        more = {"IsTruncated": True, "NextContinuationToken": "next"}
+        return keys[-2:] if after == "next" else more
+
+    with monkeypatch.context() as patch:
+        listing(patch, empty_at_first)
+        assert opened("next_key", 1) == 2
+    for page in ({}, {"IsTruncated": True}, {"IsTruncated": True, "NextContinuationToken": "a"}):
+        with monkeypatch.context() as patch:
+            listing(patch, lambda *_, page=page: page)
+            with pytest.raises(Unknown, match="neither ends"):
+                opened("next_key", 1)
+
+
 @pytest.mark.slow
 def test_missing_rights_stop_the_start(s3, monkeypatch):
     Opened(bucket_log, "Log", s3.url())
@@ -642,6 +757,66 @@ def test_a_place_keeps_to_its_service_and_instance(url, tmp_path):
         assert advice in refusal(bucket_log, "Log", url)
     store.write("identity.json", None)
     assert "objects but no identity.json" in refusal(bucket_log, "Log", url)
+
+
+@pytest.mark.ci
+def test_updates_of_the_identity_are_atomic(url):
+    def adding(name):
+        return lambda old: msgspec.structs.replace(old, founding=old.founding | {name: "x"})
+
+    def overtaken(old):
+        if "other" not in old.founding:
+            asyncio.run(other.update_identity(adding("other")))
+        return adding("one")(old)
+
+    def refusing(_):
+        raise error
+
+    one, other = (Opened(bucket_log, "Log", url).connection for _ in "ab")
+    before, error = json.loads(one._store.read("identity.json")), ServiceError("no")
+    asyncio.run(one.update_identity(overtaken))
+    with pytest.raises(ServiceError) as caught:
+        asyncio.run(one.update_identity(refusing))
+    assert caught.value is error
+    after = json.loads(one._store.read("identity.json"))
+    assert after == before | {"founding": {"other": "x", "one": "x"}}
+
+
+@pytest.mark.ci
+def test_a_restored_store_is_noticed_once(module, url, monkeypatch):
+    def stop(reason):
+        raise ServiceError(reason)
+
+    monkeypatch.setattr(bucket, "LEASE", 0)
+    reasons = []
+    one, other = (Opened(module, "Cells", url, went_back=reasons.append) for _ in "ab")
+    store = one.connection._store
+    one("put", 0, "old")
+    backup = {name: store.read(name) for name in ("progress", f"objects/{0:020}")}
+    other("put", 0, "new")
+    assert one("get", 0) == "new"
+    seen = one.connection.seen
+    Opened(module, "Cells", url, seen=seen, went_back=stop)
+    assert reasons == []
+    for name, content in backup.items():
+        store.write(name, content)
+    assert "this node has seen it at 2" in refusal(module, "Cells", url, seen=seen, went_back=stop)
+    assert [one("get", 0), one("put", 0, "again"), one("get", 0)] == ["old", None, "again"]
+    assert len(reasons) == 1
+
+
+def test_concurrent_writers_raise_no_false_alarm(module, tmp_path, monkeypatch):
+    async def main():
+        calls = (one.connection.call("put", (n, n)) for n in range(10) for one in both)
+        await asyncio.gather(*calls)
+
+    monkeypatch.setattr(bucket, "LEASE", 0)
+    monkeypatch.setattr(directory, "PATIENCE", 60)
+    reasons = []
+    both = [Opened(module, "Cells", f"file:{tmp_path}", went_back=reasons.append) for _ in "ab"]
+    asyncio.run(main())
+    assert reasons == []
+    assert int(both[0].connection.seen) > 0
 
 
 @pytest.mark.ci

@@ -11,17 +11,19 @@ from __future__ import annotations
 import asyncio
 import json
 import time
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
 from threading import Thread
-from typing import Any, Final, Protocol, TypeVar
+from typing import Any, Final, TypeVar
 
 from accordant_runtime.calls import Values
 from accordant_runtime.services.connection import Caller, ServiceError, State, Unknown
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.identity import admit
+from accordant_runtime.services.identity import Identity, admit
+from accordant_runtime.services.object_store import Store
 from accordant_runtime.services.objects import LONGEST, Format
+from accordant_runtime.services.progress import Progress
 
 LAYOUT: Final = 1
 """The version of the format of objects."""
@@ -30,39 +32,12 @@ IDENTITY: Final = "identity.json"
 OBJECTS: Final = "objects/"
 
 LEASE = 1.0
-"""For how many seconds a process relies on the identity that it has read."""
+"""For how many seconds a process relies on the identity and the progress that it has read."""
+
+_OWN_FIELDS: Final = ("layout", "operations", "settled")
+"""What `IDENTITY` has beside the fields of an `Identity`."""
 
 _T = TypeVar("_T")
-
-
-class Store(Protocol):
-    """The objects of one service. Methods block, and are atomic and durable.
-
-    They raise `Unknown` or `OSError` for any failure. `where` is the place, for messages.
-    """
-
-    where: str
-
-    def check(self, operations: Collection[str]) -> None:
-        """Prepare the place, and raise `ServiceError` unless these operations work there."""
-
-    def read(self, name: str) -> bytes | None:
-        """Return an object's content, if it exists."""
-
-    def write(self, name: str, content: bytes | None) -> None:
-        """Create or replace an object, or delete it for None."""
-
-    def create(self, name: str, content: bytes) -> bool:
-        """Create an object, unless it exists."""
-
-    def replace(self, name: str, matches: Callable[[bytes], bool], content: bytes) -> bool:
-        """Replace an object, if it exists and its content matches."""
-
-    def names(self, folder: str, after: str, wanted: int) -> Iterator[str]:
-        """Yield the names in a folder that are above `after`, in order, `wanted` at a time."""
-
-    def close(self) -> None:
-        """Release the connections."""
 
 
 class Refused(Unknown):
@@ -103,14 +78,22 @@ class Bucket:
         self._declaration, self._store, self._format = declaration, store, Format(declaration)
         self._threads = asyncio.Semaphore(32)
         self.instance = caller.instance
+        self._progress = Progress(store, int(caller.seen or 0), caller.went_back)
+        self._next_advance = time.monotonic()
         try:
             self._open()
+            persistently(self._progress.check)
         except BaseException as error:
             store.close()
             if isinstance(error, OSError):
                 advice = "give a directory that this user can write, or create in an existing one"
                 raise Refused(f"{error}; {advice}") from None
             raise
+
+    @property
+    def seen(self) -> str | None:
+        """The latest value of the store's `Progress`."""
+        return str(self._progress.seen)
 
     def _open(self) -> None:
         """Check the store, and create or upgrade the identity. Other processes may do the same."""
@@ -124,7 +107,7 @@ class Bucket:
             # Calls of earlier versions can still land.
             if (operations := sorted({*old["operations"], *declaration.operations})) != checked:
                 store.check(checked := operations)
-                occupied = persistently(lambda: any(store.names(OBJECTS, "", 1)))
+                occupied = persistently(lambda: any(store.names(OBJECTS, 1)))
                 if stored is None and occupied and persistently(store.read, IDENTITY) is None:
                     raise ServiceError(
                         f"{store.where} has objects but no {IDENTITY}; restore that, or use "
@@ -137,7 +120,7 @@ class Bucket:
                 time.sleep(2 * LEASE)
             settled = stored is None or not is_new
             own = {"layout": LAYOUT, "operations": operations, "settled": settled}
-            text = json.dumps(json.loads(identity.text) | own, indent=2).encode() + b"\n"
+            text = _content(identity, own)
             if stored is None:
                 persistently(store.create, IDENTITY, text)
             else:
@@ -145,17 +128,43 @@ class Bucket:
 
     def _confirm(self) -> None:
         if (now := time.monotonic()) > self._confirmed + LEASE:
-            if admit(self._declaration, self._store.read(IDENTITY), self.instance)[1]:
-                raise ServiceError(
-                    f"{self._store.where} has gone back to an older version; restart"
-                )
+            self._admitted(self._store.read(IDENTITY))
+            self._progress.check()
             self._confirmed = now
+
+    def _admitted(self, stored: bytes | None) -> Identity:
+        identity, is_new = admit(self._declaration, stored, self.instance)
+        if is_new:
+            raise ServiceError(f"{self._store.where} has gone back to an older version; restart")
+        return identity
+
+    async def update_identity(self, change: Callable[[Identity], Identity]) -> None:
+        """Atomically replace the stored identity by the result of `change`, if that differs."""
+
+        def update() -> None:
+            while True:
+                stored = self._store.read(IDENTITY)
+                old = self._admitted(stored)
+                assert stored is not None  # or it would not have been admitted
+                if (new := change(old)) == old:
+                    return
+                fields = json.loads(stored)
+                text = _content(new, {name: fields[name] for name in _OWN_FIELDS})
+                if self._store.replace(IDENTITY, stored.__eq__, text):
+                    return
+
+        await _in_thread(update)
 
     async def call(self, operation: str, arguments: Values) -> object:
         """Run an operation at most once."""
 
         def run() -> object:
             self._confirm()
+            now = time.monotonic()
+            if self._declaration.operations[operation].changes and now >= self._next_advance:
+                self._next_advance = now + LEASE
+                self._progress.advance()
+                self._confirm()
             result = self._run(operation, *arguments)
             self._confirm()
             return result
@@ -168,7 +177,7 @@ class Bucket:
         if operation == "next_key":
             # No stored name is as long as LONGEST, so the rest decides no comparison.
             after = "" if key is None else format_.full_name(key)[:LONGEST]
-            least = next(store.names(OBJECTS, after, 1), None)
+            least = store.least(OBJECTS, after)
             return None if least is None else self._key(least)
         name = format_.name(key)
         if operation == "get":
@@ -213,7 +222,7 @@ class Bucket:
 
         def read() -> State:
             write, rows = self._declaration.module.Write, []
-            for name in self._store.names(OBJECTS, "", 1000):
+            for name in self._store.names(OBJECTS, 1000):
                 if (content := self._store.read(OBJECTS + name)) is not None:
                     keys = (self._key(name, content),)
                     rows.append(write("objects", keys, self._value(name, content)))
@@ -227,6 +236,10 @@ class Bucket:
         """Release the connections. Calls that are under way may still take effect."""
         with suppress(Exception):
             self._store.close()
+
+
+def _content(identity: Identity, own: dict[str, Any]) -> bytes:
+    return json.dumps(json.loads(identity.text) | own, indent=2).encode() + b"\n"
 
 
 async def _in_thread(work: Callable[[], _T]) -> _T:

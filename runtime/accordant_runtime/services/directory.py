@@ -8,6 +8,9 @@ it can change nothing once that has been removed, which is how the lock is relea
 
 A file is synced before it gets its name, and every answer follows a sync of the file's folder. So
 nobody learns of a change, even another's, that a power failure could undo.
+
+A new service's folder is private. Whatever is created in it gets the folder's permissions, less the
+umask, so a folder that somebody has prepared for a group stays usable by that group.
 """
 
 from __future__ import annotations
@@ -17,7 +20,8 @@ import os
 import re
 import time
 from collections.abc import Callable, Collection, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from shutil import rmtree
 from threading import Lock
@@ -31,11 +35,13 @@ from accordant_runtime.services import bucket
 from accordant_runtime.services.bucket import IDENTITY, OBJECTS
 from accordant_runtime.services.connection import Caller, Connection, ServiceError, Unknown
 from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.storage.locations import Locations
 
 PATIENCE = 1.0
 """After how many seconds with one holder the lock is broken. Safety does not depend on it."""
 
 _DRAFT: Final = "draft"
+_PRIVATE: Final = 0o700
 
 
 async def connect(declaration: Declaration, place: str, caller: Caller) -> Connection:
@@ -53,12 +59,20 @@ class Directory:
         self.where, self._folder = str(folder), folder
         self._lock, self._drafts = folder / "lock", folder / "drafts"
         self._turn = Lock()  # spares the threads of one process the polling
+        self._mode = _PRIVATE
+        self._locations = Locations()
+        self._open = ExitStack()
 
     def check(self, operations: Collection[str]) -> None:
         """Create the folders, try them, and remove the drafts that killed processes have left."""
-        for folder in (self._folder.parent, self._folder, self._folder / OBJECTS, self._drafts):
-            folder.mkdir(exist_ok=True)
-            sync_directory(folder.parent)
+        objects = self._folder / OBJECTS
+        _create_folder(self._folder.parent, _PRIVATE)
+        _create_folder(self._folder, _PRIVATE)
+        self._mode = self._folder.stat().st_mode & 0o777
+        _create_folder(objects, self._mode)
+        _create_folder(self._drafts, self._mode)
+        self._open.callback(os.close, os.open(objects, os.O_RDONLY))  # for `Locations`
+        self._locations = Locations(objects)
         self.write(probe := f"{OBJECTS}.probe-{uuid4().hex}", b"")
         self.write(probe, None)
         for draft in self._drafts.iterdir():
@@ -69,9 +83,10 @@ class Directory:
     def read(self, name: str) -> bytes | None:
         """Return an object's content. A rename is atomic, so this needs no lock."""
         path = self._folder / name
-        content = _content(path)
-        if name != IDENTITY or content is not None:  # a new place has no folder yet
-            sync_directory(path.parent)
+        with self._in_place():
+            content = _content(path)
+            if name != IDENTITY or content is not None:  # a new place has no folder yet
+                sync_directory(path.parent)
         return content
 
     def write(self, name: str, content: bytes | None) -> None:
@@ -88,25 +103,48 @@ class Directory:
             name, content, lambda path: (old := _content(path)) is not None and matches(old)
         )
 
-    def names(self, folder: str, after: str, wanted: int) -> Iterator[str]:
+    def names(self, folder: str, wanted: int) -> Iterator[str]:
         """List a folder as it is at one instant. No object's name starts with a dot."""
-        with self._locked(None) as own:
-            names = os.listdir(self._folder / folder)
-            own.stat()  # fails if the lock was broken meanwhile
-        sync_directory(self._folder / folder)
-        return iter(sorted(name for name in names if name > after and name[0] != "."))
+        with self._in_place():
+            with self._locked(None) as own:
+                names = os.listdir(self._folder / folder)
+                own.stat()  # fails if the lock was broken meanwhile
+            sync_directory(self._folder / folder)
+        return (name for name in names if name[0] != ".")
+
+    def least(self, folder: str, after: str) -> str | None:
+        """Return the least name above `after`."""
+        return min((name for name in self.names(folder, 1) if name > after), default=None)
 
     def close(self) -> None:
-        """Nothing stays open between calls."""
+        """Close the folder of the objects."""
+        self._open.close()
+
+    @contextmanager
+    def _in_place(self) -> Iterator[None]:
+        """Let no step begin or succeed once the folder is not the one that was opened."""
+        self._check_location()
+        try:
+            yield
+        finally:
+            self._check_location()
+
+    def _check_location(self) -> None:
+        if problem := self._locations.problem():
+            raise ServiceError(
+                f"{problem}. Stop all nodes that use {self.where}, put the right directory there, "
+                "and start them again"
+            )
 
     def _change(self, name: str, content: bytes | None, allowed: Callable[[Path], bool]) -> bool:
         path = self._folder / name
-        with self._locked(content) as own:
-            if (changes := allowed(path)) and content is None:
-                path.rename(own / _DRAFT)
-            elif changes:
-                (own / _DRAFT).rename(path)
-        sync_directory(path.parent)
+        with self._in_place():
+            with self._locked(content) as own:
+                if (changes := allowed(path)) and content is None:
+                    path.rename(own / _DRAFT)
+                elif changes:
+                    (own / _DRAFT).rename(path)
+            sync_directory(path.parent)
         return changes
 
     @contextmanager
@@ -115,10 +153,11 @@ class Directory:
         token = uuid4().hex
         prepared = self._drafts / token
         try:
-            prepared.mkdir()
-            (prepared / token).mkdir()
+            prepared.mkdir(self._mode)
+            (prepared / token).mkdir(self._mode)
             if content is not None:
-                with (prepared / token / _DRAFT).open("xb") as file:
+                opener = partial(os.open, mode=self._mode & 0o666)
+                with open(prepared / token / _DRAFT, "xb", opener=opener) as file:
                     file.write(content)
                     file.flush()
                     sync(file.fileno())
@@ -148,6 +187,11 @@ class Directory:
                     rmtree(self._lock / holder, ignore_errors=True)
             time.sleep(0.001)
         raise Unknown(f"{self._lock} stays locked; if no process is running, remove it")
+
+
+def _create_folder(folder: Path, mode: int) -> None:
+    folder.mkdir(mode, exist_ok=True)
+    sync_directory(folder.parent)
 
 
 def _exists(path: Path) -> bool:

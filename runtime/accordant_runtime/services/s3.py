@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Iterator
+from itertools import chain, islice, pairwise
 from typing import Any, Final
 from urllib.parse import unquote
 from uuid import uuid4
@@ -22,6 +23,12 @@ _OPTION: Final = re.compile(r"endpoint=https?://[\w.:\[\]-]+/?|region=[a-zA-Z0-9
 
 _MISSING, _FAILED = (404, "NoSuchKey"), (412, "PreconditionFailed")
 """The only errors that say something certain about an object. A 409 names no reason."""
+
+_SAMPLES: Final = ("0=41", "0", "x0", "0,1", "10", "-9", "0~7b", "0.2d", "9", "0a")
+"""Names with each kind of character that ordered keys have, in no order."""
+
+_PAGE: Final = 10
+"""`least` needs one name, but asks for so many that a lack of order shows."""
 
 _CREDENTIALS: Final = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE"
 _ADVICE: Final = {
@@ -96,6 +103,39 @@ class S3:
                 require(persistently(stays_deleted), what)
         finally:
             persistently(self.write, probe, None)
+        if "next_key" in operations:
+            self._check_order()
+
+    def _check_order(self) -> None:
+        """List objects of its own: all together, and parts that a store must select in order."""
+        folder, names = f"probes/{uuid4().hex}/", sorted(_SAMPLES)
+
+        def require(after: str, count: int) -> None:
+            def listed() -> list[str]:
+                return [*islice(chain.from_iterable(self._pages(folder, after, count)), count)]
+
+            if persistently(listed) != [name for name in names if name > after][:count]:
+                raise self._disorder()
+
+        try:
+            for name in _SAMPLES:
+                persistently(self.write, folder + name, b"1")
+            require("", len(names))
+            require("", 2)
+            try:
+                require(names[3], 2)
+            except Refused:  # it has no `StartAfter`
+                raise self._disorder() from None
+        finally:
+            for name in _SAMPLES:
+                persistently(self.write, folder + name, None)
+
+    def _disorder(self) -> ServiceError:
+        return ServiceError(
+            f"the store of {self.where} does not list names in order from a given one, which "
+            "`next_key` needs; use another store. On Amazon S3, use a general purpose bucket and "
+            "not a directory bucket"
+        )
 
     def read(self, name: str) -> bytes | None:
         """Return an object's content."""
@@ -126,16 +166,34 @@ class S3:
                 return True
         raise Unknown(f"{self.where}: the object is being rewritten too often")
 
-    def names(self, folder: str, after: str, wanted: int) -> Iterator[str]:
-        """List a folder. A page can be empty without being the last."""
+    def names(self, folder: str, wanted: int) -> Iterator[str]:
+        """List a folder."""
+        return chain.from_iterable(self._pages(folder, "", wanted))
+
+    def least(self, folder: str, after: str) -> str | None:
+        """Return the first name that is listed after `after`, unless its page is out of order."""
+        page: list[str] = next(filter(None, self._pages(folder, after, _PAGE)), [])
+        if any(earlier >= later for earlier, later in pairwise([after, *page])):
+            raise self._disorder()
+        return page[0] if page else None
+
+    def _pages(self, folder: str, after: str, size: int) -> Iterator[list[str]]:
+        """Yield the pages of a listing. One can be short or empty without being the last."""
         prefix = self._prefix + folder
-        start = {"StartAfter": prefix + after}
+        start = {"StartAfter": prefix + after} if after else {}
+        tokens = set[str]()
         while True:
-            page = self._send("list_objects_v2", Prefix=prefix, MaxKeys=wanted, **start)
-            yield from (one["Key"].removeprefix(prefix) for one in page.get("Contents", ()))
-            if not page["IsTruncated"]:
+            page = self._send("list_objects_v2", Prefix=prefix, MaxKeys=size, **start)
+            keys = (one["Key"] for one in page.get("Contents", ()))
+            # Consoles store a folder as an object with the folder's own name.
+            yield [key.removeprefix(prefix) for key in keys if key != prefix]
+            if page.get("IsTruncated") is False:
                 return
-            start = {"ContinuationToken": page["NextContinuationToken"]}
+            token = page.get("NextContinuationToken")
+            if not token or token in tokens:
+                raise Unknown(f"{self.where}: a listing neither ends nor says where it continues")
+            tokens.add(token)
+            start = {"ContinuationToken": token}
 
     def close(self) -> None:
         """Close the idle connections."""
