@@ -35,8 +35,16 @@ _ESCAPED: Final = re.compile(r"\\\\|\\u(d[89a-f]..)")
 _REGULAR: Final = re.compile(r"(([A-Z][a-z0-9]*)+\.){2}(_?[a-z][a-z0-9_]*)?")
 
 
+def variable_table(declaration: Declaration, variable: str) -> str:
+    """Return the name of a variable's table, which is none of those that the service keeps itself.
+
+    Of those, only the table of the outputs is named like a variable; no variable's name has a `$`.
+    """
+    return table_name(declaration, "_outputs$" if variable == "_outputs" else variable)
+
+
 def table_name(declaration: Declaration, variable: str = "") -> str:
-    """Return the name of a variable's table, or of the service's own. It has only `[a-z0-9_$]`.
+    """Return the name of one of a service's tables, or of its own. It has only `[a-z0-9_$]`.
 
     Names in the usual style can be read back from it. Any others, and long ones, get a hash.
     """
@@ -70,7 +78,7 @@ class Table:
     """The table of a variable: `depth` maps around a `leaf`. A row has `keys` and a `value`."""
 
     def __init__(self, declaration: Declaration, variable: str, plain: PlainCodec) -> None:
-        self.variable, self.name = variable, table_name(declaration, variable)
+        self.variable, self.name = variable, variable_table(declaration, variable)
         self._codec, self._plain = declaration.codec, plain
         leaf, keys = declaration.variables[variable], list[Shape]()
         while isinstance(leaf, MapShape):

@@ -49,6 +49,9 @@ def _of_service(service: tree.RoleDeclaration) -> Iterator[_Problem]:
     for handler, _ in handlers(service):
         help_ = f"write `operation NAME(…):`; {_PASSIVE}"
         yield "a service can't have handlers", handler.event.span, help_
+    for constant in (one for one in service.variables if one.kind == "const"):
+        help_ = "move it to the top level of the spec, where all nodes give it the same value"
+        yield "a service can't have constants", constant.name.span, help_
     for timer in service.timers:
         yield "a service can't have timers", timer.name.span, _FORBIDDEN[tree.Arm][1]
     for span in (*(state.name.span for state in service.states), service.durable_state):

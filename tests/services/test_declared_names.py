@@ -1,0 +1,66 @@
+"""Whatever a service may declare also runs, and a constant is refused with advice that works."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+from accordant.diagnostics import SpecError
+from accordant.pipeline.modules import module_of
+from accordant.typecheck.tasks import rules
+from accordant_runtime import start
+from accordant_runtime.services.connection import ServiceError
+
+from tests.compiling import compile_text
+from tests.services.test_databases import call, of_text, sql, url  # noqa: F401
+
+NAMES = """_outputs outputs __outputs _Outputs _outputs_ identity clock records objects keys id key
+    _loader loader _choose _pick _sets _lists cluster step mro VARIABLES log _log_items __class__"""
+
+STOCK = """protocol Shop
+request Take
+output Took(taken: bool)
+{shared}
+service Stock:
+    {own}
+    taken: int
+    operation take(): bool:
+        if taken >= limit: return false
+        taken += 1
+        return true
+role Buyer:
+    async on request Take:
+        let taken = await Stock.take()
+        output Took(taken)
+"""
+
+
+def test_no_name_of_a_variable_collides_with_ours(url):  # noqa: F811
+    names = NAMES.split()
+    text = "protocol Names\nrequest Go\noutput Added\nservice Store:\n"
+    text += "".join(f"    {name}: list int\n" for name in names)
+    text += "    operation add(): int:\n        output Added\n"
+    text += "".join(f"        {name} += [1]\n" for name in names)
+    text += f"        return {' + '.join(f'len({name})' for name in names)}\n"
+    text += "role Client:\n    async on request Go: await Store.add()\n"
+    for count in (1, 2):
+        assert call(of_text(text), url, "add", keep_outputs=True) == count * len(names)
+    assert len(sql(url, "SELECT * FROM names__store__outputs")) == 2
+    assert len(sql(url, """SELECT * FROM names__store___outputs WHERE key = '"Added"'""")) == 2
+
+
+def test_a_constant_belongs_at_the_top_level(tmp_path, monkeypatch):
+    async def take_twice(text, name, **constants):
+        module, data = module_of(compile_text(text).protocol), tmp_path / name
+        async with start(module, name, role="Buyer", data=data, constants=constants) as b:
+            return [(await b.call(module.Take(), module.Took)).taken for _ in range(2)]
+
+    own = STOCK.format(shared="", own="const limit: int")
+    shared = STOCK.format(shared="const limit: int", own="")
+    with pytest.raises(SpecError, match="a service can't have constants"):
+        compile_text(own)
+    with monkeypatch.context() as earlier_compiler:
+        earlier_compiler.setattr(rules, "_of_service", lambda _: ())
+        with pytest.raises(ServiceError, match=r"`limit`.*move it to the top level"):
+            asyncio.run(take_twice(own, "a"))
+    assert asyncio.run(take_twice(shared, "b", limit=1)) == [True, False]
