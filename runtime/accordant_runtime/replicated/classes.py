@@ -236,10 +236,10 @@ class Class:
         attributes = self.attributes(instance)
         added = sorted(self.initial.intersection(attributes).difference(replaced))
         for other in sorted(attributes.keys() & set(replaced)) if added else ():
-            values = shapes.walk([attributes[other]], self.kind)
+            values = _reachable(attributes[other], self.kind)
             lost = {id(one) for one in values if one is not instance and shapes.is_mutable(one)}
             for name in added:
-                if not lost.isdisjoint(map(id, shapes.walk([attributes[name]], self.kind))):
+                if not lost.isdisjoint(map(id, _reachable(attributes[name], self.kind))):
                     raise PayloadError(
                         f"the new `{self.name}.{name}` shares a value with `{other}`, and would "
                         "miss the data stored there. Use the previous code, and set the attribute "
@@ -379,6 +379,18 @@ class Class:
             if name in self._slots or hasattr(instance, "__dict__"):
                 shapes.assign(instance, name, value)
         return instance
+
+
+def _reachable(start: object, end: type) -> Iterator[object]:
+    """Yield what `shapes.walk` does, and the `__dict__` of each instance."""
+    for value in shapes.walk([start], end):
+        yield value
+        if (
+            type(value) is not end
+            and type(value).__dictoffset__
+            and not isinstance(value, Enum | type)
+        ):
+            yield vars(value)
 
 
 def _parts(value: object) -> dict[Any, Any]:

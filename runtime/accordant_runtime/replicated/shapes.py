@@ -72,6 +72,16 @@ def assign(value: Any, name: str, part: object) -> None:
         raise PayloadError(f"`{type(value).__name__}` has no place for the stored `{name}`")
 
 
+def share_dict(value: Any, shared: dict[str, Any]) -> None:
+    """Make a dict the `__dict__` of a value, without running the class's code."""
+    if not hasattr(value, "__dict__"):
+        raise PayloadError(f"`{type(value).__name__}` has no place for its stored `__dict__`")
+    if vars(value) is not shared:
+        for name, part in vars(value).items():  # the defaults of fields that the class has gained
+            shared.setdefault(name, part)
+        source.members(type(value))["__dict__"].__set__(value, shared)
+
+
 def _items(mapping: Any) -> list[Any]:
     return [*mapping, *mapping.values()]
 

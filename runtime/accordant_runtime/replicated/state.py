@@ -13,15 +13,21 @@ also has the value of each member.
 
 If nodes are constants of the program, such as a module's list, the array also has their keys by
 number. A replica that has an equal constant restores them as that, since later calls store it too.
+
+The `__dict__` of an instance is normally implied by its attributes. If something else leads to it
+too, or it is no plain `dict`, it is also a node, and the instance's only part. Earlier versions
+ignore that part.
 """
 
 from __future__ import annotations
 
 import enum
+from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import cached_property
 from hashlib import sha256
+from types import SimpleNamespace
 from typing import Any, Final, TypeAlias, cast
 
 import msgspec
@@ -53,10 +59,19 @@ class _Writer:
     With `comparing`, the bytes are only for a digest, and equal on replicas that behave alike. They
     lack what may differ by accident or after a permitted change of the code: the order of sets and
     attributes, the identity of frozen values, cached properties, and fields with their default.
+    `shared` is the result of `shared_dicts` after an earlier pass over the same values.
     """
 
-    def __init__(self, owner: object, comparing: bool, sentinels: Collection[int]) -> None:
+    def __init__(
+        self,
+        owner: object,
+        comparing: bool,
+        sentinels: Collection[int],
+        shared: Collection[int] = (),
+    ) -> None:
         self._owner, self._comparing, self._sentinels = owner, comparing, sentinels
+        self._shared = shared
+        self._dicts: list[dict[str, Any]] = []  # of each instance that has been written
         self._numbers: dict[int, tuple[str, int]] = {}
         self._digests: dict[tuple[int, int], bytes] = {}  # by id and `blind`
         self.omitted: Omitted = {}
@@ -67,6 +82,7 @@ class _Writer:
         self._name = name
         self._nodes: list[Any] = []
         self._classes: dict[type, int] = {}
+        dicts_before = len(self._dicts)
         try:
             top = self._value(value, DEEPEST)
             nodes = [self._content(node, DEEPEST) for node in self._nodes]  # which grows
@@ -82,8 +98,32 @@ class _Writer:
                 raise
         for node in self._nodes:
             del self._numbers[id(node)]
+        del self._dicts[dicts_before:]
         self._careful = True
         return self.write(name, value)
+
+    def write_all(self, attributes: Mapping[str, object]) -> dict[str, bytes]:
+        saved = dict.fromkeys(attributes, b"")
+        for name in sorted(attributes):
+            with _errors(f"the attribute `{name}` cannot be saved: "):
+                saved[name] = self.write(name, attributes[name])
+        return saved
+
+    def shared_dicts(self) -> set[int]:
+        """Return the id of each `__dict__` that the attributes of its instance do not describe."""
+        kind: Any = type(self._owner)
+        constants = {} if self._owner is None else shapes.constants_of(kind)
+        uses = Counter(map(id, self._dicts))
+        own = id(getattr(self._owner, "__dict__", None))
+        if own in uses or own in self._numbers or own in constants:
+            raise PayloadError(
+                f"the `__dict__` of the `{kind.__name__}` itself is shared with another value; "
+                "refer to `self`, or use a copy of the dict"
+            )
+        shared = {key for key, count in uses.items() if count > 1}
+        shared |= uses.keys() & self._numbers.keys()
+        shared |= uses.keys() & constants.keys()
+        return shared | {id(one) for one in self._dicts if type(one) is not dict}
 
     def _constants(self) -> dict[int, bytes]:
         """Return the keys of the nodes that are constants, by number."""
@@ -150,6 +190,12 @@ class _Writer:
             attributes = shape.attributes(value)
         if kind not in STANDARD and isinstance(value, tuple):
             parts, attributes = (), dict(zip(kind._fields, value, strict=True)) | (attributes or {})
+        if shape.has_dict:
+            self._dicts.append(vars(value))
+            if id(vars(value)) in self._shared:
+                if kind in STANDARD and kind is not SimpleNamespace:
+                    raise PayloadError(f"the `__dict__` of a `{kind.__name__}` is shared; copy it")
+                parts = [vars(value)]
         if attributes:
             if self._comparing:
                 attributes = dict(_compared(kind, attributes, self.omitted))
@@ -227,6 +273,7 @@ class _Reader:
         self._nodes: dict[str, list[Any]] = {}
         self._unfilled: dict[int, tuple[str, Any, list[Any]]] = {}
         self._keyed: list[tuple[Any, int]] = []
+        self._sharing: list[tuple[object, dict[str, Any]]] = []  # instances and their `__dict__`
         constants: dict[bytes, object] | None = None
         for name in sorted(saved):
             classes, self._tops[name], contents, *keys = _read(memoryview(saved[name])[1:])
@@ -241,6 +288,16 @@ class _Reader:
                     if key in constants:
                         del self._unfilled[id(nodes[number])]
                         nodes[number] = constants[key]
+        for place, node, content in list(self._unfilled.values()):
+            if type(node) is SimpleNamespace and content[2:]:
+                self._replace_node(place, content[2], vars(node))  # it cannot be given another
+
+    def _replace_node(self, place: str, reference: list[Any], node: object) -> None:
+        _, number, *elsewhere = reference
+        place = elsewhere[0] if elsewhere else place
+        if (unfilled := self._unfilled.pop(id(self._nodes[place][number]), None)) is not None:
+            self._nodes[place][number] = node
+            self._unfilled[id(node)] = place, node, unfilled[2]
 
     def read(self) -> dict[str, Any]:
         # Keys must be complete when they are hashed: so dicts and sets last, and inner ones first.
@@ -248,6 +305,8 @@ class _Reader:
         for node in sorted(nodes, key=lambda node: isinstance(node, dict | set)):
             self._fill(node)
         values = {name: self._value(name, top) for name, top in self._tops.items()}
+        for instance, shared in self._sharing:
+            shapes.share_dict(instance, shared)
         for keys, size in self._keyed:
             if len(keys) != size or not all(key in keys for key in keys):
                 raise PayloadError("a key has changed, or its hash depends on its container")
@@ -278,7 +337,9 @@ class _Reader:
         place, _, (key, attributes, *parts) = self._unfilled.pop(id(node))
         for name, part in self._attributes(place, key, attributes, hashed).items():
             shapes.assign(node, name, part)
-        if parts:
+        if parts and (type(key) is int or key == "SimpleNamespace"):
+            self._sharing.append((node, self._value(place, parts[0])))
+        elif parts:
             kind: Any = type(node)
             shape: Any = shape_of(kind)
             plain = ATOMS.issuperset(map(type, parts))
@@ -340,7 +401,10 @@ class _Reader:
             return Record(title, attributes or {"value": parts[-1]})
         if (place, key) in self._flags:
             _check_flag(kind, parts[0], self._flags[place, key])
-        return _immutable(kind, shape_of(kind), parts, attributes)
+        value = _immutable(kind, shape_of(kind), parts, attributes)
+        if parts and not issubclass(kind, enum.Enum):
+            self._sharing.append((value, parts[0]))
+        return value
 
 
 _KEEP: Final = "keep the old class, and convert its values in a new version"
@@ -393,11 +457,11 @@ def save(
     omitted: Omitted | None = None,
 ) -> dict[str, bytes]:
     """Encode each attribute of `owner`; `PayloadError` names one that cannot be encoded."""
-    writer = _Writer(owner, comparing, shapes.sentinels(owner))
-    saved = dict.fromkeys(attributes, b"")
-    for name in sorted(attributes):
-        with _errors(f"the attribute `{name}` cannot be saved: "):
-            saved[name] = writer.write(name, attributes[name])
+    sentinels = shapes.sentinels(owner)
+    writer = _Writer(owner, comparing, sentinels)
+    saved = writer.write_all(attributes)
+    if not comparing and (shared := writer.shared_dicts()):
+        saved = _Writer(owner, comparing, sentinels, shared).write_all(attributes)
     if omitted is not None:
         omitted |= writer.omitted
     return saved

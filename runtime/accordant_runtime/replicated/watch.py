@@ -10,7 +10,7 @@ from __future__ import annotations
 import datetime as dt
 import gc
 from collections import defaultdict, deque
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import cache
@@ -76,7 +76,7 @@ def _parts(value: Any) -> Iterable[object]:
 def survey(values: Iterable[object], owner: object = None) -> Survey:
     """Visit all that the attributes of `owner` lead to."""
     found, level, seen = Survey(), list(values), {id(owner)}
-    sentinels: Collection[int] = shapes.sentinels(owner)
+    refused = [*shapes.sentinels(owner), id(getattr(owner, "__dict__", None))]
     visited = []  # so that no id is used twice
     while level:
         found.size += len(level)
@@ -89,7 +89,7 @@ def survey(values: Iterable[object], owner: object = None) -> Survey:
         for known in seen.intersection(new):
             del new[known]
         seen.update(new)
-        found.refused += sum(id in new for id in sentinels)
+        found.refused += sum(id in new for id in refused)
         level = list(new.values())
         visited.append(level)
         kinds = set(map(type, level))
