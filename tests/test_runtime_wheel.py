@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 from accordant_runtime.node_command.main import main
+from accordant_runtime.services import places
 
 from tests.processes import started
 from tests.test_package import ROOT, run
@@ -116,6 +117,23 @@ def environment(wheels: dict[str, Path], tmp_path: Path) -> Path:
 
 def test_the_complete_package_has_the_same_requirements() -> None:
     assert set(dependencies(ROOT / "runtime")) < set(dependencies(ROOT))
+
+
+def test_every_extra_that_is_advised_exists() -> None:
+    def extras(project: Path) -> dict[str, list[str]]:
+        found = tomllib.loads((project / "pyproject.toml").read_text("utf-8"))["project"]
+        return dict(found.get("optional-dependencies", {}))
+
+    def advised(folder: Path, pattern: str) -> set[str]:
+        text = "".join(path.read_text("utf-8") for path in folder.rglob(pattern))
+        found = re.findall(r"\bextra\s+`(\w+)`|pip install \S+\[([\w,]+)\]", text)
+        return {name for groups in found for name in "".join(groups).split(",")}
+
+    runtime, complete = extras(ROOT / "runtime"), extras(ROOT)
+    assert {*places._EXTRAS.values(), *advised(ROOT / "runtime", "*.py")} <= runtime.keys()
+    assert runtime.items() <= complete.items()
+    assert {"s3", "cvc5"} <= advised(ROOT / "docs", "*.md") <= complete.keys()
+    assert advised(ROOT / "compiler", "*.py") <= complete.keys()
 
 
 def test_the_command_reports_bad_input(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
