@@ -1,7 +1,8 @@
 """A real PostgreSQL on loopback, with password login. Its programs must be on PATH.
 
 `shared()` is the server of this test process, and `shared().database()` the URL of a new database.
-A test that stops or pauses the shared server must bring it back.
+A test that stops or pauses the shared server must bring it back. `PgBouncer` is a real pooler in
+front of a server, and `SynchronousPair` a primary with its standby.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ import socket
 import subprocess
 import tempfile
 import time
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from functools import cache
 from itertools import count
 from pathlib import Path
@@ -27,30 +28,64 @@ from tests.processes import children
 USER, PASSWORD = "accordant", "pw-7f3a9c-secret"
 
 
-class PostgreSQL:
-    """A running server with these `settings`; a context manager. `USER` is its superuser."""
+def _private_directory(prefix):
+    """Return a new directory, and the options of `Popen` for a server that works in it."""
+    directory = Path(tempfile.mkdtemp(prefix=prefix))
+    options = {"cwd": directory}
+    if os.geteuid() == 0:  # the servers refuse to run as root
+        nobody = pwd.getpwnam("nobody")
+        options |= {"user": nobody.pw_uid, "group": nobody.pw_gid, "extra_groups": []}
+        os.chown(directory, nobody.pw_uid, nobody.pw_gid)
+    return directory, options
 
-    def __init__(self, **settings):
+
+def _write(path, text):
+    """Write a file for the owner of its directory."""
+    path.write_text(text)
+    os.chown(path, path.parent.stat().st_uid, -1)
+
+
+def _free_port():
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        return free.getsockname()[1]
+
+
+def wait_until(condition):
+    deadline = time.monotonic() + 120
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.01)
+
+
+class PostgreSQL:
+    """A running server with these `settings`; a context manager. `USER` is its superuser.
+
+    Given a `primary`, it is a standby of that server.
+    """
+
+    def __init__(self, primary=None, **settings):
         if shutil.which("initdb") is None:
             raise RuntimeError("PostgreSQL's programs are not on PATH; see .ci/programs")
         # Only a loss of power needs `fsync`, and with it a restart takes many seconds.
         self.settings = {"unix_socket_directories": "", "fsync": "off", **settings}
-        self.directory = Path(tempfile.mkdtemp(prefix="postgresql-"))
+        self.directory, self._options = _private_directory("postgresql-")
         self.data, self._numbers, self._process = self.directory / "data", count(), None
-        self._options = {"cwd": self.directory}
-        (self.directory / "password").write_text(PASSWORD)
-        if os.geteuid() == 0:  # PostgreSQL refuses to run as root
-            nobody = pwd.getpwnam("nobody")
-            self._options |= {"user": nobody.pw_uid, "group": nobody.pw_gid, "extra_groups": []}
-            for path in (self.directory, self.directory / "password"):
-                os.chown(path, nobody.pw_uid, nobody.pw_gid)
-        command = f"initdb -D data -U {USER} --pwfile password -A scram-sha-256 -E UTF8"
-        command += " --no-locale --no-sync"
+        _write(self.directory / "password", PASSWORD)
+        if primary is None:
+            command = f"initdb -D data -U {USER} --pwfile password -A scram-sha-256 -E UTF8"
+            command += " --no-locale --no-sync"
+        else:
+            command = f"pg_basebackup -D data -d {primary.url()} -R -c fast --no-sync"
         done = subprocess.run(command.split(), capture_output=True, text=True, **self._options)
         assert done.returncode == 0, done.stderr
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            self.port = free.getsockname()[1]
+        self.port = _free_port()
         self.start()
+
+    def sql(self, text):
+        """Run a statement in the database `postgres`, and return its rows."""
+        with psycopg.connect(self.url(), autocommit=True) as connection:
+            cursor = connection.execute(text)
+            return cursor.fetchall() if cursor.description else []
 
     def url(self, database="postgres", *, port=None, user=USER, password=PASSWORD):
         return f"postgresql://{user}:{password}@127.0.0.1:{port or self.port}/{database}"
@@ -58,8 +93,7 @@ class PostgreSQL:
     def database(self):
         """Return the URL of a new, empty database."""
         name = f"test_{next(self._numbers)}"
-        with psycopg.connect(self.url(), autocommit=True) as connection:
-            connection.execute(f"CREATE DATABASE {name}")
+        self.sql(f"CREATE DATABASE {name}")
         return self.url(name)
 
     def start(self):
@@ -120,6 +154,99 @@ class PostgreSQL:
 
     def __exit__(self, *_):
         self.close()
+
+
+class SynchronousPair:
+    """A `primary` whose commits wait for its `standby`; a context manager."""
+
+    def __init__(self):
+        with ExitStack() as stack:
+            self.primary = stack.enter_context(PostgreSQL())
+            self.standby = stack.enter_context(
+                PostgreSQL(self.primary, wal_retrieve_retry_interval="50ms")
+            )
+            self.primary.sql("ALTER SYSTEM SET synchronous_standby_names = '*'")
+            self.primary.sql("SELECT pg_reload_conf()")
+            states = "SELECT sync_state FROM pg_stat_replication"
+            wait_until(lambda: self.primary.sql(states) == [("sync",)])
+            self._stack = stack.pop_all()
+
+    def url(self, database="postgres"):
+        """Return a URL that leads to whichever of them is the primary."""
+        ports = f"{self.primary.port},127.0.0.1:{self.standby.port}"
+        return self.primary.url(database, port=ports)
+
+    def waiting(self):
+        """Return the ids of the primary's processes whose commits wait for the standby."""
+        query = "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+        return [pid for (pid,) in self.primary.sql(query)]
+
+    def fail_over(self):
+        """Kill the primary, and promote the standby."""
+        self.primary.kill()
+        self.standby.start()
+        assert self.standby.sql("SELECT pg_promote(true, 120)") == [(True,)]
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self._stack.close()
+
+
+class PgBouncer:
+    """A running pooler for all databases of a `server`, in transaction mode; a context manager."""
+
+    def __init__(self, server, **settings):
+        if shutil.which("pgbouncer") is None:
+            raise RuntimeError("pgbouncer is not on PATH; see .ci/programs")
+        self.server, self.port = server, _free_port()
+        self.directory, self._options = _private_directory("pgbouncer-")
+        settings = {
+            "listen_addr": "127.0.0.1",
+            "listen_port": self.port,
+            "unix_socket_dir": "",
+            "auth_type": "scram-sha-256",
+            "auth_file": "users",
+            "pool_mode": "transaction",
+            "server_login_retry": 0.1,
+            **settings,
+        }
+        lines = ["[databases]", f"* = host=127.0.0.1 port={server.port}", "[pgbouncer]"]
+        lines += [f"{name} = {value}" for name, value in settings.items()]
+        _write(self.directory / "pgbouncer.ini", "\n".join(lines))
+        _write(self.directory / "users", f'"{USER}" "{PASSWORD}"\n')
+        self.start()
+
+    def url(self, direct):
+        """Return the URL that leads through the pooler, given one of the server."""
+        return direct.replace(f":{self.server.port}/", f":{self.port}/")
+
+    def start(self):
+        """Start the pooler, and wait until it accepts connections."""
+        log = self.directory / "log"
+        with log.open("a") as file:
+            self._process = subprocess.Popen(
+                ["pgbouncer", "pgbouncer.ini"], stdout=file, stderr=file, **self._options
+            )
+
+        def listens():
+            assert self._process.poll() is None, log.read_text()[-2000:]
+            with socket.socket() as client:
+                return client.connect_ex(("127.0.0.1", self.port)) == 0
+
+        wait_until(listens)
+
+    def kill(self):
+        self._process.kill()
+        self._process.wait()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.kill()
+        shutil.rmtree(self.directory, ignore_errors=True)
 
 
 @cache

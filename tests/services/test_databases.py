@@ -350,7 +350,8 @@ def test_the_cost_of_a_call_does_not_grow_with_the_state(url):
 
             def counting(statements):
                 results = run(statements)
-                found[name] += Counter(trips=1, rows=sum(map(len, results)))
+                rows = [row for result in results for row in result if "writer " not in str(row)]
+                found[name] += Counter(trips=1, rows=len(rows))  # marks have their own bound
                 return results
 
             connection._database.run, connection._habits = counting, {}
@@ -407,8 +408,8 @@ def test_now_never_decreases(url):
 
     async def main():
         async with opened(variables(), url) as one, opened(variables(), url) as late:
-            own = late._database.sql["own"].replace(' FROM "', ' - 3600000000 FROM "')
-            late._database.sql = {**late._database.sql, "own": own}
+            own = re.sub(r' FROM (?=["$])', " - 3600000000 FROM ", late._database.sql["rows"])
+            late._database.sql = {**late._database.sql, "rows": own}
             gate, before = Gate(one), time.time() * 1000
             first = asyncio.ensure_future(one.call("time", ()))
             await gate.wait()

@@ -8,8 +8,9 @@ shared, except for a migration, for a repetition after a conflict, which therefo
 operations that read `now`. These store the time that they have used even if they write nothing
 else, so `now` never decreases in the order of the transactions. And since no other transaction
 overlaps theirs, they can be said to take effect at the moment when the clock was read.
-Calls that are recorded for `check-trace` take the exclusive lock too, which puts their records in
-the order of their effects.
+
+outcomes.py decides when a transaction is repeated, marks.py notices a state that has gone back, and
+records.py keeps the calls of traced nodes.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ import asyncio
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from queue import SimpleQueue
@@ -26,16 +27,26 @@ from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
 from uuid import uuid4
 
 from accordant_runtime.calls import Values
-from accordant_runtime.codec import CodecError
+from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.contract import clock_drift
 from accordant_runtime.plain_json import PlainCodec
+from accordant_runtime.services import records
 from accordant_runtime.services.connection import Caller, ServiceError, State, Unknown
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity, admit, stored_variables
 from accordant_runtime.services.lazy import Loader
-from accordant_runtime.services.outcomes import Committed, Draft, commit
-from accordant_runtime.services.tables import Table, digest, dumps, loads, table_name
+from accordant_runtime.services.marks import Marks, Seen
+from accordant_runtime.services.outcomes import Committed, Draft, MaybeCommitted, commit
+from accordant_runtime.services.tables import (
+    Table,
+    digest,
+    dumps,
+    loads,
+    table_name,
+    variable_table,
+)
 from accordant_runtime.services.transaction import (
+    Changes,
     Database,
     Failure,
     Read,
@@ -50,14 +61,15 @@ PATIENCE = 15.0
 
 _BATCH: Final = 128
 
-_Changes: TypeAlias = dict[str, dict[str, tuple[str, str] | None]]
-"""By table and id, the key and value of a row; None deletes it."""
-
 _Answers: TypeAlias = Sequence[tuple[asyncio.Future[Any], object]]
 """Futures, each with its result or exception."""
 
 
 T = TypeVar("T")
+
+_Draft: TypeAlias = Draft[tuple[T, Seen]]
+"""A transaction's value, and what the connection has seen once it commits. If it has statements,
+one of them stores a row."""
 
 
 class _Call(NamedTuple):
@@ -75,6 +87,34 @@ class _Task(NamedTuple):
     function: Callable[[], object]
 
 
+class _Begun(NamedTuple):
+    """An open transaction, with rows of the service's `own` table and the database's `clock` in µs.
+
+    `marks` are all of them, if the transaction has read them.
+    """
+
+    rows: Transaction
+    own: Mapping[str, str]
+    clock: int
+    exclusive: bool
+    marks: Seen | None
+
+
+class _Effects(NamedTuple):
+    """What calls have returned and written, and their outputs and records if these are kept."""
+
+    results: list[object]
+    changes: Changes
+    outputs: list[tuple[str, str]]
+    records: list[Json]
+
+
+def table_names(declaration: Declaration) -> list[str]:
+    """Return the names of a service's tables: its own, that of the outputs, and the variables'."""
+    variables = [variable_table(declaration, one) for one in stored_variables(declaration)]
+    return [table_name(declaration), table_name(declaration, "_outputs"), *variables]
+
+
 class DatabaseConnection:
     """A `Connection`, once it is `opened`."""
 
@@ -90,7 +130,9 @@ class DatabaseConnection:
         self._tables = {
             v: self._stored.get(v) or self._stored["objects"] for v in declaration.variables
         }
-        self._own, self._outputs = table_name(declaration), table_name(declaration, "_outputs")
+        self._own, self._outputs, *_ = table_names(declaration)
+        self._marks = Marks(database, self._own, caller)
+        self._takes_turns = database.sql["shared"] == database.sql["exclusive"]
         timed = clock_drift(declaration.module) is not None
         self._timed = {name for name, one in declaration.operations.items() if timed and one.clock}
         self._identity = ""
@@ -100,6 +142,11 @@ class DatabaseConnection:
         self._open: set[asyncio.Future[Any]] = set()
         self._loop, self._closed = asyncio.get_running_loop(), False
         threading.Thread(target=self._serve, name=declaration.name, daemon=True).start()
+
+    @property
+    def seen(self) -> str:
+        """A mark of the latest state that this connection has seen."""
+        return self._marks.text
 
     async def opened(self) -> DatabaseConnection:
         """Create, migrate or check the stored state. Raises `ServiceError`."""
@@ -186,17 +233,21 @@ class DatabaseConnection:
         with suppress(RuntimeError):  # the loop is closed
             self._loop.call_soon_threadsafe(_settle, answers)
 
-    def _commit(self, body: Callable[[bool], Draft[T]]) -> T:
+    def _commit(self, body: Callable[[bool], _Draft[T]]) -> T:
         """Return the value of a transaction that has committed, or raise the cause of the doubt."""
 
-        def unless_closed(again: bool) -> Draft[T]:
+        def durable(again: bool) -> _Draft[T]:
             if self._closed:
                 raise Unknown("it is closed")
-            return body(again)
+            draft = body(again)
+            return draft if draft.statements else Draft(draft.value, [self._sql("confirm")])
 
-        outcome = commit(self._database, unless_closed, PATIENCE)
+        outcome = commit(self._database, durable, PATIENCE)
         if isinstance(outcome, Committed):
-            return outcome.value
+            value, self._marks.seen = outcome.value
+            return value
+        if isinstance(outcome, MaybeCommitted):
+            self._marks.rename()
         raise outcome.cause
 
     def _public(self, error: Exception) -> Exception:
@@ -208,13 +259,13 @@ class DatabaseConnection:
     def _sql(self, kind: str, table: str = "", *values: str | list[str]) -> Statement:
         return statement(self._database, kind, table or self._own, *values)
 
-    def _start(self) -> Draft[Identity]:
+    def _start(self) -> _Draft[Identity]:
         run, sql = self._database.run, self._sql
         *_, exists = run([sql("setup"), sql("alone"), sql("exists", "", self._own)])
-        rows = {name: value for name, value, _ in run([sql("own")])[0]} if exists else {}
-        stored = rows.get("identity", "") if exists else None
+        stored = self._stored_identity() if exists else None
         identity, is_new = admit(self._declaration, stored, self.instance)
-        names = [self._own, self._outputs, *(table.name for table in self._stored.values())]
+        seen = self._marks.check(run([self._marks.query()])[0]) if exists else {}
+        names = table_names(self._declaration)
         if is_new:
             had = (*loads(stored)["variables"], *loads(stored)["removed"]) if stored else ()
             added = [table.name for name, table in self._stored.items() if name not in had]
@@ -224,15 +275,19 @@ class DatabaseConnection:
             run([sql("put", "", ["identity"], ["null"], [identity.text])])
         # These change nothing, but fail if a table or a right is missing.
         run([s for name in names for s in (sql("put", name, [], [], []), sql("delete", name, []))])
-        return Draft(identity)
+        return Draft((identity, seen))
 
-    def _change_identity(self, change: Callable[[Identity], Identity]) -> Draft[None]:
+    def _stored_identity(self) -> str:
+        [rows] = self._database.run([self._sql("rows", "", ["identity"])])
+        return rows[0][1] if rows else ""
+
+    def _change_identity(self, change: Callable[[Identity], Identity]) -> _Draft[None]:
         # A node that starts holds only `alone` between reading the identity and replacing it.
-        *_, own = self._database.run([*map(self._sql, ("setup", "alone", "exclusive", "own"))])
-        old = self._admit({name: value for name, value, _ in own}.get("identity"))
-        if (new := change(old)) == old:
-            return Draft(None)
-        return Draft(None, [self._sql("put", "", ["identity"], ["null"], [new.text])])
+        self._database.run([*map(self._sql, ("setup", "alone", "exclusive"))])
+        old = self._admit(self._stored_identity())
+        new = change(old)
+        put = self._sql("put", "", ["identity"], ["null"], [new.text])
+        return Draft((None, self._marks.seen), [] if new == old else [put])
 
     def _admit(self, stored: str | None) -> Identity:
         """Return the stored identity, if this running node may still use it."""
@@ -242,112 +297,156 @@ class DatabaseConnection:
         self._identity = stored or identity.text
         return identity
 
-    def _begin(self, reads: Iterator[Read], exclusive: bool) -> tuple[Transaction, int, int]:
-        """Check the identity; return the stored clock in ms, and the database's in µs, too."""
-        transaction, lock = Transaction(self._database), "exclusive" if exclusive else "shared"
-        first = [self._sql("begin"), self._sql(lock), self._sql("own")]
-        *_, own = transaction.read(reads, first)
-        rows = {name: value for name, value, _ in own}
+    def _begin(
+        self, reads: Iterator[Read], own: Sequence[str], *, exclusive: bool, changes: bool
+    ) -> _Begun:
+        """Begin a transaction, which `changes` variables or not; check the identity and the marks.
+
+        It reads only the rows of the service's `own` table that it needs. Given more than two,
+        PostgreSQL would watch their whole page, on which every writer's mark changes.
+        """
+        marks, sql = self._marks, self._sql
+        exclusive = exclusive or self._takes_turns or marks.crowded
+        # Writers that overlap would conflict if each read the others' marks in its transaction.
+        all_inside = not changes or marks.crowded or (exclusive and not marks.own_suffices)
+        all_before = not all_inside and not marks.own_suffices
+        first = [sql("setup"), marks.query(), sql("commit")] if all_before else []
+        first += [sql("begin"), sql("exclusive" if exclusive else "shared")]
+        first += [marks.query()] if all_inside else []
+        first += [sql("rows", "", ["identity", marks.row, *own])]
+        transaction = Transaction(self._database)
+        results = transaction.read(reads, first)
+        rows = {name: value for name, value, _ in results[-1]}
         if (stored := rows.get("identity")) != self._identity:
             self._admit(stored)
-        self._records = int(rows.get("records", 0))
-        return transaction, int(rows.get("clock", 0)), int(own[0][2])
+        if all_before:
+            marks.check(results[1])
+        found = marks.check(results[-2]) if all_inside else None
+        marks.check_own(rows.get(marks.row))
+        return _Begun(transaction, rows, int(results[-1][0][2]), exclusive, found)
 
-    def _transact(self, calls: Sequence[_Call], again: bool) -> Draft[_Answers]:
+    def _transact(self, calls: Sequence[_Call], again: bool) -> _Draft[_Answers]:
         calls = [call for call in calls if not call.future.done()]
         if not calls:
             raise Unknown("all calls were cancelled")
-        by_operation, timed = defaultdict[str, list[Values]](list), False
+        by_operation = defaultdict[str, list[Values]](list)
         for call in calls:
             by_operation[call.operation].append(call.arguments)
-            timed |= call.operation in self._timed
         reads = (
             Read(table, tuple(arguments[at] for at in positions), along)
             for name, several in by_operation.items()
             for table, positions, along in self._habits.get(name, ())
             for arguments in several
         )
-        operations = self._declaration.operations
-        records = self._keeps_outputs and any(operations[name].recorded for name in by_operation)
-        transaction, before, clock = self._begin(reads, timed or again or records)
+        operations, timed = self._declaration.operations, not self._timed.isdisjoint(by_operation)
+        own = ["clock"] if timed else []
+        own += ["records"] if self._keeps_outputs else []
+        may_change = any(operations[name].changes for name in by_operation)
+        begun = self._begin(reads, own, exclusive=timed or again, changes=may_change)
         for name, several in by_operation.items():
-            transaction.see([*operations[name].parameters.values()], several)
-        now, failed = max(before, clock // 1000), dict[int, Unknown]()
-        while (ran := self._run(transaction, calls, now, clock, failed)) is None:
+            begun.rows.see([*operations[name].parameters.values()], several)
+        before = int(begun.own.get("clock", 0))
+        now, failed = max(before, begun.clock // 1000), dict[int, Unknown]()
+        while (effects := self._run(begun.rows, calls, now, failed)) is None:
             pass
-        outcomes, changes = ran
+        changes: Changes = defaultdict(dict, effects.changes)
+        seen = self._mark(begun, changes)
         if timed and now > before:
             changes[self._own]["clock"] = "null", str(now)
-        statements = []
+        kept = self._keep(begun, effects, changes) if self._keeps_outputs else []
+        answers = [(call.future, one) for call, one in zip(calls, effects.results, strict=True)]
+        return Draft((answers, seen), [*self._statements(changes), *kept])
+
+    def _mark(self, begun: _Begun, changes: Changes) -> Seen:
+        """Add marks to the changes of the variables; return what is seen after the commit."""
+        marks, has_changed = self._marks, bool(changes)
+        if begun.exclusive and begun.marks is not None:
+            changes[self._own].update(marks.prune(begun.marks))
+        if has_changed:
+            seen, row = marks.advance(begun.clock)
+            changes[self._own].update(row)
+            return seen
+        if begun.marks is None:
+            return marks.check(self._database.run([marks.query()])[0])
+        return begun.marks
+
+    def _keep(self, begun: _Begun, effects: _Effects, changes: Changes) -> list[Statement]:
+        """Add outputs and records to the changes; return other statements that store them."""
+        for number, row in enumerate(effects.outputs):
+            changes[self._outputs][f"{begun.clock:019} {number:09} {uuid4().hex}"] = row
+        count = int(begun.own.get("records", 0))
+        if not self._takes_turns:
+            reads, writes = records.touched(self._database, begun.rows, effects.changes)
+            footprint = records.Footprint(count, begun.clock, effects.records, reads, writes)
+            return [records.store(self._database, self._outputs, footprint)]
+        if effects.records:
+            changes[self._outputs].update(records.numbered_rows(effects.records, count))
+            changes[self._own]["records"] = "null", str(count + len(effects.records))
+        return []
+
+    def _statements(self, changes: Changes) -> Iterator[Statement]:
         for table, rows in sorted(changes.items()):
             if gone := [at for at, row in rows.items() if row is None]:
-                statements.append(self._sql("delete", table, gone))
+                yield self._sql("delete", table, gone)
             if kept := [(at, *row) for at, row in rows.items() if row is not None]:
-                statements.append(self._sql("put", table, *map(list, zip(*kept, strict=True))))
-        futures = [call.future for call in calls]
-        return Draft(list(zip(futures, outcomes, strict=True)), statements)
+                yield self._sql("put", table, *map(list, zip(*kept, strict=True)))
 
     def _run(
-        self,
-        rows: Transaction,
-        calls: Sequence[_Call],
-        now: int,
-        clock: int,
-        failed: dict[int, Unknown],
-    ) -> tuple[list[object], _Changes] | None:
+        self, rows: Transaction, calls: Sequence[_Call], now: int, failed: dict[int, Unknown]
+    ) -> _Effects | None:
         """Run the calls that have not `failed`. If another one does, all must start again."""
-        declaration, outcomes, habits = self._declaration, list[object](), dict[str, set[Read]]()
+        declaration, plain, habits = self._declaration, self._plain, dict[str, set[Read]]()
         code = Loader(declaration, self._tables, rows).code
-        changes: _Changes = defaultdict(dict)
-        count = self._records
+        effects = _Effects([], defaultdict(dict), [], [])
         for number, (_, name, arguments) in enumerate(calls):
             if number in failed:
-                outcomes.append(failed[number])
+                effects.results.append(failed[number])
                 continue
             try:
                 ran = declaration.run(code, name, arguments, now=now)
                 for write in ran.writes:
                     if table := self._stored.get(write.variable):
                         row = None if write.initial else table.encode(write.keys, write.value)
-                        changes[table.name][table.id(write.keys)] = row
-                for output in ran.outputs if self._keeps_outputs else ():
-                    kept = changes[self._outputs]
-                    row = dumps(self._plain.name(output)), dumps(self._plain.encode_fields(output))
-                    kept[f"{clock:019} {len(kept):09} {uuid4().hex}"] = row
-                if self._keeps_outputs and (
-                    record := declaration.record(name, arguments, now, ran)
-                ):
-                    count += 1
-                    changes[self._outputs][f"~{count:019}"] = "null", dumps(record)
-                    changes[self._own]["records"] = "null", str(count)
+                        effects.changes[table.name][table.id(write.keys)] = row
+                if self._keeps_outputs:
+                    for output in ran.outputs:
+                        row = dumps(plain.name(output)), dumps(plain.encode_fields(output))
+                        effects.outputs.append(row)
+                    if record := declaration.record(name, arguments, now, ran):
+                        effects.records.append(record)
             except Failure:
                 raise
             except Exception as error:
                 rows.habits(arguments)
                 failed[number] = Unknown(f"{declaration.name}.{name} has raised {error!r:.200}")
                 return None
-            outcomes.append(ran.result)
+            effects.results.append(ran.result)
             habits.setdefault(name, set()).update(rows.habits(arguments))
         self._habits |= habits
-        return outcomes, changes
+        return effects
 
-    def _state(self, again: bool) -> Draft[State]:
+    def _state(self, again: bool) -> _Draft[State]:
         module, tables = self._declaration.module, self._tables
-        transaction, _, _ = self._begin((Read(table, ()) for table in tables.values()), again)
+        reads = (Read(table, ()) for table in tables.values())
+        begun = self._begin(reads, (), exclusive=again, changes=False)
         writes = [
             module.Write(name, keys, value if name == table.variable else value is not None)
             for name, table in tables.items()
-            for keys, value in transaction.known(table)
+            for keys, value in begun.rows.known(table)
         ]
-        scans = [self._sql("scan", self._outputs, *ids) for ids in (("", "~"), ("~", "~~"))]
-        kept, records = self._database.run(scans)
+        kept, *recorded = self._database.run(
+            [
+                self._sql("scan", self._outputs, "", "~"),
+                *records.queries(self._database, self._outputs),
+            ]
+        )
         outputs = None
         with suppress(KeyError, CodecError):  # another version's outputs need not fit this one
             outputs = [
                 self._plain.decode_fields(module.OUTPUTS[loads(n)], loads(v)) for n, v in kept
             ]
         code = self._declaration.code(writes)
-        return Draft(State(code, outputs, [loads(text) for _, text in records]))
+        return Draft((State(code, outputs, records.ordered(*recorded)), begun.marks or {}))
 
 
 def _settle(answers: _Answers) -> None:

@@ -1,7 +1,13 @@
 """A service in PostgreSQL.
 
-Statements go through psycopg's interface to libpq, prepared and in a pipeline. Unlike its cursors,
-that lets us stop waiting for a server that hangs.
+Statements go through psycopg's interface to libpq, in a pipeline. Unlike its cursors, that lets us
+stop waiting for a server that hangs. They are prepared only on a direct connection: behind a pooler
+they have no names, so that they never outlive their transaction (postgresql_session.py).
+
+A commit that is visible can still be missing on a synchronous standby: if the primary has restarted
+since, or if the wait for the standby was cancelled. So every transaction, even one that only reads,
+waits for the standby to have its own commit, and thereby all that it has read. PostgreSQL waits
+only for a transaction that has an id and has written to its log. `confirm` gives it both.
 """
 
 from __future__ import annotations
@@ -10,6 +16,7 @@ import json
 import re
 import selectors
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Any, Final
 
 import psycopg
@@ -17,9 +24,10 @@ from psycopg.conninfo import conninfo_to_dict
 from psycopg.pq import DiagnosticField, ExecStatus, TransactionStatus
 from psycopg.pq.abc import PGconn, PGresult
 
-from accordant_runtime.services import database
+from accordant_runtime.services import database, postgresql_session
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
 from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.tables import digest
 from accordant_runtime.services.transaction import (
     SQL,
     Conflict,
@@ -29,45 +37,46 @@ from accordant_runtime.services.transaction import (
     Unusable,
 )
 
-_SQL: Final = SQL | {
+_TEMPLATES: Final = SQL | {
     "begin": "BEGIN ISOLATION LEVEL SERIALIZABLE",
     # `LOCK` precedes the snapshot, which therefore has all that the lock's last holder wrote.
     "shared": 'LOCK "{0}" IN ROW SHARE MODE',
     "exclusive": 'LOCK "{0}" IN EXCLUSIVE MODE',
     "setup": "BEGIN ISOLATION LEVEL READ COMMITTED",
     "alone": "SELECT pg_advisory_xact_lock(hashtext('{0}'))",
-    "exists": "SELECT 1 FROM pg_tables WHERE tablename = $1 "
-    "AND schemaname = ANY (current_schemas(false))",
+    "exists": "SELECT 1 FROM pg_catalog.pg_tables WHERE tablename = $1 AND schemaname = $literal",
     "create": 'CREATE TABLE "{0}" (id text COLLATE "C" CONSTRAINT "id${1}" PRIMARY KEY, '
     "key text NOT NULL, value text NOT NULL)",
-    "own": 'SELECT id, value, (extract(epoch FROM clock_timestamp()) * 1e6)::int8 FROM "{0}" '
-    "WHERE id IN ('identity', 'clock', 'records')",
+    "rows": "SELECT id, value, (extract(epoch FROM clock_timestamp()) * 1e6)::int8 "
+    'FROM "{0}" WHERE id = ANY ($1)',
     "get": 'SELECT key, value FROM "{0}" WHERE id = ANY ($1)',
     "along": 'SELECT key, value FROM "{0}" WHERE id = ANY (ARRAY(SELECT id FROM "{1}"))',
     "delete": 'DELETE FROM "{0}" WHERE id = ANY ($1)',
     "put": 'INSERT INTO "{0}" SELECT * FROM unnest($1::text[], $2::text[], $3::text[]) '
     "ON CONFLICT (id) DO UPDATE SET value = excluded.value",
+    # This lock on a row is logged, and conflicts with nothing that other transactions do.
+    "confirm": "SELECT 1 FROM \"{0}\" WHERE id = 'identity' "
+    "AND current_setting('synchronous_standby_names') <> '' FOR KEY SHARE",
+    "footprint": 'INSERT INTO "{0}" VALUES ($1, json_build_object('
+    "'server', extract(epoch FROM pg_postmaster_start_time()), "
+    "'id', txid_current(), 'snapshot', txid_current_snapshot()::text)::text, $2)",
 }
-_SETTINGS: Final = """
-    SELECT set_config(name, wanted, false) FROM pg_settings JOIN (VALUES
-        ('idle_in_transaction_session_timeout', '5s'), ('transaction_timeout', '60s'),
-        ('tcp_user_timeout', '10s'), ('lock_timeout', '10s'), ('jit', 'off'),
-        ('enable_seqscan', 'off'), ('enable_bitmapscan', 'off'),
-        ('plan_cache_mode', 'force_generic_plan'), ('synchronous_commit', 'on')
-    ) AS ours (name, wanted) USING (name)
-    WHERE CASE name WHEN 'synchronous_commit' THEN setting <> 'remote_apply'
-        ELSE source <> 'client' END
-"""
-"""The timeouts free the locks of a paused client; the URL can set others. Only a plain index scan
-locks no more than it reads, and marks dead rows so that the next one skips them."""
+_SQL: Final = {kind: re.sub(r'"{\d}"', r"$schema.\g<0>", text) for kind, text in _TEMPLATES.items()}
+"""Each table is named with its schema, so that no search path and no temporary table can put
+another in its place. `$schema` and `$literal` stand for the schema as a name and as a string."""
 
 _CONFLICTS: Final = ("40001", "40P01", "55P03")
+_DENIED: Final = "42501"
+_RIGHTS: Final = (
+    "the user must be able to create tables, and to read and change all rows of the service's, "
+    "with no row-level security"
+)
 _ADVICE: Final = {
-    "42501": "the user must be able to create tables, and to read and change the service's",
-    "3F000": "the user's search path needs a schema in which it can create tables",
+    "3F000": "correct the URL, or restore the service's schema",
     "42P01": "correct the URL, or restore the service's tables",
     "42P07": "it does not belong to this state; drop it, or use another schema or database",
 }
+_PLACEHOLDER: Final = re.compile(r"\$schema\b|\$literal\b")
 _array: Final = json.JSONEncoder(ensure_ascii=False).encode
 
 
@@ -78,7 +87,8 @@ async def connect(declaration: Declaration, place: str, caller: Caller) -> Conne
             f"{declaration.name}: its URL should be postgresql://USER:PASSWORD@HOST:PORT/DATABASE, "
             "with libpq's options if any; write @ / ? % in a password as %40 %2F %3F %25"
         )
-    return await database.DatabaseConnection(declaration, _PostgreSQL(options), caller).opened()
+    server = _PostgreSQL(options, database.table_names(declaration))
+    return await database.DatabaseConnection(declaration, server, caller).opened()
 
 
 def _parse(url: str) -> dict[str, Any] | None:
@@ -91,27 +101,48 @@ def _parse(url: str) -> dict[str, Any] | None:
     return options if clear and re.fullmatch("[0-9,]*", str(options.get("port", ""))) else None
 
 
+def _name(command: bytes) -> bytes:
+    """Return the name of a prepared statement. It can mean nothing else in any session."""
+    text = command.decode()
+    return f"accordant_{text.split()[0]}_{digest(text):.32}".encode()
+
+
 class _PostgreSQL:
+    """A `Database` for these tables, of which the service's own is the first."""
+
     sql: Mapping[str, str] = _SQL
 
-    def __init__(self, options: dict[str, Any]) -> None:
+    def __init__(self, options: dict[str, Any], tables: list[str]) -> None:
         defaults = {"connect_timeout": 10, "fallback_application_name": "accordant"}
         fixed = {"client_encoding": "UTF8", "target_session_attrs": "read-write"}
         self._options: dict[str, Any] = defaults | options | fixed
+        self._tables = tables
+        self._schema: str | None = None  # chosen once, so that it never changes under a node
         self._connection: psycopg.Connection[Any] | None = None
         self._prepared: dict[str, bytes] = {}
+        self._pooled = False
+        self._settings: list[Statement] = []
+        self._wait_was_cancelled = False
 
     def run(self, statements: Sequence[Statement]) -> list[Result]:
         try:
-            return self._exchange((self._connection or self._connect()).pgconn, statements)
+            server = (self._connection or self._connect()).pgconn
+            if self._pooled:
+                return self._run_pooled(server, statements)
+            return self._exchange(server, statements, prepare=True)
         except Conflict:
             raise
         except Exception as error:
-            advice = "; check the URL, and that the server runs" * (self._connection is None)
+            was_connected = self._connection is not None
             self.close()  # unread results must not pass for those of later statements
             if isinstance(error, Failure):
                 raise
-            raise Failure(self._clean(str(error)) + advice) from None
+            text = self._clean(str(error))
+            if "unsupported startup parameter" in text:
+                text += "; add it to `ignore_startup_parameters` in the pooler's configuration"
+            elif not was_connected:
+                text += "; check the URL, and that the server runs"
+            raise Failure(text) from None
 
     def _connect(self) -> psycopg.Connection[Any]:
         connection = psycopg.connect(autocommit=True, **self._options)
@@ -119,24 +150,61 @@ class _PostgreSQL:
         self._selector.register(connection.fileno(), selectors.EVENT_READ)
         if connection.info.parameter_status("server_encoding") not in ("UTF8", "SQL_ASCII"):
             raise Unusable("its database must have the encoding UTF8")
+        connection.add_notice_handler(self._notice)
         connection.pgconn.enter_pipeline_mode()
+        run = partial(self._exchange, connection.pgconn, prepare=False)
         try:
-            self._exchange(connection.pgconn, [(_SETTINGS, ())])
-        except Conflict as error:  # the connection must not be used without them
+            info = connection.info
+            session = postgresql_session.inspect(run, info.backend_pid, info.options)
+            self._pooled, self._settings = session.pooled, session.statements()
+            if not session.pooled:
+                run(self._settings)
+            if self._schema is None:
+                self._schema = postgresql_session.choose_schema(run, session, self._tables[0])
+            postgresql_session.check_tables(run, self._schema, self._tables)
+        except Conflict as error:  # the connection must not be used without all this
             raise Failure(str(error)) from None
         return connection
 
-    def _exchange(self, server: PGconn, statements: Sequence[Statement]) -> list[Result]:
+    def _notice(self, notice: psycopg.errors.Diagnostic) -> None:
+        # That warning has no code of its own, and its text may be translated.
+        if notice.source_function == "SyncRepWaitForLSN":
+            self._wait_was_cancelled = True
+
+    def _run_pooled(self, server: PGconn, statements: Sequence[Statement]) -> list[Result]:
+        """Run statements, with the settings after each `BEGIN`."""
+        extended, positions = list[Statement](), list[int]()
+        for one in statements:
+            positions.append(len(extended))
+            extended.append(one)
+            if one[0].startswith("BEGIN"):
+                extended += self._settings
+        results = self._exchange(server, extended, prepare=False)
+        return [results[at] for at in positions]
+
+    def _with_schema(self, text: str) -> bytes:
+        forms = {"$schema": postgresql_session.identifier, "$literal": postgresql_session.literal}
+        return _PLACEHOLDER.sub(lambda found: forms[found[0]](self._schema or ""), text).encode()
+
+    def _exchange(
+        self, server: PGconn, statements: Sequence[Statement], *, prepare: bool
+    ) -> list[Result]:
         """After an error the server skips the other statements, so also a `COMMIT`."""
         new, sent = dict[str, bytes](), list[str | None]()
+        self._wait_was_cancelled = False
         for text, values in statements:
-            if (name := self._prepared.get(text) or new.get(text)) is None:
-                name = new[text] = f"{text.split()[0]}_{len(self._prepared) + len(new)}".encode()
-                server.send_prepare(name, text.encode())
-                sent.append(text)
             # The texts are JSON, so only quotes and backslashes are escaped, as arrays need it.
             given = [v if isinstance(v, str) else f"{{{_array(v)[1:-1]}}}" for v in values]
-            server.send_query_prepared(name, [one.encode() for one in given])
+            parameters = [one.encode() for one in given]
+            if not prepare:
+                server.send_query_params(self._with_schema(text), parameters)
+            else:
+                if (name := self._prepared.get(text) or new.get(text)) is None:
+                    command = self._with_schema(text)
+                    name = new[text] = _name(command)
+                    server.send_prepare(name, command)
+                    sent.append(text)
+                server.send_query_prepared(name, parameters)
             sent.append(None)
         server.pipeline_sync()
         while server.flush():
@@ -158,7 +226,10 @@ class _PostgreSQL:
                 results.append(
                     [tuple([(get(r, c) or b"").decode() for c in columns]) for r in rows]
                 )
-        self._next(server)  # the end of the pipeline
+        if (end := self._next(server)).status != ExecStatus.PIPELINE_SYNC:
+            raise Failure(str(self._failure(end)))
+        if self._wait_was_cancelled:
+            raise Failure("the wait for the synchronous standby was cancelled")
         if failure is not None:
             raise failure
         return results
@@ -180,6 +251,8 @@ class _PostgreSQL:
         code = (result.error_field(DiagnosticField.SQLSTATE) or b"").decode()
         message = result.error_field(DiagnosticField.MESSAGE_PRIMARY) or result.error_message
         text = self._clean(message.decode(errors="replace"))
+        if code == _DENIED:  # rights can come back, so this does not stop a running node
+            return Failure(f"{text}; {_RIGHTS}")
         if code in _ADVICE:
             return Unusable(f"{text}; {_ADVICE[code]}")
         return Conflict(text) if code in _CONFLICTS else Failure(text)

@@ -31,7 +31,6 @@ _SQL: Final = {kind: text.replace("$1", "?").replace("$2", "?") for kind, text i
     **dict.fromkeys(("shared", "exclusive", "alone"), ""),
     "exists": "SELECT 1 FROM sqlite_master WHERE name = ?",
     "create": 'CREATE TABLE "{0}" (id TEXT PRIMARY KEY, key TEXT NOT NULL, value TEXT NOT NULL)',
-    "own": 'SELECT id, value, microseconds() FROM "{0}"',
     "rows": 'SELECT id, value, microseconds() FROM "{0}" '
     "WHERE id IN (SELECT value FROM json_each(?))",
     "confirm": "",

@@ -22,6 +22,9 @@ Statement: TypeAlias = tuple[str, Sequence[str | list[str]]]
 
 Result: TypeAlias = list[tuple[str, ...]]
 
+Changes: TypeAlias = dict[str, dict[str, tuple[str, str] | None]]
+"""By table and id, the key and value of a row; None deletes it."""
+
 
 SQL: Final = {
     "commit": "COMMIT",
@@ -93,6 +96,7 @@ class Transaction:
         self._seen: list[tuple[Sequence[Shape], Sequence[Values], dict[Shape, set[Any]]]] = []
         self._spans: dict[Table, range] = {}
         self._used: set[Read] = set()
+        self._used_earlier: set[Read] = set()
 
     def entry(self, table: Table, keys: Keys) -> Any:
         """Return the value of a row, or `ABSENT`."""
@@ -117,12 +121,22 @@ class Transaction:
         """Return the rows of a table that have been read."""
         return [row for row in self._caches[table].values.items() if row[1] is not ABSENT]
 
+    def needed(self) -> Iterator[tuple[Table, str]]:
+        """Yield the ids, or the beginnings of the ids, of all rows that calls have asked for."""
+        for table, keys, _ in self._used | self._used_earlier:
+            yield table, table.id(keys)
+        for table, span in self._spans.items():
+            ends = [(span.start - 1,), (span.start,), (span.stop - 1,), (span.stop,)]
+            for keys in ends if span else [()]:
+                yield table, table.id(keys)
+
     def habits(self, arguments: Values) -> set[Read]:
         """Return what to read at once for the next such call, and forget what this one has used.
 
         The keys are positions in its arguments.
         """
         used, self._used = self._used, set()
+        self._used_earlier |= used
         scanned = [one.table for one in used if not one.keys and len(one.table.keys) == 1]
         found = set()
         for table, keys, _ in used:

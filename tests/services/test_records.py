@@ -1,0 +1,139 @@
+"""Traced calls and `check-adapter` lock as production does, and their records keep their order."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from contextlib import AsyncExitStack
+from functools import cache
+from random import Random
+
+import accordant
+import pytest
+from accordant.pipeline.modules import module_of
+from accordant_runtime.random_values import drawer
+from accordant_runtime.services import postgresql
+from accordant_runtime.services.connection import Unknown
+from accordant_runtime.services.final_state import entries_of
+
+from tests.compiling import compile_text
+from tests.servers.postgresql import shared
+from tests.services.test_databases import Gate, Keys, declared, opened, sql, variables
+
+pytestmark = pytest.mark.ci
+
+SKEW = """\
+protocol Skew
+opaque Key
+request Take(mine: Key, other: Key)
+service Store:
+    held: set Key
+    operation take(mine: Key, other: Key): bool:
+        if other in held: return false
+        held += mine
+        return true
+role Client:
+    async on request Take(mine, other):
+        await Store.take(mine, other)
+"""
+
+
+@cache
+def skew():
+    return module_of(compile_text(SKEW).protocol)
+
+
+@pytest.mark.parametrize("seed", range(2))
+def test_check_adapter_finds_isolation_that_is_too_weak(seed, monkeypatch):
+    def check():
+        return accordant.check_adapter(skew(), "Store", shared().database(), seed=seed).status
+
+    assert check() == "no violation"
+    monkeypatch.setitem(postgresql._SQL, "begin", "BEGIN ISOLATION LEVEL READ COMMITTED")
+    assert check() == "violation"
+
+
+@pytest.mark.parametrize(
+    ("paused", "overtaking", "order"),
+    [(("a", "b"), ("b", "c"), "ab"), (("a", "c"), ("b", "a"), "ba")],
+    ids=["against the commits", "against the starts"],
+)
+def test_a_call_that_has_missed_a_write_is_recorded_before_it(paused, overtaking, order):
+    url, service = shared().database(), declared(skew())
+
+    async def main():
+        async with (
+            opened(service, url, keep_outputs=True) as one,
+            opened(service, url, keep_outputs=True) as other,
+        ):
+            # With rows that exist and lie on different pages, PostgreSQL sees no false conflict.
+            await asyncio.gather(*(one.call("take", (key, "none")) for key in fillers))
+            await other.call("take", ("first", "none"))
+            gate = Gate(one)
+            waiting = asyncio.ensure_future(one.call("take", paused))
+            await gate.wait()
+            assert await other.call("take", overtaking)
+            gate.open.set()
+            assert await waiting
+            return (await one.state()).records
+
+    fillers = [f"{letter}{n:060}" for letter in "abc" for n in range(200)]
+    assert "".join(arguments[0] for _, arguments, *_ in asyncio.run(main())[-2:]) == order
+
+
+def test_numbered_records_of_an_earlier_release_keep_their_places():
+    url, service = shared().database(), declared(skew())
+
+    def add_numbered(number, key):
+        record = f'["take",["{key}","x"],0,[],[]]'
+        sql(url, f"INSERT INTO skew__store___outputs VALUES ('~{number:019}', 'null', '{record}')")
+        sql(url, "DELETE FROM skew__store WHERE id = 'records'")
+        sql(url, f"INSERT INTO skew__store VALUES ('records', 'null', '{number}')")
+
+    async def main():
+        async with opened(service, url, keep_outputs=True) as connection:
+            add_numbered(1, "a")
+            await connection.call("take", ("b", "x"))
+            add_numbered(2, "c")
+            await connection.call("take", ("d", "x"))
+            return (await connection.state()).records
+
+    assert [arguments[0] for _, arguments, *_ in asyncio.run(main())] == list("abcd")
+
+
+@pytest.mark.parametrize(
+    ("keys", "calls"), [(8, 60), pytest.param(3, 1000, marks=pytest.mark.slow)]
+)
+def test_the_records_of_concurrent_calls_repeat_their_results(keys, calls):
+    service, url, random = variables(), shared().database(), Random(0)
+    operations = list(service.operations.values())
+    pool, results = Keys("abcdefgh"[:keys]), Counter()
+
+    async def caller(connection):
+        for one in random.choices(operations, k=calls):
+            arguments = tuple(drawer(s, {}, pool)(random) for s in one.parameters.values())
+            try:
+                result = await connection.call(one.name, arguments)
+            except Unknown as error:
+                if "has raised" not in str(error):
+                    raise
+            else:
+                results[one.name, arguments, result] += one.recorded
+
+    async def main():
+        async with AsyncExitStack() as stack:
+            connections = [
+                await stack.enter_async_context(opened(service, url, keep_outputs=True))
+                for _ in range(4)
+            ]
+            await asyncio.gather(*map(caller, connections))
+            return await connections[0].state()
+
+    state, code, repeated = asyncio.run(main()), service.code(), Counter()
+    for name, encoded, now, _, fresh in state.records:
+        shapes = service.operations[name].parameters.values()
+        arguments = tuple(map(service.codec.decode, shapes, encoded))
+        ran = service.run(code, name, arguments, now=now, fresh=iter(fresh).__next__)
+        repeated[name, arguments, ran.result] += 1
+    assert repeated == +results
+    assert entries_of(service, code) == entries_of(service, state.code)
