@@ -2,13 +2,14 @@
 
 Each round has a few new values, so that earlier runs against the same system do not matter. Other
 arguments come from recent calls and their results, such as versions and tags. A round begins with
-a race, in which all callers make the same change at once, and continues with random calls.
+a race, in which all callers make the same change at once, and continues with random calls. In some
+races their changes differ and only share rows, which shows lost updates and write skew.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections import Counter, deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AsyncExitStack, suppress
 from itertools import count
@@ -97,9 +98,13 @@ class Workload:
             self.alone = next(self._clock)
             while self.rounds < rounds and 2 * self.failures.total() <= len(self.calls):
                 name = changing[self.rounds % len(changing)]
+                turn = self.rounds // len(changing)
                 self.rounds += 1
                 self._values.clear()
-                race = self._race(name, random.random() < 0.5, callers)
+                if turn % 3 == 2 and len(operations[name].parameters) > 1:
+                    race = self._crossed_race(name, callers)
+                else:
+                    race = self._race(name, random.random() < 0.5, callers)
                 await _all([self._call(*one, name, race.pop()) for one in open_.items()])
                 await _all([self._wander(*one) for one in open_.items()])
                 await self._read_outputs(first, connection)
@@ -114,6 +119,20 @@ class Workload:
         if len(arguments) < 2:
             return [arguments] * callers
         return [(*arguments[:-1], self._arguments(name, True)[-1]) for _ in range(callers)]
+
+    def _crossed_race(self, name: str, callers: int) -> list[Values]:
+        """Return new arguments in pairs, such as (a, b) and (b, a) for parameters of one type."""
+        shapes = list(self._declaration.operations[name].parameters.values())
+        race: list[Values] = []
+        while len(race) < callers:
+            arguments = self._arguments(name, True)
+            by_shape = defaultdict[Shape, list[Any]](list)
+            for shape, value in zip(shapes, arguments, strict=True):
+                by_shape[shape].append(value)
+            crossed = tuple(by_shape[shape].pop() for shape in shapes)
+            differs = crossed != arguments and self._after(name, crossed)
+            race += [arguments, crossed] if differs else [arguments]
+        return race[:callers]
 
     async def _wander(self, caller: str, connection: Connection) -> None:
         for name in self._random.choices([*self._declaration.operations], k=2):
