@@ -9,7 +9,7 @@ from accordant.diagnostics import SpecError
 from accordant.pipeline.modules import module_of
 from accordant.typecheck.tasks import rules
 from accordant_runtime import start
-from accordant_runtime.services.connection import ServiceError
+from accordant_runtime.load import LoadError
 
 from tests.compiling import compile_text
 from tests.services.test_databases import call, of_text, sql, url  # noqa: F401
@@ -61,6 +61,6 @@ def test_a_constant_belongs_at_the_top_level(tmp_path, monkeypatch):
         compile_text(own)
     with monkeypatch.context() as earlier_compiler:
         earlier_compiler.setattr(rules, "_of_service", lambda _: ())
-        with pytest.raises(ServiceError, match=r"`limit`.*move it to the top level"):
+        with pytest.raises(LoadError, match=r"`limit`.*move it to the top level"):
             asyncio.run(take_twice(own, "a"))
     assert asyncio.run(take_twice(shared, "b", limit=1)) == [True, False]
