@@ -134,7 +134,10 @@ def _site(protocol: checked.Protocol, call: checked.CallSite, names: Names) -> s
 
 
 def _task(protocol: checked.Protocol, task: checked.Task, names: Names) -> Iterator[str]:
-    """Yield the entry of the table `TASKS`, if a client's request starts the task."""
+    """Yield the entry of the table `TASKS`, if a client's request starts the task.
+
+    Only the task makes its `outputs`. Other code of the role makes the `shared` ones too.
+    """
     role = next(role for role in protocol.roles if role.type.name == task.role)
     hidden = {name for call in protocol.calls for name in events(call).values()}
     awaits, start = task.variables[0], None
@@ -166,6 +169,9 @@ def _task(protocol: checked.Protocol, task: checked.Task, names: Names) -> Itera
         entry = {"role": literal(task.role), "request": names.signature(event.request)}
         entry |= {"awaits": literal(awaits), "by": f"[{', '.join(by)}]"}
         entry |= {"outputs": f"[{', '.join(only)}]"}
+        also = (output for name, output in own.items() if name in others - hidden)
+        if shared := ", ".join(map(names.signature, also)):
+            entry["shared"] = f"[{shared}]"
         yield f"{literal(f'{task.role}.{task.name}')}: {dict_text(entry)}"
 
 

@@ -32,7 +32,7 @@ from accordant_runtime.cluster.launch import (
 from accordant_runtime.cluster.message_faults import CallFaults, MessageFaultHost
 from accordant_runtime.cluster.variables import brief, variables
 from accordant_runtime.codec import Codec, CodecError
-from accordant_runtime.contract import Message, Module, NodeId, optional_table
+from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.host.admission import Preparing
 from accordant_runtime.host.application import (
     Application,
@@ -60,7 +60,6 @@ from accordant_runtime.payloads import unpack
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.store import SqliteStore
 from accordant_runtime.versions import upgrade_from
-from accordant_runtime.wire.calls import TaskEnded
 
 REFUSED: Final = 2
 
@@ -291,13 +290,13 @@ class Child:
 
     async def _outlasts(self, request: Message, seconds: float) -> bool:
         """Wait for the task that a request has started, if any; return whether it still runs."""
-        host, tasks = self.host, (optional_table(self._module, "TASKS") or {}).values()
-        if not any((one["role"], one["request"]) == (host.role, type(request)) for one in tasks):
+        runs, ended = self.host.callers.tasks.running(request), asyncio.Event()
+        if not runs:
             return False
-        ended: asyncio.Future[Message] = asyncio.get_running_loop().create_future()
-        with host.task_ends.watch(request, (), ended), suppress(TaskEnded, TimeoutError):
-            await asyncio.wait_for(ended, seconds)
-        return ended.cancelled()
+        runs[0].at_end[ended] = ended.set
+        with suppress(TimeoutError):
+            await asyncio.wait_for(ended.wait(), seconds)
+        return not ended.is_set()
 
     def _status(self) -> dict[str, Any]:
         host = self.host

@@ -203,9 +203,16 @@ class Client(Endpoint):
         calls = _Calls(self.module, await self.channel())
         if where is None:
             return await calls.call(request, kinds, insist)
-        stream = _Stream(calls, kinds)  # a predicate cannot be sent, so the candidates come here
+        # A predicate cannot be sent, so the candidates come here. A node of an earlier release does
+        # not select them: it sends all outputs of these classes.
+        selects = "candidates" in calls.channel.welcome.get("operations", ())
+        if selects:
+            asked = {"request": calls.encoded(request), "wait_if_ignored": insist}
+            stream = _Stream(calls, "candidates", kinds, **asked)
+        else:
+            stream = _Stream(calls, "outputs", kinds)
         try:
-            taken = await calls.request(request)
+            taken = selects or await calls.request(request)
             while stream.queue or taken or insist:
                 if where(output := await stream.next()):
                     return output
@@ -224,13 +231,13 @@ class _Calls:
 
     async def request(self, request: Message) -> bool:
         """Return whether the node took a packed request."""
-        return bool(await self.channel.ask("request", request=self._encoded(request)))
+        return bool(await self.channel.ask("request", request=self.encoded(request)))
 
     async def call(self, request: Message, kinds: tuple[type, ...], insist: bool) -> Any:
         """Return the output that answers a packed request."""
         data = await self.channel.ask(
             "call",
-            request=self._encoded(request),
+            request=self.encoded(request),
             outputs=self.names(kinds),
             wait_if_ignored=insist,
         )
@@ -249,7 +256,8 @@ class _Calls:
         """Return an output; None if the client's version cannot represent it."""
         return boundary_of(self._module).unpack(self._codec.decode("OUTPUTS", data))
 
-    def _encoded(self, request: Message) -> Json:
+    def encoded(self, request: Message) -> Json:
+        """Return a packed request as JSON."""
         try:
             data = self._codec.encode(request)
         except CodecError as error:
@@ -268,12 +276,16 @@ _UNSENT: Final = "cancelled while connecting"
 class _Stream:
     """The outputs that arrive over one connection."""
 
-    def __init__(self, calls: _Calls, kinds: tuple[type, ...]) -> None:
+    def __init__(
+        self, calls: _Calls, operation: str, kinds: tuple[type, ...], **arguments: Json
+    ) -> None:
         self.queue: deque[Any] = deque()
         self._decoded = calls.decoded
         self._ready = asyncio.Event()
         self._error: BaseException | None = None
-        self._asked = calls.channel.ask("outputs", self._add, outputs=calls.names(kinds))
+        self._asked = calls.channel.ask(
+            operation, self._add, outputs=calls.names(kinds), **arguments
+        )
         self._asked.add_done_callback(self._end)
 
     def _add(self, item: Json) -> None:
@@ -316,7 +328,7 @@ class RemoteOutputs(Outputs):
             self._subscribe(channel)
 
     def _subscribe(self, channel: Channel) -> _Stream:
-        self._stream = _Stream(_Calls(self._client.module, channel), self._kinds)
+        self._stream = _Stream(_Calls(self._client.module, channel), "outputs", self._kinds)
         self._unsubscribe = weakref.finalize(self, self._stream.close)
         return self._stream
 

@@ -87,9 +87,10 @@ class Endpoint(ABC):
         """Submit a request and return the output of this node that answers it.
 
         `answer` is a class of outputs, a tuple of them, or a predicate over all outputs. The output
-        satisfies `where` or, without one, equals the request in all fields of the same name. Raises
-        `RequestIgnored` if no handler takes the request, unless `wait_if_ignored`, and `TaskEnded`
-        if the only task that could answer has ended.
+        satisfies `where` or, without one, equals the request in all fields of the same name. It is
+        not the answer to another request (docs/embedding.md has the rule). Raises `RequestIgnored`
+        if no handler takes the request, unless `wait_if_ignored` and it may repeat one in progress,
+        and `TaskEnded` if the only task that could answer has ended.
         """
         if callable(answer) and not isinstance(answer, type):
             if where is not None:

@@ -104,7 +104,7 @@ class _Program:
         self.backlog = Backlog(self._keep, node.logger)
 
     def output(self, output: Message) -> Awaitable[object] | None:
-        return self.backlog.add(self._host.output_number, output, self._host.bridge.answered)
+        return self.backlog.add(self._host.output_number, output, self._host.callers.answered)
 
     def answer(self, question: Message) -> object:
         name = self._names[type(question)]
@@ -204,6 +204,8 @@ class EmbeddedNode(Endpoint):
     async def _call(
         self, request: Message, kinds: tuple[type, ...], where: Where | None, insist: bool
     ) -> Message:
-        output = await calling.call(self.host, self._checked(request), kinds, where, insist)
-        unpacked: Message = self.host.bridge.boundary.unpack(output)
+        unpack = self.host.bridge.boundary.unpack
+        test = where and (lambda output: where(unpack(output)))
+        output = await calling.call(self.host, self._checked(request), kinds, test, insist)
+        unpacked: Message = unpack(output)
         return unpacked

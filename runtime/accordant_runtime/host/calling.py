@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import asyncio
-from contextlib import nullcontext
 from typing import Any
 
 from accordant_runtime.contract import Message
 from accordant_runtime.host.application import HostError
 from accordant_runtime.host.bridge import Where
+from accordant_runtime.host.callers import Waiting
 from accordant_runtime.wire.calls import RequestIgnored
 
 
-async def submit(host: Any, request: Message) -> bool:
+async def submit(host: Any, request: Message, waiting: Waiting | None = None) -> bool:
     """Step a packed request and return whether it was taken; `HostError` if the node ends first."""
     taken: asyncio.Future[bool] = host.request(request, packed=True)
+    host.callers.submitted(taken, waiting)
     try:
         return await taken
     except asyncio.CancelledError:
@@ -29,13 +30,14 @@ async def call(
 ) -> Message:
     """Step a packed request and return the packed output that answers it.
 
-    Raises `RequestIgnored` if no handler takes it, unless `insist`; `TaskEnded`; and `HostError`.
+    `where` gets packed outputs. Raises `RequestIgnored` if no handler takes the request, unless it
+    may wait with `insist`; `TaskEnded`; and `HostError`.
     """
-    with host.bridge.expect(request, kinds, where) as answer:
-        if not await submit(host, request) and not insist and not answer.done():
-            raise ignored(host.id, request)
-        with nullcontext() if where or insist else host.task_ends.watch(request, kinds, answer):
-            output: Message = await answer
+    with host.callers.expect(request, kinds, where, insist) as waiting:
+        await submit(host, request, waiting)
+        if not waiting.may_be_answered and not waiting.answer.done():
+            raise _not_repeated(host.id, request) if insist else ignored(host.id, request)
+        output: Message = await waiting.answer
         return output
 
 
@@ -45,4 +47,12 @@ def ignored(node: str, request: Message) -> RequestIgnored:
         f"{node} ignored {type(request).__name__}: no handler's condition holds in its current "
         "state, or its task still runs. If it repeats an earlier request whose answer is still "
         "to come, pass `wait_if_ignored=True`"
+    )
+
+
+def _not_repeated(node: str, request: Message) -> RequestIgnored:
+    return RequestIgnored(
+        f"{node} ignored {type(request).__name__}, and knows of no equal request in progress, so "
+        "the next such output would answer another request. This one has had no effect: make it "
+        "again later"
     )

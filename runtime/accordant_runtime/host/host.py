@@ -39,6 +39,7 @@ from accordant_runtime.host.admission import Admission
 from accordant_runtime.host.application import Application, NoApplication, forgets, stores_outputs
 from accordant_runtime.host.application import HostError as HostError
 from accordant_runtime.host.bridge import Bridge
+from accordant_runtime.host.callers import Callers
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.copies import Copies
 from accordant_runtime.host.creation import ORIGIN, open_data
@@ -66,7 +67,6 @@ from accordant_runtime.host.sessions import Sessions
 from accordant_runtime.host.staging import Staging
 from accordant_runtime.host.statistics import Lag, MetricsServer, Statistics, Variables
 from accordant_runtime.host.steps import Steps
-from accordant_runtime.host.task_ends import TaskEnds
 from accordant_runtime.host.trace import Trace
 from accordant_runtime.host.upgrade import TYPES_ONLY, migrate
 from accordant_runtime.large_values import LARGE, large_parts
@@ -138,7 +138,7 @@ class Host:
         self.service_calls = ServiceCalls(self, self._outcome)
         if self.service_calls.calls.sites:
             self.registry.register(self.service_calls)
-        self.task_ends = TaskEnds(self)
+        self.callers = Callers(module, id, self.role)
         self.client_tls: ssl.SSLContext | None = None
         self._file = config
         self._tls = config.tls
@@ -604,7 +604,7 @@ class Host:
                 self._abandon(future)
         if self._steps is not None:
             self._steps.halt(self._abandon)
-        self.bridge.abandon(self.error)
+        self.callers.abandon(self.error)
         if self._peers is not None:
             self._peers.stop_accepting()
 

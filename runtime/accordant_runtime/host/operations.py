@@ -59,13 +59,27 @@ async def _request(call: Call, request: Json) -> bool:
 
 
 async def _call(call: Call, request: Json, outputs: Json, wait_if_ignored: bool = False) -> Json:
-    """Step a request; return the first of the named outputs that equals it in common fields."""
+    """Step a request; return the output that answers it, which has one of these names."""
     host = call.host
     asked, kinds = _decoded(call, request), _kinds(call, outputs)
     output = await calling.call(host, asked, kinds, None, wait_if_ignored)
     if (data := _codec(call).encode(output)) is None:
         raise ClientError(f"the client's version cannot represent the answer, {output!r:.200}")
     return data
+
+
+async def _candidates(
+    call: Call, request: Json, outputs: Json, wait_if_ignored: bool = False
+) -> None:
+    """Step a request; push each of the named outputs that may answer it, until cancelled."""
+    asked, kinds, codec = _decoded(call, request), _kinds(call, outputs), _codec(call)
+
+    def push(output: Message) -> bool:
+        if data := codec.encode(output):
+            call.push(data)
+        return False  # only the client's predicate can tell
+
+    await calling.call(call.host, asked, kinds, push, wait_if_ignored)
 
 
 async def _outputs(call: Call, outputs: Json) -> None:
@@ -121,5 +135,6 @@ OPERATIONS: Final[dict[str, Operation]] = {
     "backup": Operation(backup.send_copy),
     "request": Operation(_request, (CLIENT,)),
     "call": Operation(_call, (CLIENT,)),
+    "candidates": Operation(_candidates, (CLIENT,)),
     "outputs": Operation(_outputs, (CLIENT,)),
 }

@@ -107,6 +107,7 @@ class Sessions:
         else:
             self.open.add(session)
             about = {"protocol": host.module.PROTOCOL, "spec": spec or host.module.SPEC_SHA256}
+            about["operations"] = list(self.operations)
             session.send({"node": host.id, "role": host.role, "access": access, **about})
             return
         host.statistics.refuse("client")

@@ -51,6 +51,7 @@ from accordant_runtime.contract import (
 )
 from accordant_runtime.effects import Questions, carrier
 from accordant_runtime.host.application import Application
+from accordant_runtime.host.callers import Callers
 from accordant_runtime.host.clocks import Sleep
 from accordant_runtime.host.events import (
     COMMIT,
@@ -70,7 +71,7 @@ from accordant_runtime.host.restarts import PAUSED, TIMERS, WHOLE, Beginning, Ru
 from accordant_runtime.host.service_calls import ServiceCalls
 from accordant_runtime.host.state_log import States
 from accordant_runtime.host.statistics import Statistics
-from accordant_runtime.host.task_ends import TaskEnds
+from accordant_runtime.host.tasks import Origin
 from accordant_runtime.host.timers import Timers
 from accordant_runtime.host.trace import Trace
 from accordant_runtime.host.violations import Violations
@@ -96,7 +97,7 @@ class Stepped(Protocol):
     logger: Any
     output_number: int
     service_calls: ServiceCalls
-    task_ends: TaskEnds
+    callers: Callers
 
     def fail(self, error: BaseException) -> None:
         """Stop the node at once."""
@@ -110,15 +111,18 @@ class Batch:
     """What steps have led to that has not happened yet; `size` is their number.
 
     It is the `World` of the node: what steps do is gathered here, but for its timers. `inbox` has
-    what has arrived, and `files` are those of large values that came with the events.
+    what has arrived, and `files` are those of large values that came with the events. `origin` is
+    that of the step whose effects are being gathered.
     """
 
     __slots__ = (
+        "callers",
         "calls",
         "files",
         "inbox",
         "links",
         "open",
+        "origin",
         "outbox",
         "outputs",
         "requests",
@@ -147,6 +151,8 @@ class Batch:
         self.write = write
         self.links: Links | None = None
         self.open: OpenCalls
+        self.callers: Callers
+        self.origin: Origin | None = None
         self.sites: Container[type] = ()
         self.calls: list[tuple[int, Call]] = []
         self.inbox: list[Event] = []
@@ -179,6 +185,7 @@ class Batch:
         if output.__class__ in self.sites:
             self.calls.append(self.open.add(output))
             return
+        self.callers.made(self.origin)
         if outbox is None:
             self.outputs.append((0, output))
             return
@@ -271,6 +278,8 @@ class Steps:
         self._running = running = RunningTimers(notes) if pauses else None
         self._batch = Batch(self._timers, outbox, running, node.module.Write)
         self._batch.inbox.append((FIRST, beginning, None))
+        self._batch.callers = node.callers
+        node.callers.begin(node.code, notes, self._batch.note, store.files.fingerprint)
         calls = node.service_calls.calls
         self._batch.sites = calls.sites
         self._batch.open = self._open = OpenCalls(calls, node.id, notes, self._batch.note, pauses)
@@ -382,6 +391,7 @@ class Steps:
         if not self.running or self._running is not None or self._batch.inbox:
             return
         self._open.store()
+        self._node.callers.taken.store()
         self._batch.note(PAUSED, state)
         self._batch.note(TIMERS, tuple(self._timers.left().items()))
         self._batch.size = 1
@@ -423,7 +433,7 @@ class Steps:
         if not self.running:
             return
         self._states.look()
-        self._node.task_ends.look()
+        self._node.callers.tasks.delivered()
         links = self._batch.links
         if self._batch.inbox or (links is not None and links.runnable):
             self.wake()
@@ -474,6 +484,7 @@ class Steps:
         )
         steps, ignored = node.statistics.steps, node.statistics.ignored
         claim, running, trace = self._timers.claim, self._running, self.trace
+        callers = node.callers
         effects: Effects | None
         for kind, content, about in (
             islice(inbox, most) if links is None else links.events(inbox, most)
@@ -518,8 +529,17 @@ class Steps:
                 name = content
             if effects is None:
                 ignored[name] += 1
+                if kind == REQUEST:
+                    callers.ignored(content, about)
                 continue
             steps[name] += 1
+            if kind == REQUEST:
+                durable = bool(effects) and effects[0].__class__ is persist_type
+                batch.origin = callers.took(content, about, durable)
+            elif kind == DELIVER:
+                batch.origin = None
+            else:
+                batch.origin = callers.tasks.continued(code, content)
             if effects:
                 carry_out(own, effects)
         if links is None:
@@ -630,6 +650,7 @@ class Steps:
         node, outbox = self._node, self._outbox
         for number, output in outputs:
             node.output_number = number
+            node.callers.deliver(output)
             taking = self._application.output(output)
             if taking is not None:
                 task = asyncio.ensure_future(taking)

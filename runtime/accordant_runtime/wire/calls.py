@@ -4,13 +4,14 @@ A client's first frame has the kind `CLIENT`, where a peer's has `HELLO`. Every 
 and a JSON object as its body:
 
     client: {"version": 1, "spec": HASH}, where the hash of its module is optional
-    node:   {"node", "role", "protocol", "spec", "access"}, or an error without "id"
+    node:   {"node", "role", "protocol", "spec", "access", "operations"}, or an error without "id"
     client: {"id": 7, "operation": "request", "arguments": {…}}, or {"id": 7} to cancel it
     node:   any number of {"id": 7, "item": …}, then {"id": 7, "result": …}
             or {"id": 7, "error": CODE, "message": …}
 
 The node's "spec" is the version that it speaks on this connection. Operations run concurrently,
-and start in the order in which they were sent. host/operations.py has their table.
+and start in the order in which they were sent. host/operations.py has their table, and "operations"
+their names; earlier releases omit that field.
 """
 
 from __future__ import annotations
