@@ -154,7 +154,9 @@ class Adapter:
                 return await method(*arguments)
             result = await self._in_thread(partial(method, *arguments))
             return await result if inspect.isawaitable(result) else result
-        except (Exception, SystemExit, asyncio.CancelledError) as error:
+        except (KeyboardInterrupt, GeneratorExit):
+            raise
+        except BaseException as error:
             task = asyncio.current_task()
             if isinstance(error, asyncio.CancelledError) and task and task.cancelling():
                 raise
@@ -177,7 +179,11 @@ class Adapter:
                 loop.call_soon_threadsafe(self._threads.release)
 
         await self._threads.acquire()
-        threading.Thread(target=run, name=self._declaration.name, daemon=True).start()
+        try:
+            threading.Thread(target=run, name=self._declaration.name, daemon=True).start()
+        except RuntimeError:  # the process has too many threads for now
+            self._threads.release()
+            raise
         return await asyncio.wrap_future(future)
 
     def _checked(self, shape: Shape, given: object) -> Any:
