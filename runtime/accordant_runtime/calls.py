@@ -17,7 +17,7 @@ run after its task has stopped waiting, it requests `delayed` before that, and `
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
@@ -157,6 +157,20 @@ def client_requests(module: Module) -> dict[str, Any]:
 def services(module: Module) -> Mapping[str, list[str]]:
     """Return the roles that are services, each with the operations that are called."""
     return optional_table(module, "SERVICES") or {}
+
+
+def misnamed_service(module: Module, names: Iterable[object]) -> str | None:
+    """Return what is wrong with the first of some names that is no service's, if any.
+
+    Only an identifier is quoted: anything else may be a URL with a password, or an adapter.
+    """
+    known = ", ".join(services(module)) or "none"
+    for name in names:
+        if not (isinstance(name, str) and name.isidentifier()):
+            return f"a service's name comes before its URL or adapter; the names are: {known}"
+        if name not in services(module):
+            return f"no service is called `{name}`; there are: {known}"
+    return None
 
 
 def node_roles(module: Module) -> list[str]:

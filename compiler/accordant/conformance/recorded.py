@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, assert_never
 
 from accordant_common.errors import AccordantError
-from accordant_runtime.calls import services
+from accordant_runtime.calls import misnamed_service, services
 from accordant_runtime.codec import Codec, CodecError, Json
 from accordant_runtime.contract import NANOSECONDS, Module, NodeId, legacy_hash
 from accordant_runtime.membership import ClusterError, nodes
@@ -167,9 +167,8 @@ def read_recording(
 
     The final state of a service is read from its URL, or else from its file beside the traces.
     """
-    if unknown := sorted((urls or {}).keys() - services(module).keys()):
-        known = ", ".join(services(module)) or "none"
-        raise TraceError(f"no service is called `{unknown[0]}`; there are: {known}")
+    if problem := misnamed_service(module, urls or ()):
+        raise TraceError(problem)
     if services(module) and mixture_of(module):
         raise TraceError("traces with services cannot be checked across an upgrade")
     files = list(files)

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from accordant_runtime.calls import services
+from accordant_runtime.calls import misnamed_service, services
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.contract import Module
 from accordant_runtime.host.config import ClusterConfig
@@ -19,10 +19,9 @@ def urls(module: Module, old: ClusterConfig | None, given: Mapping[str, str]) ->
     """Return the URL of each service for a cluster file: as given, as before, or the default."""
     found = {name: f"sqlite:///{module.PROTOCOL}.{name}.db" for name in services(module)}
     found |= {name: url for name, url in (old.services if old else {}).items() if name in found}
+    if problem := misnamed_service(module, given):
+        raise ClusterFailure(problem)
     for name, url in given.items():
-        if name not in found:
-            known = ", ".join(found) or "none"
-            raise ClusterFailure(f"no service is called `{name}`; there are: {known}")
         if not isinstance(url, str):
             raise ClusterFailure(f"{name} needs a URL; for an adapter, python:MODULE:FACTORY")
     return found | absolute(given, Path())

@@ -41,7 +41,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
-from accordant_common.errors import AccordantError
+from accordant_common.errors import AccordantError, without_passwords
 from accordant_common.text_files import TextError, read_data
 
 from accordant_runtime.calls import node_roles, services
@@ -402,6 +402,15 @@ def read_constants(path: Path) -> dict[str, dict[str, Json]]:
 
 
 def _read(path: Path, take: Callable[[dict[str, Any]], _T]) -> _T:
+    """Return what `take` makes of a TOML file. An error may quote a misplaced URL."""
+    try:
+        return _parsed(path, take)
+    except ConfigError as error:
+        message = without_passwords(str(error))
+    raise ConfigError(message)
+
+
+def _parsed(path: Path, take: Callable[[dict[str, Any]], _T]) -> _T:
     """Return what `take` makes of a TOML file."""
     try:
         text = read_data(path)
@@ -509,6 +518,8 @@ def _config(data: Mapping[str, Any], base: Path) -> ClusterConfig:
     tls, shared = _tls(data, base), _table(data, "constants")
     urls = _table(data, "services")
     for name, url in urls.items():
+        if not name.isidentifier():  # it is not shown, since it may be a URL with a password
+            raise ConfigError('[services]: each line should be NAME = "URL", with the name first')
         if not isinstance(url, str):
             raise ConfigError(f'[services]: `{name}` should be a URL, such as "sqlite:///data.db"')
     return ClusterConfig(

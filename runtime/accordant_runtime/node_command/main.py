@@ -6,11 +6,18 @@ import argparse
 import os
 import sys
 from collections.abc import Sequence
+from typing import NoReturn
 
 from accordant_common import hangups
 from accordant_common.errors import without_passwords
 
 from accordant_runtime.node_command.options import DESCRIPTION, add_options
+
+
+class _Parser(argparse.ArgumentParser):
+    def error(self, message: str) -> NoReturn:
+        """End with a message, which may quote a misplaced URL."""
+        super().error(without_passwords(message))
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -20,12 +27,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
     # Python has no stream where the caller has closed one; these stay open to the end.
     sys.stdout = sys.stdout or open(os.devnull, "w")  # noqa: SIM115
     sys.stderr = sys.stderr or open(os.devnull, "w")  # noqa: SIM115
-    parser = argparse.ArgumentParser("accordant-node", description=DESCRIPTION, allow_abbrev=False)
+    parser = _Parser("accordant-node", description=DESCRIPTION, allow_abbrev=False)
     add_options(parser)
     parser.add_argument("--unproved-upgrade", action="store_true", help=argparse.SUPPRESS)
     options, unknown = parser.parse_known_args(arguments)
     if unknown:
-        parser.error(without_passwords(f"unrecognized arguments: {' '.join(unknown)}"))
+        parser.error(f"unrecognized arguments: {' '.join(unknown)}")
     if options.unproved_upgrade:
         parser.error(
             "--unproved-upgrade needs the compiler, which checks the stored state; install the "
