@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import traceback
 from functools import cache
 
 import pytest
+from accordant.conformance.recorded import read_recording
 from accordant.pipeline.modules import module_of
+from accordant_common.errors import AccordantError
 from accordant_runtime import (
     ConfigError,
     HostOptions,
@@ -18,9 +21,13 @@ from accordant_runtime import (
     start,
 )
 from accordant_runtime.calls import needing_cluster
+from accordant_runtime.cluster.services import urls
+from accordant_runtime.host import service_calls
 from accordant_runtime.host.config import dump_config
+from accordant_runtime.host.seen_states import SEEN
 from accordant_runtime.load import load
 from accordant_runtime.node_command.main import main as node_main
+from accordant_runtime.services import places
 
 from tests.command.running import run
 from tests.compiling import ROOT, compile_text
@@ -140,6 +147,92 @@ def test_mistakes_in_the_services_of_start(tmp_path):
         asyncio.run(open_())
 
 
+def test_a_url_in_the_place_of_a_name_is_not_shown(tmp_path):
+    url, file = "postgresql://me:secret@/db", tmp_path / "cluster.toml"
+
+    class Talkative:
+        def __repr__(self):
+            return url
+
+    async def open_(cluster=None, **settings):
+        async with start(COMMIT, "w1", cluster, tmp_path / "w1", **settings):
+            pass
+
+    def refused(action, *arguments, **settings):
+        with pytest.raises(AccordantError) as raised:
+            action(*arguments, **settings)
+        assert "secret" not in "".join(traceback.format_exception(raised.value, limit=0))
+
+    for key in (url, "host=/ password='a secret'", Talkative()):
+        refused(asyncio.run, open_(services={key: "Table", "Other": url}))
+        refused(asyncio.run, open_(options=HostOptions(rebind={key: "Table"})))
+        refused(urls, load(COMMIT), None, {key: "Table"})
+        refused(read_recording, load(COMMIT), [], urls={key: "Table"})
+    refused(asyncio.run, open_(url))
+    node = 'protocol = "TableCommit"\n[nodes.w1]\nrole = "Writer"\naddress = "127.0.0.1:0"\n'
+    for lines in (
+        f'[services]\n"{url}" = "Table"',
+        f'[services]\n"{url}" = 3',
+        f'"{url}" = "Table"',
+        f'[services."{url}"]\n[services."{url}"]',
+    ):
+        file.write_text(f"{node}{lines}\n")
+        refused(read_config, file)
+    assert "secret" not in repr(HostOptions(services={url: url}, rebind={url: url}))
+
+
+class Marked:
+    """An open service that has gone back if it is opened with a mark above its own."""
+
+    instance = "the only one"
+
+    def __init__(self, caller, seen):
+        self.caller, self.seen = caller, seen
+        if caller.seen is not None and caller.seen > seen:
+            caller.went_back(f"{seen} is before {caller.seen}")
+
+    async def call(self, operation, arguments):
+        self.seen = chr(ord(self.seen) + 1)
+        return 1
+
+    async def close(self):
+        pass
+
+
+@pytest.mark.parametrize("end", ["stop", "failure", "power loss"])
+def test_a_node_keeps_what_it_has_seen_and_reports_an_older_state(tmp_path, monkeypatch, end):
+    module, data = built(COUNTER), tmp_path / "w1"
+
+    async def connect_marked(declaration, place, caller):
+        return Marked(caller, "a")
+
+    monkeypatch.setattr(places, "connect", connect_marked)
+    monkeypatch.setattr(service_calls, "_SAVE_EVERY", 0.001 if end == "power loss" else 1000)
+
+    async def older_states(**options):
+        async with writer(module, data, "sqlite:///", options=HostOptions(**options)) as node:
+            labels = {"service": "Store"}
+            return node.host.registry.get_sample_value("accordant_older_states_total", labels)
+
+    async def main():
+        async with writer(module, data, "sqlite:///") as node:
+            await node.call(module.Add("k"), module.Added)
+            if end == "failure":
+                node.host.fail(OSError())
+                assert node.host.failed
+            while end == "power loss" and '"b"' not in (data / SEEN).read_text():
+                await asyncio.sleep(0.001)
+        for _ in range(2):
+            with pytest.raises(ServiceError, match="a is before b"):
+                await older_states(stop_on_older_state=True)
+        assert await older_states() == 1
+        assert await older_states(stop_on_older_state=True) == 0
+        (data / SEEN).write_text("damaged")
+        assert await older_states() == 0
+
+    asyncio.run(asyncio.wait_for(main(), 30))
+
+
 def test_a_call_leaves_after_its_writes_are_durable(tmp_path):
     module, seen = built(COUNTER), []
 
@@ -159,7 +252,7 @@ def test_a_call_leaves_after_its_writes_are_durable(tmp_path):
     assert seen[0] >= 1
 
 
-@pytest.mark.parametrize("fault", ["error", "timeout", "wrong type", "cancelled"])
+@pytest.mark.parametrize("fault", ["error", "timeout", "wrong type", "cancelled", "group", "fatal"])
 def test_any_doubt_is_unknown(tmp_path, fault):
     module, store = built(COUNTER), Store()
     options = HostOptions(call_timeout=0.05 if fault == "timeout" else 20)
@@ -173,6 +266,10 @@ def test_any_doubt_is_unknown(tmp_path, fault):
                 answer.set_exception(OSError("reset"))
             elif fault == "wrong type":
                 answer.set_result("one")
+            elif fault == "group":
+                answer.set_exception(BaseExceptionGroup("", [asyncio.CancelledError()]))
+            elif fault == "fatal":
+                answer.set_exception(ServiceError("for now"))
             elif fault == "cancelled":
                 answer.cancel()
             assert await call == module.Doubted("k")

@@ -15,7 +15,7 @@ from itertools import count
 from random import Random
 
 import pytest
-from accordant_runtime import start
+from accordant_runtime import ClientError, RequestError, TaskEnded, start
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.host.config import Address, dump_config
 from accordant_runtime.host.logger import node_logger
@@ -28,7 +28,7 @@ from accordant_runtime.replicated.errors import ReplicaError
 from accordant_runtime.replicated.snapshot_files import Files, ImageError
 from accordant_runtime.roster import by_role
 from accordant_runtime.services import places
-from accordant_runtime.services.connection import Caller, ServiceError, Unknown
+from accordant_runtime.services.connection import Caller, CallTooLarge, ServiceError, Unknown
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import admit
 from msgspec import structs, to_builtins
@@ -409,6 +409,112 @@ def test_callers_of_another_state_are_refused(store, tmp_path):
         assert (await site.open(declared(store, step=2), servers.url)).instance != instance
         with pytest.raises(ServiceError, match="no longer has the state"):
             await answered(tables[0], "add")
+
+    on_site(tmp_path, test)
+
+
+@pytest.mark.ci
+def test_a_caller_notices_a_restored_backup(store, tmp_path):
+    def stop(reason):
+        raise ServiceError(reason)
+
+    async def test(site):
+        servers, reasons = await site.servers(store, nodes=1), []
+        table = await site.open(declared(store), servers.url, went_back=reasons.append)
+        await servers.back_up(tmp_path / "backup")
+        for _ in range(20):
+            await answered(table, "add")
+        strict = await site.open(declared(store), servers.url, went_back=stop)
+        await servers.kill("s1")
+        await servers.restart("s1")
+        assert (await answered(table, "get"), await answered(strict, "get"), reasons) == (
+            20,
+            20,
+            [],
+        )
+        seen = table.seen
+        await servers.restore(tmp_path / "backup")
+        for _ in range(2):
+            with pytest.raises(ServiceError, match="its log ends at entry"):
+                await answered(strict, "add")
+        assert await asyncio.gather(answered(table, "get"), answered(table, "get")) == [0, 0]
+        assert (await answered(table, "add"), len(reasons)) == (1, 1)
+        with pytest.raises(ServiceError, match="its log ends at entry"):
+            await site.open(declared(store), servers.url, seen=seen, went_back=stop)
+        await site.open(declared(store), servers.url, seen=table.seen, went_back=stop)
+
+    on_site(tmp_path, test)
+
+
+LARGE_CALLS = """\
+protocol Large
+opaque Key
+opaque Value
+request Put(key: Key, value: Value)
+request Pair(key: Key, value: Value)
+request Try(key: Key, value: Value)
+output Done(key: Key)
+service Table:
+    values: map Key to option Value
+    operation put(key: Key, first: Value, second: Value): values[key] := some second
+    operation one(key: Key, value: Value): values[key] := some value
+service Other:
+    n: int
+    operation add(): n += 1
+role Client:
+    async on request Put(key, value):
+        await Table.one(key, value) until answered
+        await Other.add()
+        output Done(key)
+    async on request Pair(key, value) by key:
+        await Table.put(key, value, value) until answered
+        output Done(key)
+    async on request Try(key, value):
+        await Table.put(key, value, value)
+        output Done(key)
+"""
+
+
+@pytest.mark.ci
+def test_a_call_that_is_too_large_fails_only_its_caller(tmp_path, monkeypatch):
+    module, megabyte = build(tmp_path, "large", LARGE_CALLS), "x" * 2**20
+    monkeypatch.setattr(declared_client, "LARGEST_CALL", 3 * 2**19)
+
+    async def test(site):
+        servers = await site.servers(module, nodes=1)
+
+        def client(name, other):
+            services = {"Table": servers.url, "Other": f"sqlite:///{tmp_path}/{other}.db"}
+            return start(
+                module, name, data=tmp_path / name, services=services, log_level="critical"
+            )
+
+        async with client("c", "other") as node:
+            with pytest.raises(RequestError, match="Put was refused: Table runs on Raft"):
+                await node.call(module.Put("k", 2 * megabyte), module.Done)
+            with pytest.raises(TaskEnded, match="a call has at most"):
+                await node.call(module.Try("k", megabyte), module.Done)
+            with pytest.raises(ClientError, match=r"can never run.*a call has at most"):
+                await node.call(module.Pair("k", megabyte), module.Done)
+            await node.call(module.Put("k", megabyte), module.Done)
+            await node.call(module.Pair("other", "small"), module.Done)
+            labels = {"service": "Table", "operation": "put", "outcome": "unknown"}
+            assert node.host.registry.get_sample_value("accordant_calls_total", labels) == 2
+        with pytest.raises(ServiceError, match="this node's Table belongs with the state"):
+            await client("d", "typo").__aenter__()
+
+    on_site(tmp_path, test)
+
+
+@pytest.mark.slow
+def test_the_largest_call_runs(store, tmp_path):
+    async def test(site):
+        table = await site.open(declared(store), (await site.servers(store, nodes=1)).url)
+        key = "x" * (declared_client.LARGEST_CALL - 100)
+        with pytest.raises(CallTooLarge):
+            await table.call("fill", (key + 100 * "x", frozenset()))
+        await answered(table, "fill", key, frozenset())
+        assert (await table.state()).code.queue[0] == key
 
     on_site(tmp_path, test)
 

@@ -23,7 +23,7 @@ from accordant_runtime.host.taken_requests import TakenRequests
 from accordant_runtime.host.tasks import Origin, Task, Tasks
 from accordant_runtime.large_values import Fingerprint
 from accordant_runtime.types import Types
-from accordant_runtime.wire.calls import TaskEnded
+from accordant_runtime.wire.calls import ClientError, TaskEnded
 
 
 @dataclass(slots=True, eq=False)
@@ -207,19 +207,33 @@ class Callers:
                 elif _offer(waiting, output):
                     self.answered = True
 
+    def give_up(self, run: Origin) -> None:
+        """Fail the callers of a run that cannot get past its `problem`."""
+        for waiting in run.at_end:
+            if isinstance(waiting, Waiting) and not waiting.answer.done():
+                waiting.answer.set_exception(
+                    ClientError(
+                        f"{self._node}: the task for {type(waiting.request).__name__} repeats a "
+                        f"call that can never run, until the node restarts. {run.problem}. Its "
+                        "earlier calls may have taken effect"
+                    )
+                )
+
     def _ended(self, waiting: Waiting) -> None:
         """Handle the end of the work that a caller follows."""
         for output in waiting.held:
             _offer(waiting, output)
-        if waiting.answer.done() or waiting.where or waiting.insists:
+        if waiting.answer.done() or waiting.follows is None:
             return
-        if any(task.exclusive.issuperset(waiting.kinds) for task in self.tasks.of(waiting.request)):
-            waiting.answer.set_exception(
-                TaskEnded(
-                    f"{self._node}: the task for {type(waiting.request).__name__} has ended "
-                    "without that output. Its calls may have taken effect, or may still do so"
-                )
-            )
+        text = (
+            f"{self._node}: the task for {type(waiting.request).__name__} has ended without that "
+            "output. Its calls may have taken effect, or may still do so"
+        )
+        tasks = () if waiting.where or waiting.insists else self.tasks.of(waiting.request)
+        if waiting.follows.problem is not None:
+            waiting.answer.set_exception(TaskEnded(f"{text}. {waiting.follows.problem}"))
+        elif any(task.exclusive.issuperset(waiting.kinds) for task in tasks):
+            waiting.answer.set_exception(TaskEnded(text))
 
 
 def _may_answer(waiting: Waiting, output: Message, origin: Origin | None, position: int) -> bool:

@@ -163,6 +163,10 @@ class Host:
         self._peers: Peers | None = None
         self._application_started = False
         self._failure: BaseException | None = None
+        self.is_watched = False
+        """Whether the program has called `wait` or read `failed`."""
+        self.is_failure_known = False
+        """Whether the program has learned that the node has failed."""
         self.copies = Copies(data, options.trace, self._stand)
         self._taken: CountFile | None = None
         self.output_number = 0
@@ -462,9 +466,14 @@ class Host:
 
     async def wait(self) -> None:
         """Wait until the node has ended; `HostError` if it has failed."""
-        await asyncio.shield(self._ended)
-        if self._failure is not None:
+        self.is_watched = True
+        await self.ended()
+        if self.failed:
             raise self.error()
+
+    async def ended(self) -> None:
+        """Wait until the node has ended. Unlike `wait`, this does not count as watching it."""
+        await asyncio.shield(self._ended)
 
     def error(self) -> HostError:
         """Return what callers of a node that has ended get."""
@@ -551,8 +560,15 @@ class Host:
 
     @property
     def failed(self) -> bool:
-        """Whether the node has failed."""
-        return self._failure is not None
+        """Whether the node has failed. An embedding program that reads this is not told again."""
+        self.is_watched = True
+        self.is_failure_known = self._failure is not None
+        return self.is_failure_known
+
+    @property
+    def failure(self) -> BaseException | None:
+        """Why the node has failed, if it has. The runtime itself reads this, and not `failed`."""
+        return self._failure
 
     def link_counts(self) -> dict[NodeId, tuple[int, int]]:
         """Return how many fifo and reliable messages each peer has acknowledged, and was sent."""
@@ -628,6 +644,8 @@ class Host:
     def request(self, request: Message, *, packed: bool = False) -> asyncio.Future[bool]:
         """Queue a request, whose payloads may be `packed` already; see `Node.request`."""
         request, size = self.requests.normalize(request, self.request_limit, packed=packed)
+        if size >= LARGE:
+            self.service_calls.check_size(request)
         future: asyncio.Future[bool] = self._loop.create_future()
         steps = self._steps
         if steps is None or not steps.running:

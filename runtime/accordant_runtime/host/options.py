@@ -28,7 +28,9 @@ class Options:
     `join`, a node without data joins a running cluster, and never founds one (host/joining.py).
     Without `learn_addresses` it dials only the addresses in its file. `services` has URLs or
     adapters that go before those of the cluster file, and a call to one is unknown after
-    `call_timeout` seconds.
+    `call_timeout` seconds. `rebind` has, by service, a recorded instance that is to be replaced by
+    the one which this node is given. With `stop_on_older_state`, the node stops when a service has
+    gone back to a state older than one that it has seen.
     """
 
     insecure_listen: bool = False
@@ -46,6 +48,8 @@ class Options:
     learn_addresses: bool = True
     services: Mapping[str, object] = field(default_factory=dict, repr=False, hash=False)
     call_timeout: float = 5.0
+    rebind: Mapping[str, str] = field(default_factory=dict, repr=False, hash=False)
+    stop_on_older_state: bool = False
 
 
 DEFAULT_OPTIONS: Final = Options()

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from random import random
 from time import monotonic
@@ -18,15 +18,23 @@ from typing import Any, Final
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 
-from accordant_runtime.calls import Call, Calls, needing_cluster, services
-from accordant_runtime.contract import Message, Module
+from accordant_runtime.calls import Call, Calls, Task, needing_cluster, services
+from accordant_runtime.contract import Message
 from accordant_runtime.host.application import RequestError
-from accordant_runtime.host.config import ClusterConfig, ConfigError
+from accordant_runtime.host.config import ClusterConfig
 from accordant_runtime.host.identity import founding
-from accordant_runtime.host.tls import is_loopback
-from accordant_runtime.services import places
-from accordant_runtime.services.connection import Caller, Connection, ServiceError, Unknown
+from accordant_runtime.host.large_requests import check_request
+from accordant_runtime.host.seen_states import SeenStates
+from accordant_runtime.host.service_opening import Wanted, check_names, locate, open_services
+from accordant_runtime.services.connection import (
+    Caller,
+    CallTooLarge,
+    Connection,
+    ServiceError,
+    Unknown,
+)
 from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.deployment import Deployment
 
 INSTANCE: Final = "service "
 """With a service's name, the note of the instance that the node has used."""
@@ -34,31 +42,8 @@ INSTANCE: Final = "service "
 _FIRST_WAIT: Final = 0.005
 _LONGEST_WAIT: Final = 1.0
 _LOG_EVERY: Final = 1.0
-
-
-def locate(
-    module: Module, name: str, config: ClusterConfig, given: Mapping[str, object], data: Path
-) -> tuple[object, Path]:
-    """Return where a service runs, and the directory from which a relative path starts.
-
-    What is `given` to one node goes before the cluster file. Raises `ConfigError`.
-    """
-    if unknown := sorted({*given, *config.services} - services(module).keys()):
-        known = ", ".join(services(module)) or "none"
-        raise ConfigError(f"no service is called `{unknown[0]}`; there are: {known}")
-    if given.get(name, name) is None:
-        raise ConfigError(f"{name} needs a URL or an adapter, not None")
-    if name in given:
-        return given[name], Path.cwd()
-    directory = data.absolute().parent if config.path is None else config.path.parent
-    if name in config.services:
-        return config.services[name], directory
-    if not config.alone and not all(is_loopback(n.address) for n in config.nodes.values()):
-        raise ConfigError(
-            f"nodes on several machines cannot share a SQLite file; say where {name} runs in the "
-            f'cluster file: [services] {name} = "postgresql://…"'
-        )
-    return f"sqlite:///{module.PROTOCOL}.{name}.db", directory
+_SAVE_EVERY: Final = 5.0
+_TOO_LARGE_WAIT: Final = 60.0
 
 
 class ServiceCalls:
@@ -78,35 +63,70 @@ class ServiceCalls:
         self._seconds = defaultdict[tuple[str, str, str], float](float)
         self._waits: dict[str, float] = {}
         self._logged: dict[str, float] = {}
+        self._refused: set[Task] = set()  # those that no request has started
+        self._older_states: dict[str, int] = {}
+        self._seen: SeenStates | None = None
+        self._saving: asyncio.TimerHandle | None = None
 
     async def connect(
         self, config: ClusterConfig, data: Path, notes: Mapping[Any, Any], zero: Mapping[str, str]
     ) -> dict[str, str]:
         """Open the services; return the notes to store. Raises `ConfigError` and `ServiceError`."""
-        host, found = self._host, {}
-        caller = Caller(host.id, host.logger, keep_outputs=host.options.trace is not None)
+        host, wanted = self._host, []
+        module, options = host.module, host.options
         called = {site.service for site in self.calls.sites.values() if site.role == host.role}
+        if not called:
+            return {}
+        check_names(module, config, options)
+        self._seen = SeenStates(data, host.logger)
         for name in sorted(called):
-            place, directory = locate(host.module, name, config, host.options.services, data)
-            own = replace(caller, directory=directory, instance=notes.get(INSTANCE + name))
-            declaration = Declaration(
-                host.module, name, host.cluster, founding(host.module, config, zero)
+            place, directory, stand_in = locate(module, name, config, options, data)
+            used = notes.get(INSTANCE + name)
+            instance = None if used == options.rebind.get(name) else used
+            caller = Caller(
+                host.id,
+                host.logger,
+                directory,
+                instance,
+                keep_outputs=options.trace is not None,
+                seen=self._seen.of(name, instance),
+                went_back=partial(self._went_back, name),
             )
-            named = name in host.options.services or name in config.services
-            file = "" if named else str(directory / str(place).removeprefix("sqlite:///"))
-            try:
-                self._connections[name] = opened = await places.connect(declaration, place, own)
-            except ServiceError as error:
-                unnamed = "" if named else f"no URL is given for {name}, so it is {file}. "
-                raise ServiceError(f"{unnamed}{error}") from None
-            if opened.instance not in (None, own.instance):
-                found[INSTANCE + name] = str(opened.instance)
-            host.logger.info("service opened", service=name, instance=opened.instance)
-            if not named:
-                host.logger.warning(
-                    "service has no URL, so it is on SQLite", service=name, file=file
-                )
-        return found
+            declaration = Declaration(module, name, host.cluster, founding(module, config, zero))
+            wanted.append(Wanted(declaration, place, caller, stand_in))
+            self._older_states[name] = 0
+        named = {*options.services, *config.services}
+        deployment = Deployment(services(module), named, options.rebind)
+        await open_services(wanted, deployment, self._connections, host.logger)
+        self._save_seen()
+        used = {INSTANCE + name: str(one.instance) for name, one in self._connections.items()}
+        return {key: instance for key, instance in used.items() if notes.get(key) != instance}
+
+    def _save_seen(self) -> None:
+        assert self._seen is not None
+        self._seen.save(self._connections)
+        self._saving = asyncio.get_running_loop().call_later(_SAVE_EVERY, self._save_seen)
+
+    def _went_back(self, service: str, reason: str) -> None:
+        """Report a state that is older than one which was seen; from any thread."""
+        self._older_states[service] += 1
+        self._host.logger.error(
+            "service went back to an older state",
+            service=service,
+            reason=reason,
+            risk="acknowledged work may be lost or repeated, and no proof covers that",
+        )
+        if self._host.options.stop_on_older_state:
+            raise ServiceError(
+                f"{service} has gone back to an older state: {reason}. Bring the later state back, "
+                "or accept this one: start the node once without `--stop-on-older-state` or "
+                "`stop_on_older_state`"
+            )
+
+    def check_size(self, request: Message) -> None:
+        """Raise `RequestError` if a packed request is too large for the calls of its task."""
+        if self._connections:
+            check_request(self._host.module, self._host.role, self._connections, request)
 
     def make(self, number: int, call: Call) -> None:
         """Make a call, unless the node is stopping."""
@@ -121,9 +141,14 @@ class ServiceCalls:
             try:
                 request, outcome = await self._answer(call), "answered"
                 self._waits.pop(site.service, None)
+                if self._refused:
+                    self._refused.discard(call.task)
             except Unknown as error:
                 request, outcome = call.unknown(), "unknown"
                 self._log(call, str(error))
+            except CallTooLarge as error:
+                request, outcome = call.unknown(), "unknown"
+                await self._refuse(call, error)
             self._counts[site.service, site.operation, outcome] += 1
             self._seconds[site.service, site.operation, outcome] += monotonic() - began
             if outcome == "unknown":
@@ -156,6 +181,24 @@ class ServiceCalls:
                 raise Unknown(f"the answer names an unknown node: {error}") from None
         return request
 
+    async def _refuse(self, call: Call, error: CallTooLarge) -> None:
+        """Report a call that can never run. Its task is told `unknown`, which it may handle.
+
+        If the task repeats the call instead, its callers get the error, and the outcome comes late.
+        """
+        host, name = self._host, f"{call.site.service}.{call.site.operation}"
+        host.logger.error("call too large", call=name, reason=str(error))
+        run = host.callers.tasks.waiting_for(call)
+        if run is None:
+            is_repeated = call.task in self._refused
+            self._refused.add(call.task)
+        else:
+            is_repeated, run.problem = run.problem is not None, str(error)
+        if is_repeated:
+            if run is not None:
+                host.callers.give_up(run)
+            await asyncio.sleep(_TOO_LARGE_WAIT)
+
     def _log(self, call: Call, reason: str) -> None:
         service, now = call.site.service, monotonic()
         if now >= self._logged.get(service, now):
@@ -174,6 +217,10 @@ class ServiceCalls:
         self.halt()
         if self._open:
             await asyncio.wait(self._open, timeout=1.0)  # an adapter may ignore the cancellation
+        if self._saving is not None:
+            self._saving.cancel()
+        if self._seen is not None:
+            self._seen.save(self._connections)
         while self._connections:
             await self._connections.popitem()[1].close()
 
@@ -188,6 +235,14 @@ class ServiceCalls:
             for key, value in list(values.items()):
                 family.add_metric(key, value)
             yield family
+        family = CounterMetricFamily(
+            "accordant_older_states",
+            "Times that a service had a state older than one which this node has seen.",
+            labels=["service"],
+        )
+        for service, count in list(self._older_states.items()):
+            family.add_metric([service], count)
+        yield family
         yield GaugeMetricFamily(
             "accordant_open_calls", "Calls without an outcome.", len(self._open)
         )

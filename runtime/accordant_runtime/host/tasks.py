@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from accordant_runtime.calls import Calls, Values, fields
+from accordant_runtime.calls import Call, Calls, Values, fields
 from accordant_runtime.contract import Message, Module, Role, optional_table
 from accordant_runtime.types import MapShape, Types
 
@@ -44,13 +44,15 @@ class Origin:
 
     `request` is None for a run that continues after a restart. `awaited` are the classes of outputs
     that its caller has named. It has `ended` once its last outputs have been delivered, and then
-    the functions in `at_end` are called. Their keys serve to remove them.
+    the functions in `at_end` are called. Their keys serve to remove them. `problem` says why one
+    of its calls could not be made.
     """
 
     request: Message | None
     awaited: tuple[type, ...] = ()
     task: Task | None = None
     ended: bool = False
+    problem: str | None = None
     at_end: dict[object, Callable[[], object]] = field(default_factory=dict)
 
 
@@ -77,7 +79,7 @@ class Tasks:
                 self._continued_by[site.answered] = self._continued_by[site.unknown] = task
         # Each `sleep` is a member of the enum of `awaits`, and has a timer of the same name.
         shape: Any = Types(module).variables(module.ROLES[role])[awaits]
-        places = shape.value if isinstance(shape, MapShape) else shape
+        places: Any = shape.value if isinstance(shape, MapShape) else shape
         for place in places.enum:
             if timer := module.TIMERS.get((role, place.value)):
                 self._continued_by[timer] = task
@@ -99,6 +101,11 @@ class Tasks:
         """Return the runs that have the keys of a request."""
         runs = (self._running.get((task, task.keys(request))) for task in self.of(request))
         return [run for run in runs if run is not None]
+
+    def waiting_for(self, call: Call) -> Origin | None:
+        """Return the run that has made a call, unless no request has started it."""
+        task = self._continued_by.get(call.site.answered)
+        return None if task is None else self._running.get((task, call.keys))
 
     def started(self, code: Role, request: Message, origin: Origin) -> None:
         """Learn that a handler has taken a request; set `origin.task` if that has started a run."""

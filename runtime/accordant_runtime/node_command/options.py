@@ -41,6 +41,14 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
         metavar="SECONDS",
         help="time after which the outcome of a call to a service is unknown (default 5)",
     )
+    add(
+        "--rebind",
+        type=_pair,
+        action="append",
+        metavar="NAME=INSTANCE",
+        help="replace this recorded instance of a service by the one that is given (repeatable)",
+    )
+    flag("--stop-on-older-state", "stop if a service has gone back to an older state")
     add("--role", metavar="ROLE", help="the node's role, if there is no cluster file")
     add(
         "--constant",

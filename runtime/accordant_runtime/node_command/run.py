@@ -65,6 +65,10 @@ def run(options: argparse.Namespace, check: StateCheck | None = None) -> int:
     settings = replace(settings, services=dict(options.service or ()))
     if len(settings.services) < len(options.service or ()):
         raise ConfigError("--service names one service twice")
+    settings = replace(settings, rebind=dict(options.rebind or ()))
+    if len(settings.rebind) < len(options.rebind or ()):
+        raise ConfigError("--rebind names one service twice")
+    settings = replace(settings, stop_on_older_state=options.stop_on_older_state)
     if options.call_timeout is not None:
         settings = replace(settings, call_timeout=options.call_timeout)
     if options.outbox_limit is not None:

@@ -2,12 +2,18 @@
 
 The calls of one turn of the event loop travel as one command. A command goes to one server, and to
 another only if that could not be reached or has answered that it will never execute it.
+
+A restore replaces all servers, and so ends all connections. Before the first call on a connection,
+the caller therefore reads the index of the log. That read is linearizable, so it shows an index
+below one that was seen before the read began only if the log has gone back.
 """
 
 from __future__ import annotations
 
 import asyncio
 import json
+from collections import Counter
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from time import monotonic
@@ -34,10 +40,17 @@ from accordant_runtime.replicated.declared_machine import (
 )
 from accordant_runtime.replicated.tuning import Tuning
 from accordant_runtime.roster import by_role
-from accordant_runtime.services.connection import Caller, Connection, ServiceError, State, Unknown
+from accordant_runtime.services.connection import (
+    Caller,
+    CallTooLarge,
+    Connection,
+    ServiceError,
+    State,
+    Unknown,
+)
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.identity import admit
-from accordant_runtime.wire.calls import ClientError, Unavailable
+from accordant_runtime.services.identity import Identity, admit
+from accordant_runtime.wire.calls import LIMIT, ClientError, Unavailable
 
 PATIENCE: Final = 15.0
 """Seconds for which a node that starts waits for the cluster."""
@@ -45,6 +58,8 @@ _SILENCE: Final = Tuning.patience + 1
 """Seconds after which a server that has not even reported a failure is given up."""
 _AVOIDED: Final = 10.0
 _COMMAND_BYTES: Final = 256 * 1024
+LARGEST_CALL = LIMIT - 1024
+"""The bytes that a frame of the client protocol has left for a call."""
 
 _Queued: TypeAlias = list[tuple[str, asyncio.Future[Json]]]
 
@@ -82,38 +97,81 @@ class _Client:
         self._failed: dict[NodeId, float] = {}
         self._channels: dict[NodeId, asyncio.Task[Channel]] = {}
         self._queued: dict[bytes, _Queued] = {}
-        self._size, self._closed = 0, False
+        self._sizes = Counter[bytes]()
+        self._closed = False
+        self._index = int(caller.seen) if caller.seen and caller.seen.isdecimal() else 0
+        self._restores = 0  # how many have been noticed
+        self._stopped: str | None = None  # why `went_back` has refused to go on
+        self._compared: dict[NodeId, Channel] = {}
         self._sending: set[asyncio.Task[None]] = set()
+
+    @property
+    def seen(self) -> str | None:
+        """The highest index of the log that a reply has shown."""
+        return str(self._index) if self._index else None
 
     async def open(self) -> None:
         """Agree on the identity. A change is conditional on the one before, so it can repeat."""
-        declaration, end = self._declaration, monotonic() + PATIENCE
-        nodes = by_role(declaration.module, declaration.cluster)
-        while self.instance is None:
+        end = monotonic() + PATIENCE
+        while True:
             try:
-                found = await self._ask(DESCRIBE, "null")
-                stored = found and json.dumps(found["identity"])
-                identity, new = admit(declaration, stored, self._caller.instance)
-                if new:
-                    about = About(identity, nodes)
-                    await self._ask(ADOPT, msgspec.json.encode([found, about]).decode())
-                else:
-                    self.instance = identity.instance
+                while self.instance is None:
+                    await self._admit()
+                await self._ask(READ, self._command(""))  # which compares the marks
+                return
             except Unknown as error:
                 if monotonic() > end:
                     raise ServiceError(
-                        f"{declaration.name}: the servers in {self._file} are not ready: {error}"
+                        f"{self._declaration.name}: the servers in {self._file} are not ready: "
+                        f"{error}"
                     ) from None
                 await asyncio.sleep(0.1)
+
+    async def _admit(self) -> None:
+        """Take the stored instance, or propose the identity that this caller needs."""
+        declaration, found = self._declaration, await self._ask(DESCRIBE, "null")
+        stored = found and json.dumps(found["identity"])
+        identity, is_new = admit(declaration, stored, self._caller.instance)
+        if is_new:
+            about = About(identity, by_role(declaration.module, declaration.cluster))
+            await self._ask(ADOPT, msgspec.json.encode([found, about]).decode())
+        else:
+            self.instance = identity.instance
+
+    async def update_identity(self, change: Callable[[Identity], Identity]) -> None:
+        """Replace the identity through the log, unless another caller has changed it meanwhile."""
+        found = await self._ask(DESCRIBE, "null")
+        while True:
+            admit(self._declaration, found and json.dumps(found["identity"]), self.instance)
+            about = msgspec.convert(found, About)
+            if (changed := change(about.identity)) == about.identity:
+                return
+            both = msgspec.json.encode([found, About(changed, about.nodes)])
+            found = await self._ask(ADOPT, both.decode())
+
+    def check_size(self, value: object) -> None:
+        """Raise `CallTooLarge` if no call can have this value."""
+        self._check_size(json.dumps(self._declaration.codec.encode(value)))
+
+    def _check_size(self, text: str) -> None:
+        # A command is a string within JSON, which at most doubles its length.
+        if 2 * len(text) > LARGEST_CALL and (size := len(json.dumps(text))) > LARGEST_CALL:
+            raise CallTooLarge(
+                f"{self._declaration.name} runs on Raft, where a call has at most {LARGEST_CALL} "
+                f"bytes as JSON, and this needs {size}; store large values in a bucket, and pass "
+                "their keys"
+            )
 
     async def call(self, operation: str, arguments: Values) -> object:
         """Run an operation at most once. One that reads the clock goes through the log."""
         declared, codec = self._declaration.operations[operation], self._declaration.codec
         kind = WRITE if declared.changes or declared.clock else READ
         text = json.dumps([operation, [codec.encode(one) for one in arguments]])
-        self._size += len(text)
-        if kind not in self._queued or self._size > _COMMAND_BYTES:
-            self._queued[kind], self._size = [], len(text)
+        self._check_size(text)
+        self._sizes[kind] += len(text)
+        if kind not in self._queued or self._sizes[kind] > _COMMAND_BYTES:
+            self._queued[kind] = []
+            self._sizes[kind] = len(text)
             task = asyncio.create_task(self._send(kind, self._queued[kind]))
             self._sending.add(task)
             task.add_done_callback(self._sending.discard)
@@ -152,37 +210,61 @@ class _Client:
             self._servers,
             key=lambda id: (max(self._failed.get(id, since), since), id != self._leader),
         ):
-            pieces: list[str] = []
-            channel = None
+            channel, sent = None, False
             try:
                 channel = await self._channel(id)
-                async with asyncio.timeout(None if kind == STATE else _SILENCE):
-                    self._leader, last = await channel.ask(
-                        "service",
-                        pieces.append,
-                        format=FORMAT.decode(),
-                        kind=kind.decode(),
-                        data=data,
-                    )
+                if kind in (READ, WRITE, STATE) and self._compared.get(id) is not channel:
+                    await self._compare_marks(channel)
+                    self._compared[id] = channel
+                sent, restores = True, self._restores
+                reply = await self._exchange(channel, kind, data)
             except (ClientError, TimeoutError) as error:
                 self._failed[id], reason = monotonic(), f"{id}: {str(error) or 'no answer'}"
                 if self.instance is None and not isinstance(error, OSError):
                     if "no operation 'service'" in reason or "administrators only" in reason:
                         reason = f"{id} has no service; start it with --app service:MODULE:{name}"
                     raise ServiceError(f"{name}: {reason}") from None
-                if channel is None or isinstance(error, Unavailable):
+                if channel is not None and isinstance(error, TimeoutError):
+                    channel.abort()
+                if not sent or isinstance(error, Unavailable):
                     refusals.append(reason)
                     continue
-                if isinstance(error, TimeoutError):
-                    channel.abort()
                 raise Unknown(reason) from None
-            reply = json.loads("".join((*pieces, last)))
             if "refused" in reply:
                 raise ServiceError(f"{name}: {reply['refused']}")
+            if kind in (READ, WRITE, STATE) and restores == self._restores:
+                self._index = max(self._index, reply.get("index", 0))
             return reply["result"]
         with suppress(ConfigError):  # the members may have changed
             self._servers = read_config(self._file).nodes
         raise Unknown("; ".join(refusals))
+
+    async def _exchange(self, channel: Channel, kind: bytes, data: str) -> Json:
+        """Return one server's reply to a command. Raises `ClientError` and `TimeoutError`."""
+        pieces: list[str] = []
+        async with asyncio.timeout(None if kind == STATE else _SILENCE):
+            self._leader, last = await channel.ask(
+                "service", pieces.append, format=FORMAT.decode(), kind=kind.decode(), data=data
+            )
+        return json.loads("".join((*pieces, last)))
+
+    async def _compare_marks(self, channel: Channel) -> None:
+        """Tell the caller if the log has gone back. Servers of earlier releases show no index."""
+        before, restores = self._index, self._restores
+        reply = await self._exchange(channel, DESCRIBE, "null")
+        about, index = reply.get("result"), reply.get("index", before)
+        is_same_state = about is not None and about["identity"]["instance"] == self.instance
+        is_news = self._stopped is None and restores == self._restores
+        if is_same_state and index < before and is_news:
+            try:
+                self._caller.went_back(f"its log ends at entry {index}, and had reached {before}")
+            except ServiceError as error:
+                self._stopped = str(error)
+            else:
+                self._index = index
+                self._restores += 1
+        if self._stopped is not None:
+            raise ServiceError(self._stopped)
 
     async def _channel(self, id: NodeId) -> Channel:
         task = self._channels.get(id)

@@ -1,6 +1,7 @@
 """A spec's service as a state machine: its generated code, applied in the order of the log.
 
-A command is `[FORMAT, kind, seed, JSON]`, and its reply is JSON too; values are as in codec.py.
+A command is `[FORMAT, kind, seed, JSON]`, and its reply is JSON too; values are as in codec.py. A
+reply has the index of the latest applied entry, by which callers notice a restored backup.
 docs/raft-services.md has the formats. An entry does the same on every replica, because
 
 - `now` is the entry's time, or the latest one before it if that is later,
@@ -158,7 +159,7 @@ class Machine:
             raise  # which may happen on this replica alone
         except Exception as error:
             reply = {"refused": str(error) if type(error) is LookupError else described(error)}
-        return json.dumps(reply).encode()
+        return json.dumps({**reply, "index": self.index}).encode()
 
     def _execute(self, kind: bytes, seed: bytes, data: Json, writes: bool) -> Json:
         about = self.about

@@ -5,16 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
+from typing import Any, Final, NamedTuple, Protocol, runtime_checkable
 
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.calls import Values
 from accordant_runtime.contract import Message, NodeId, Role
+from accordant_runtime.services.stored_identity import Identity
 from accordant_runtime.storage.directory import StorageError
-
-if TYPE_CHECKING:
-    from accordant_runtime.services.identity import Identity
 
 ADAPTED: Final = "adapter"
 """The instance of every adapter, which has no name of its own."""
@@ -26,6 +24,10 @@ class Unknown(AccordantError):
 
 class ServiceError(StorageError):
     """This node cannot use a service until somebody acts; the message says what to do."""
+
+
+class CallTooLarge(ServiceError):
+    """A call has not run and never can, since it exceeds a limit of the place. Other calls can."""
 
 
 def _ignore(reason: str) -> None:
@@ -103,3 +105,11 @@ class Connection(Protocol):
 
     async def close(self) -> None:
         """Release everything, without waiting for open calls. It never raises."""
+
+
+@runtime_checkable
+class LimitsSize(Protocol):
+    """A `Connection` whose `call` raises `CallTooLarge` above some size."""
+
+    def check_size(self, value: object) -> None:
+        """Raise `CallTooLarge` if every call that has this value in an argument is too large."""

@@ -12,35 +12,30 @@ from uuid import uuid4
 
 import msgspec
 
-from accordant_runtime.services.connection import ServiceError
+from accordant_runtime.services.connection import ADAPTED, ServiceError
 from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.stored_identity import Identity as Identity
 from accordant_runtime.versions import upgrade_from
 
 FORMAT: Final = 1
 
+INSTANCE_OF: Final = "service "
+"""With a service's name, the entry of `Identity.founding` that has its instance (deployment.py)."""
 
-class Identity(msgspec.Struct, frozen=True):
-    """What is stored beside a service's state.
 
-    `versions` are the hashes of all versions that it has had, the newest last. `admitted` has the
-    `Declaration.settings` of those that may use it now. `variables` are those of the newest one,
-    and `removed` those that only earlier ones had. `founding` has that of all its callers.
-    """
+class OtherState(ServiceError):
+    """A place does not have the instance that its caller has used. It has `found`, or nothing."""
 
-    format: int
-    protocol: str
-    service: str
-    instance: str
-    versions: tuple[str, ...]
-    admitted: dict[str, str]
-    variables: tuple[str, ...]
-    removed: tuple[str, ...] = ()
-    founding: dict[str, str] = {}
+    def __init__(self, message: str, found: Identity | None = None) -> None:
+        super().__init__(message)
+        self.found = found
 
-    @property
-    def text(self) -> str:
-        """The identity as JSON."""
-        return msgspec.json.encode(self).decode()
+
+def described(instance: str | None) -> str:
+    """Return an instance in words."""
+    if instance is None:
+        return "no state"
+    return "an adapter" if instance == ADAPTED else f"the state {instance}"
 
 
 def stored_variables(declaration: Declaration) -> tuple[str, ...]:
@@ -70,21 +65,18 @@ def admit(
             f"{module.PROTOCOL}.{name}; give each service a place of its own"
         )
     if instance is not None and (old is None or old.instance != instance):
-        raise ServiceError(
+        raise OtherState(
             f"{name}: this node has used the state {instance}, but its URL leads to "
-            f"{'no state' if old is None else f'the state {old.instance}'}. Correct the URL or "
-            "restore the service; to start again from nothing, delete the data of all nodes too"
+            f"{described(old.instance if old else None)}. Correct the URL or restore the service; "
+            "to start again from nothing, delete the data of all nodes too",
+            old,
         )
     if old is None:
-        first = module.PROTOCOL, name, uuid4().hex, (own,), {own: settings}, variables
-        return Identity(FORMAT, *first, founding=declaration.founding), True
-    founding = declaration.founding | old.founding
-    for what, given in declaration.founding.items():
-        if founding[what] != given:
-            raise ServiceError(
-                f"{name}: its state belongs to another cluster ({what}: {founding[what]}, and here "
-                f"{given}); use that cluster's file, or another URL"
-            )
+        new = uuid4().hex
+        first = module.PROTOCOL, name, new, (own,), {own: settings}, variables
+        founding = declaration.founding | {INSTANCE_OF + name: new}
+        return Identity(FORMAT, *first, founding=founding), True
+    founding = _founding(declaration, old)
     if own in old.admitted:
         _compare(name, old.admitted[own], settings)
         return msgspec.structs.replace(old, founding=founding), founding != old.founding
@@ -115,6 +107,27 @@ def admit(
         founding=founding,
         removed=(*old.removed, *(one for one in old.variables if one not in variables)),
     ), True
+
+
+def _founding(declaration: Declaration, old: Identity) -> dict[str, str]:
+    """Return the `founding` of an identity with the caller's added; refuse a contradiction.
+
+    A caller's instances are only compared, since a restored state may be older than their record.
+    """
+    name, founding = declaration.name, dict(old.founding)
+    for what, given in declaration.founding.items():
+        if not what.startswith(INSTANCE_OF):
+            if founding.setdefault(what, given) != given:
+                raise ServiceError(
+                    f"{name}: its state belongs to another cluster ({what}: {founding[what]}, and "
+                    f"here {given}); use that cluster's file, or another URL"
+                )
+        elif founding.get(what, given) != given:
+            raise ServiceError(
+                f"{name} now belongs with {described(founding[what])} of the {what}, and this node "
+                f"has {described(given)}; restart it with the services that the other nodes have"
+            )
+    return founding
 
 
 def _parse(name: str, stored: str | bytes) -> Identity:

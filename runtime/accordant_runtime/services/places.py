@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from importlib import import_module
 from typing import Final
 
 from accordant_runtime.services.connection import ADAPTED, Caller, Connection, ServiceError
 from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.identity import Identity, OtherState, described
 
 _ADAPTER: Final = "accordant_runtime.services.adapter"
 _MODULES: Final = {
@@ -25,19 +27,46 @@ _FORMS: Final = (
     "sqlite:///FILE, postgresql://USER@HOST/DATABASE, file:DIRECTORY, s3://BUCKET/PREFIX, "
     "raft:CLUSTER_FILE or python:MODULE:FACTORY"
 )
+_NO_INSTANCE: Final = "none"
+"""An instance that no state has."""
+
+
+def is_adapter(place: object) -> bool:
+    """Whether a place is an adapter, its factory, or the URL of that."""
+    return not isinstance(place, str) or _MODULES.get(place.partition(":")[0]) == _ADAPTER
+
+
+def check_kind(declaration: Declaration, place: object, caller: Caller) -> None:
+    """Refuse an unknown scheme, and a change from or to an adapter. Raises `ServiceError`."""
+    if isinstance(place, str) and place.partition(":")[0] not in _MODULES:
+        # The URL is not shown, since it may have a password.
+        raise ServiceError(f"{declaration.name}: its URL should be one of {_FORMS}")
+    if caller.instance is not None and (caller.instance == ADAPTED) != is_adapter(place):
+        raise OtherState(
+            f"{declaration.name}: this node has used {described(caller.instance)}; give it the "
+            "same again"
+        )
+
+
+async def stored_identity(
+    declaration: Declaration, place: object, caller: Caller
+) -> Identity | None:
+    """Return the identity that a place other than an adapter has, and change nothing there.
+
+    Every place refuses another instance before it writes, and that refusal has what it has found.
+    """
+    try:
+        connection = await connect(declaration, place, replace(caller, instance=_NO_INSTANCE))
+    except OtherState as refusal:
+        return refusal.found
+    await connection.close()
+    raise ServiceError(f"{declaration.name}: its stored identity is damaged; restore a backup")
 
 
 async def connect(declaration: Declaration, place: object, caller: Caller) -> Connection:
     """Open a service at a URL, or behind an adapter. Raises `ServiceError`."""
-    name = _MODULES.get(place.partition(":")[0]) if isinstance(place, str) else _ADAPTER
-    if name is None:  # it is not shown, since it may have a password
-        raise ServiceError(f"{declaration.name}: its URL should be one of {_FORMS}")
-    if caller.instance is not None and (caller.instance == ADAPTED) != (name == _ADAPTER):
-        before = "an adapter" if caller.instance == ADAPTED else f"the state {caller.instance}"
-        raise ServiceError(
-            f"{declaration.name}: this node has used {before}; give it the same again, or a new "
-            "data directory if the service is to be another one"
-        )
+    check_kind(declaration, place, caller)
+    name = _MODULES[place.partition(":")[0]] if isinstance(place, str) else _ADAPTER
     try:
         module = import_module(name)
     except ModuleNotFoundError as error:

@@ -1,0 +1,228 @@
+"""The services record which instances belong together, and refuse a node that mixes others in."""
+
+import asyncio
+import json
+import sqlite3
+from contextlib import closing
+from functools import cache
+
+import pytest
+from accordant.pipeline.modules import module_of
+from accordant_runtime import ConfigError, HostError, HostOptions, ServiceError, start
+from accordant_runtime.host import service_opening
+from accordant_runtime.services.connection import Unknown
+from accordant_runtime.services.deployment import Deployment
+
+from tests.command.running import run
+from tests.compiling import compile_text
+from tests.features.live_upgrades.versions import build
+
+SERVICE = "service {0}:\n    n: int\n    operation add(): n += 1\n"
+ROLE = "role {0}:\n    async on request Go:\n{1}        output Done\n"
+
+
+def spec(*roles):
+    """Return a spec in which the role `UsesAB` calls the services A and B, and so on."""
+    parts = ["protocol Mix\nrequest Go\noutput Done\n"]
+    parts += [SERVICE.format(name) for name in sorted(set("".join(roles)))]
+    for role in roles:
+        calls = "".join(f"        await {name}.add()\n" for name in role)
+        parts.append(ROLE.format(f"Uses{role}", calls))
+    return "".join(parts)
+
+
+@cache
+def mix():
+    return module_of(compile_text(spec("A", "AB", "BC", "AC")).protocol)
+
+
+class Adapter:
+    async def add(self):
+        pass
+
+
+@pytest.fixture(autouse=True)
+def directory(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def node(name, role, module=None, rebind=None, **places):
+    services = {
+        service: f"sqlite:///{place}.db" if isinstance(place, str) else place
+        for service, place in places.items()
+    }
+    settings = {"options": HostOptions(rebind=rebind or {}), "log_level": "critical"}
+    return start(
+        module or mix(), name, role=f"Uses{role}", data=name, services=services, **settings
+    )
+
+
+async def work(embedded):
+    async with embedded:
+        await embedded.call(embedded.module.Go(), embedded.module.Done)
+
+
+def works(*arguments, **places):
+    asyncio.run(work(node(*arguments, **places)))
+
+
+def identity(file, service):
+    with closing(sqlite3.connect(f"{file}.db")) as database:
+        query = f"SELECT value FROM mix__{service.lower()} WHERE id = 'identity'"
+        return json.loads(database.execute(query).fetchone()[0])
+
+
+def contents(directory):
+    found = {}
+    for path in directory.glob("*.db"):
+        with closing(sqlite3.connect(path)) as database:
+            found[path.name] = list(database.iterdump())
+    return found
+
+
+@pytest.fixture
+def refused(tmp_path):
+    def check(message, *arguments, **places):
+        before = contents(tmp_path)
+        with pytest.raises(ServiceError, match=message):
+            works(*arguments, **places)
+        assert contents(tmp_path) == before
+
+    return check
+
+
+@pytest.mark.parametrize(("stored", "adapted"), ["AB", "BA"])
+def test_a_new_node_cannot_replace_an_adapter_by_a_stand_in(refused, stored, adapted):
+    works("w1", "AB", **{stored: "db", adapted: Adapter()})
+    refused(f"belongs with an adapter.*--rebind {adapted}=adapter", "w2", "AB", **{stored: "db"})
+    refused("belongs with an adapter", "w2", "AB", **{stored: "db", adapted: "other"})
+    works("w2", "AB", **{stored: "db", adapted: Adapter()})
+
+
+def test_staging_and_production_do_not_mix(refused):
+    works("p", "AB", A="a1", B="b1")
+    works("s", "AB", A="a2", B="b2")
+    refused("belongs with the state", "w", "AB", A="a1", B="b2")
+    refused("but this node has no state", "w", "AB", A="typo", B="b2")
+    refused("but this node has an adapter", "w", "AB", A="a1", B=Adapter())
+    works("w", "AB", A="a2", B="b2")
+
+
+def test_roles_with_other_subsets_pass_the_record_on(refused):
+    works("ab", "AB", A="a", B="b")
+    works("bc", "BC", B="b", C="c")
+    works("a", "A", A="other")
+    refused("this node's C belongs with the state .* of A", "ac", "AC", A="other", C="c")
+    works("ac", "AC", A="a", C="c")
+
+
+def test_a_node_that_does_not_call_a_service_still_prevents_its_stand_in(refused):
+    works("front", "A", A="a", B=Adapter())
+    refused("was told where B runs", "w", "AB", A="a")
+    works("w", "AB", A="a", B=Adapter())
+
+
+def test_a_state_of_an_earlier_release_gets_no_new_stand_in(refused):
+    works("w1", "AB", A="a", B=Adapter())
+    earlier = json.dumps(identity("a", "A") | {"founding": {}})
+    with closing(sqlite3.connect("a.db")) as database, database:
+        database.execute("UPDATE mix__a SET value = ? WHERE id = 'identity'", (earlier,))
+    refused("from an earlier Accordant", "w2", "AB", A="a")
+    works("w1", "AB", A="a", B=Adapter())
+    refused("belongs with an adapter", "w2", "AB", A="a", B="b")
+
+
+def test_of_two_nodes_that_start_together_one_is_refused(monkeypatch):
+    record = service_opening._record
+
+    async def main():
+        both_opened, waited = asyncio.Barrier(2), set()
+
+        async def together(connection, deployment):
+            if deployment not in waited:
+                waited.add(deployment)
+                await both_opened.wait()
+            await record(connection, deployment)
+
+        monkeypatch.setattr(service_opening, "_record", together)
+        nodes = node("w1", "AB", A="a", B=Adapter()), node("w2", "AB", A="a")
+        return await asyncio.gather(*map(work, nodes), return_exceptions=True)
+
+    outcomes = asyncio.run(asyncio.wait_for(main(), 30))
+    assert {type(one) for one in outcomes} == {type(None), ServiceError}
+
+
+@pytest.mark.parametrize("error", [OSError, Unknown])
+def test_a_record_that_was_interrupted_is_completed(monkeypatch, refused, error):
+    recorded, failures = Deployment.recorded, [error("interrupted")]
+
+    def interrupted(self, identity):
+        if identity.service == "B" and failures:
+            raise failures.pop() if error is Unknown else ServiceError(str(failures.pop()))
+        return recorded(self, identity)
+
+    monkeypatch.setattr(Deployment, "recorded", interrupted)
+    if error is OSError:
+        with pytest.raises(ServiceError, match="interrupted"):
+            works("w1", "AB", A="a", B="b")
+        refused("belongs with the state", "w2", "AB", A="a", B="other")
+    works("w1", "AB", A="a", B="b")
+    refused("belongs with the state", "w2", "AB", A="other", B="b")
+
+
+def test_rebinding_from_the_stand_in_to_an_adapter(refused):
+    works("w1", "AB", A="a")
+    rebind = {"B": identity("Mix.B", "B")["instance"]}
+    advice = f"--rebind B={rebind['B']}"
+    refused(advice, "w1", "AB", A="a", B=Adapter())
+    refused(advice, "w2", "AB", A="a", B=Adapter())
+    refused(advice, "w2", "AB", rebind={"B": "another"}, A="a", B=Adapter())
+    with pytest.raises(ConfigError, match="also say where it runs"):
+        works("w2", "AB", rebind=rebind, A="a")
+
+    async def main():
+        async with node("w1", "AB", A="a") as running:
+            await work(node("w2", "AB", rebind=rebind, A="a", B=Adapter()))
+            with pytest.raises(HostError, match="now belongs with an adapter"):
+                await running.call(mix().Go(), mix().Done)
+
+    asyncio.run(main())
+    works("w1", "AB", rebind=rebind, A="a", B=Adapter())
+    works("w1", "AB", A="a", B=Adapter())
+    refused("belongs with an adapter", "w3", "AB", A="a")
+    refused("belongs with an adapter", "w3", "AB", rebind=rebind, A="a", B="Mix.B")
+
+
+def test_rebinding_reaches_a_record_that_was_passed_on(refused):
+    works("ab", "AB", A="a", B="b")
+    works("ac", "AC", A="a", C="c")
+    rebind = {"B": identity("b", "B")["instance"]}
+    works("ab", "AB", rebind=rebind, A="a", B=Adapter())
+    refused(f"--rebind B={rebind['B']}", "ac", "AC", A="a", C="c")
+    works("ac", "AC", rebind=rebind, A="a", C="c")
+    works("ac", "AC", A="a", C="c")
+
+
+def test_an_upgrade_adds_and_removes_services_only_among_its_own(tmp_path, refused):
+    def version(services):
+        return spec(services).replace(f"Uses{services}", "Uses")
+
+    old = build(tmp_path, "old", version("AB"))
+    new = build(tmp_path, "new", version("ABC"), "old")
+    last = build(tmp_path, "last", version("AC"), "new", covers=(old.SPEC_SHA256,))
+    works("w1", "", old, A="a", B="b")
+    refused("belongs with the state", "w2", "", new, A="a", B="other", C="c")
+    works("w1", "", new, A="a", B="b", C="c")
+    works("w1", "", last, A="a", C="c")
+    refused("belongs with the state", "w2", "", last, A="a", C="other")
+
+
+def test_the_command_names_a_wrong_rebinding(tmp_path):
+    command = "node", "job_queue", "--id", "w", "--role", "Worker", "--data", tmp_path / "w"
+    for arguments, message in (
+        (("--rebind", "Payment=adapter"), "no service is called `Payment`"),
+        (("--rebind", "Payments=adapter"), "`--service Payments=URL`"),
+        (("--rebind", "Payments=a", "--rebind", "Payments=b"), "names one service twice"),
+    ):
+        result = run(*command, *arguments)
+        assert (result.code, message in result.err) == (2, True), result.err
