@@ -103,6 +103,7 @@ def test_a_failed_node_drops_its_clients(file):
             server.host.fail(KeyError("a bug"))
             with pytest.raises(OutputsMissed, match="lost the connection"):
                 await anext(outputs)
+            assert server.host.failed
 
     asyncio.run(main())
 

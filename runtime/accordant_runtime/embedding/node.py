@@ -8,12 +8,13 @@ from collections.abc import Awaitable, Mapping
 from dataclasses import replace
 from inspect import isawaitable, iscoroutine, iscoroutinefunction
 from pathlib import Path
-from typing import Any, Final, Self
+from typing import Any, Final, Self, TypeVar
 
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.embedding.backlog import Backlog, LocalOutputs
 from accordant_runtime.embedding.blocking import Blocking
 from accordant_runtime.embedding.endpoint import Endpoint, configuration
+from accordant_runtime.embedding.failure_notice import FailureNotice
 from accordant_runtime.host import calling
 from accordant_runtime.host.alone import alone
 from accordant_runtime.host.application import HostError, Node, RequestError
@@ -23,6 +24,8 @@ from accordant_runtime.host.host import DEFAULT_OPTIONS, Host, Options
 from accordant_runtime.host.logger import node_logger
 from accordant_runtime.load import ModuleLike, load
 from accordant_runtime.module_copies import counterpart
+
+_T = TypeVar("_T")
 
 KEEP: Final = 10_000
 _LEVELS: Final = "debug", "info", "warning", "error", "critical"
@@ -131,7 +134,10 @@ _AT_ONCE: Final = "`{}` is asked within a step, so its answer cannot be awaited;
 
 
 class EmbeddedNode(Endpoint):
-    """A node in this process; `host` runs it. Its methods raise `HostError` once it has ended."""
+    """A node in this process; `host` runs it. Its methods raise `HostError` once it has ended.
+
+    So does the `async with`, for a failure that the program has not learned of otherwise.
+    """
 
     def __init__(self, host: Host, program: _Program) -> None:
         self.host = host
@@ -143,27 +149,48 @@ class EmbeddedNode(Endpoint):
             raise HostError(f"{self.id} was started already; call `start` again")
         await self.host.start()
         self.loop, self.process = asyncio.get_running_loop(), os.getpid()
+        self._notice = FailureNotice(self.host)
         self._watcher = asyncio.create_task(self._watch())
         try:
             await asyncio.sleep(0)  # the stored outputs are delivered, and the first step is taken
             self._program.backlog.started()
-            if self.host.failed:
-                await self.host.wait()
+            if self.host.failure is not None:
+                raise self.host.error()
         except BaseException:
+            self._notice.leaving()
             await self.stop()
             raise
         return self
 
-    async def __aexit__(self, *_: object) -> None:
+    async def __aexit__(
+        self, kind: object = None, raised: BaseException | None = None, traceback: object = None
+    ) -> None:
+        self._notice.leaving()
         await self.stop()
+        self._notice.left(raised)
 
     async def _watch(self) -> None:
-        try:
-            await self.host.wait()
-        except HostError:
-            self._program.backlog.end(self.host.error)
-        else:
+        await self.host.ended()
+        if self.host.failure is None:
             self._program.backlog.end(None)
+        else:
+            self._program.backlog.end(self._error)
+            self._notice.failed()
+
+    def _error(self) -> HostError:
+        self._notice.told()
+        return self.host.error()
+
+    async def _telling(self, work: Awaitable[_T]) -> _T:
+        try:
+            return await work
+        except HostError:
+            self._notice.told()
+            raise
+
+    def _check_loop(self) -> None:
+        super()._check_loop()
+        self._notice.used = True  # every method that the program calls comes here
 
     async def stop(self) -> None:
         """Stop the node gracefully, as leaving the `async with` does."""
@@ -199,13 +226,14 @@ class EmbeddedNode(Endpoint):
         return host.requests.check(self.id, host.role, request, limit=host.request_limit)
 
     async def _request(self, request: Message) -> bool:
-        return await calling.submit(self.host, self._checked(request))
+        return await self._telling(calling.submit(self.host, self._checked(request)))
 
     async def _call(
         self, request: Message, kinds: tuple[type, ...], where: Where | None, insist: bool
     ) -> Message:
         unpack = self.host.bridge.boundary.unpack
         test = where and (lambda output: where(unpack(output)))
-        output = await calling.call(self.host, self._checked(request), kinds, test, insist)
+        request = self._checked(request)
+        output = await self._telling(calling.call(self.host, request, kinds, test, insist))
         unpacked: Message = unpack(output)
         return unpacked

@@ -28,7 +28,7 @@ async def send_copy(call: Call, term: object) -> int:
     host = call.host
     if not reconfigurable(host.module):
         raise ClientError(f"this module of {host.module.PROTOCOL} has no leader to back up")
-    if host.failed or (index := read_index(host.id, host.code, term)) is None:
+    if host.failure is not None or (index := read_index(host.id, host.code, term)) is None:
         raise Unavailable(f"{host.id} is not an established leader")
     if host.copies.busy:
         raise Unavailable(f"{host.id} is making another backup")

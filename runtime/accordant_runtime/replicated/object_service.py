@@ -196,7 +196,7 @@ class ObjectService(Service[ObjectMachine]):
         self._ticking.cancel()
         await super().stop()
         self._replay.outcomes.close()
-        if self._is_sound() and not getattr(self.node, "failed", False) and self._note():
+        if self._is_sound() and not getattr(self.node, "failure", None) and self._note():
             self._replay.stopped(self.machine)
 
     def end(self, reason: str) -> None:
@@ -419,7 +419,7 @@ class ObjectService(Service[ObjectMachine]):
             self.loop.call_later(_LAST_WORDS, self._give_up, error)
 
     def _give_up(self, error: ReplicaError) -> None:
-        if not (self._stopping or getattr(self.node, "failed", False) or self.replica.is_loading):
+        if not (self._stopping or getattr(self.node, "failure", None) or self.replica.is_loading):
             self._replay.keep(self.machine)  # again, with the calls that were under way
         self.node.fail(error)
 

@@ -17,6 +17,7 @@ from typing import Any, Final, TypeVar
 
 from accordant_runtime.embedding.blocking import FORKED, GRACE, wait
 from accordant_runtime.embedding.endpoint import configuration
+from accordant_runtime.embedding.failure_notice import FailureNotice
 from accordant_runtime.host.application import HostError
 from accordant_runtime.host.config import ClusterConfig, ConfigError, NodeConfig, parse_address
 from accordant_runtime.host.host import DEFAULT_OPTIONS, Host, Options
@@ -104,21 +105,29 @@ class Runner:
             raise HostError(f"{self.host.id} was started already; call `start` again")
         self._process = os.getpid()
         await self.host.start()
+        self._notice = FailureNotice(self.host)
         self._watcher = asyncio.create_task(self._watch())
         await asyncio.sleep(0)  # a snapshot that does not fit the class is noticed at once
-        if self.host.failed:
-            await self.__aexit__()
+        if self.host.failure is not None:
+            await self._stop()
             await self.host.wait()
         return Proxy(self, blocks=False)
 
     async def _watch(self) -> None:
-        try:
-            await self.host.wait()
-        except HostError as error:
-            self.service.end(str(error))
+        await self.host.ended()
+        if self.host.failure is not None:
+            self.service.end(str(self.host.error()))
+            self._notice.failed()
         await self.service.stop()
 
-    async def __aexit__(self, *_: object) -> None:
+    async def __aexit__(
+        self, kind: object = None, raised: BaseException | None = None, traceback: object = None
+    ) -> None:
+        await self._stop()
+        self._notice.left(raised)
+
+    async def _stop(self) -> None:
+        self._notice.leaving()
         await self.host.stop()
         await self._watcher
 
@@ -128,9 +137,13 @@ class Runner:
 
         async def serve() -> None:
             try:
-                async with self:
+                await self.__aenter__()
+                self._notice.leaving()  # the block is in another thread, and cannot be cancelled
+                try:
                     opened.set_result(None)
                     await self._closing.wait()
+                finally:
+                    await self._stop()
             except BaseException as error:
                 if opened.done():
                     raise
@@ -144,10 +157,13 @@ class Runner:
         opened.result()
         return Proxy(self, blocks=True)
 
-    def __exit__(self, *_: object) -> None:
+    def __exit__(
+        self, kind: object = None, raised: BaseException | None = None, traceback: object = None
+    ) -> None:
         if self._process == os.getpid():
             self.service.loop.call_soon_threadsafe(self._closing.set)
             self._thread.join()
+            self._notice.left(raised)
 
     def _call(
         self, kind: bytes, name: str, writes: bool, arguments: Any, done: Callable[[Any], object]
@@ -178,7 +194,7 @@ class Runner:
                 future.set_result(reply)
 
         self.service.submit(self._call(kind, name, writes, arguments, done), loop.call_soon)
-        return _outcome(await future)
+        return self._outcome(await future)
 
     def call_blocking(self, kind: bytes, name: str, writes: bool, arguments: object) -> Any:
         """Like `call`, for any other thread."""
@@ -190,7 +206,13 @@ class Runner:
             reply = replies.get(timeout=min(timeout + GRACE, threading.TIMEOUT_MAX))
         except Empty:
             raise self._stalled(timeout) from None
-        return _outcome(reply)
+        return self._outcome(reply)
+
+    def _outcome(self, reply: Any) -> Any:
+        if isinstance(reply, Exception):
+            self._notice.told()
+            raise reply
+        return outcome(reply)
 
     def run(self, work: Callable[[], Coroutine[Any, Any, T]], timeout: float | None = None) -> T:
         """Run a coroutine on the node's event loop, from another thread, for at most `timeout`."""
@@ -217,17 +239,14 @@ class Runner:
     def _check_process(self) -> None:
         if self._process != os.getpid():
             raise HostError(FORKED.format(self.host.id))
+        self._notice.used = True  # every call comes here
+        if self.service.ended is not None:
+            self._notice.told()
 
     def _check_thread(self) -> None:
         self._check_process()
         if asyncio._get_running_loop() is self.service.loop:
             raise RuntimeError("a blocking call would stall the node's event loop; use await")
-
-
-def _outcome(reply: Any) -> Any:
-    if isinstance(reply, Exception):
-        raise reply
-    return outcome(reply)
 
 
 def _run(work: Coroutine[Any, Any, None]) -> None:
