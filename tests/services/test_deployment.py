@@ -2,9 +2,11 @@
 
 import asyncio
 import json
+import re
 import sqlite3
 from contextlib import closing
 from functools import cache
+from pathlib import Path
 
 import pytest
 from accordant.pipeline.modules import module_of
@@ -16,6 +18,8 @@ from accordant_runtime.services.deployment import Deployment
 from tests.command.running import run
 from tests.compiling import compile_text
 from tests.features.live_upgrades.versions import build
+from tests.servers import postgresql
+from tests.servers.minio import s3  # noqa: F401
 
 SERVICE = "service {0}:\n    n: int\n    operation add(): n += 1\n"
 ROLE = "role {0}:\n    async on request Go:\n{1}        output Done\n"
@@ -215,6 +219,51 @@ def test_an_upgrade_adds_and_removes_services_only_among_its_own(tmp_path, refus
     works("w1", "", new, A="a", B="b", C="c")
     works("w1", "", last, A="a", C="c")
     refused("belongs with the state", "w2", "", last, A="a", C="other")
+
+
+@pytest.mark.ci_cases("directory")
+@pytest.mark.slow_cases("postgresql", "s3")
+@pytest.mark.parametrize("place", ["directory", "postgresql", "s3"])
+def test_every_place_keeps_the_record(request, place):
+    def url(name):
+        if place == "postgresql":
+            return postgresql.shared().database()
+        return request.getfixturevalue("s3").url(name) if place == "s3" else f"file:{name}"
+
+    async def open_(name, services, **options):
+        settings = {"services": services, "options": HostOptions(**options), "log_level": "error"}
+        async with start("bucket_log", name, role="Writer", data=name, **settings) as writer:
+            await writer.call(writer.module.Open(), writer.module.Opened, timeout=None)
+
+    ours = {"Log": url("log"), "Archive": url("archive"), "Manifest": "sqlite:///manifest.db"}
+    asyncio.run(open_("w1", ours))
+    for changed in ({"Archive": url("other")}, {"Manifest": "sqlite:///other.db"}):
+        with pytest.raises(ServiceError, match="but this node has no state") as refusal:
+            asyncio.run(open_("w2", ours | changed))
+    assert not list(Path().glob("other*"))
+    rebind = dict([re.search(r"--rebind (\w+)=(\w+)", str(refusal.value)).groups()])
+    asyncio.run(open_("w2", ours | changed, rebind=rebind))
+    with pytest.raises(ServiceError, match="belongs with the state"):
+        asyncio.run(open_("w3", ours))
+
+
+def test_the_command_stops_on_a_restored_service(tmp_path):
+    def copy(source, target):
+        with closing(sqlite3.connect(source)) as old, closing(sqlite3.connect(target)) as new:
+            old.backup(new)
+
+    async def enqueue(job):
+        services = {"Database": "sqlite:///jobs.db"}
+        async with start("job_queue", "f", role="Front", data="f", services=services) as front:
+            await front.call(front.module.Enqueue(job), front.module.Queued)
+
+    asyncio.run(enqueue("first"))
+    copy("jobs.db", "backup.db")
+    asyncio.run(enqueue("lost"))
+    copy("backup.db", "jobs.db")
+    command = "node", "job_queue", "--id", "f", "--role", "Front", "--data", "f"
+    result = run(*command, "--service", "Database=sqlite:///jobs.db", "--stop-on-older-state")
+    assert (result.code, "has gone back to an older state" in result.err) == (2, True)
 
 
 def test_the_command_names_a_wrong_rebinding(tmp_path):
