@@ -48,6 +48,7 @@ class Replicas(dict[str, Any]):
             runner = self.runners.pop(id)
             if kill:
                 runner.host.fail(StorageError("killed"))  # unlike `kill`, so that nothing is stored
+                assert runner.host.failed  # a failure that is known is not raised on exit
             await runner.__aexit__()
 
     def code(self, id: str) -> Any:
