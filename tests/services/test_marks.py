@@ -11,7 +11,7 @@ import pytest
 from accordant_runtime.services import marks
 from accordant_runtime.services.connection import ServiceError, Unknown
 
-from tests.servers.postgresql import shared
+from tests.servers.postgresql import PostgreSQL, shared, wait_until
 from tests.servers.proxy import Proxy, Rule
 from tests.services.test_databases import Gate, call, opened, sql, url, variables  # noqa: F401
 
@@ -139,6 +139,30 @@ def test_old_marks_are_deleted_without_an_alarm(url, monkeypatch):
             assert len(alarms) == 1
 
     asyncio.run(main())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("lags", [False, True])
+def test_a_failover_is_an_alarm_only_if_the_standby_lags(lags):
+    alarms = []
+
+    async def main(primary, standby):
+        both = primary.url(port=f"{primary.port},127.0.0.1:{standby.port}")
+        async with watching(both, alarms) as connection:
+            await connection.call("add", ("kept",))
+            [(written,)] = primary.sql("SELECT pg_current_wal_lsn()")
+            replayed = f"SELECT pg_last_wal_replay_lsn() >= '{written}'"
+            wait_until(lambda: standby.sql(replayed) == [(True,)])
+            standby.stop()
+            await connection.call("add" if lags else "has", ("later",))
+            primary.kill()
+            standby.start()
+            standby.sql("SELECT pg_promote(true, 120)")
+            assert await connection.call("has", ("kept",))
+
+    with PostgreSQL() as primary, PostgreSQL(primary) as standby:
+        asyncio.run(main(primary, standby))
+    assert len(alarms) == lags
 
 
 @pytest.mark.ci

@@ -81,17 +81,24 @@ def test_what_other_clients_leave_in_the_pool_has_no_effect(pooler):
         "SET search_path = other",
         "SET synchronous_commit = off",
         "SET lock_timeout = 0",
+        "SET statement_timeout = '1min'",
         "SET client_min_messages = error",
         "SET default_transaction_isolation = 'read committed'",
     ]
     sql(url, ";".join(left))
-    names = "synchronous_commit lock_timeout client_min_messages row_security transaction_isolation"
+    wanted = {
+        "synchronous_commit": "on",
+        "lock_timeout": "10s",
+        "statement_timeout": "0",
+        "client_min_messages": "warning",
+        "row_security": "off",
+        "transaction_isolation": "serializable",
+    }
 
     async def main():
         async with opened(of_text(), url) as connection:
             sql(url, "SET default_transaction_read_only = on")
-            found = await settings_at_commit(connection, *names.split())
-            assert found == ["on", "10s", "warning", "off", "serializable"]
+            assert await settings_at_commit(connection, *wanted) == list(wanted.values())
 
     asyncio.run(main())
     assert sql(direct, "SELECT value FROM public.tally__store__total") == [("1",)]
@@ -237,8 +244,11 @@ def test_tables_in_a_later_schema_are_neither_used_nor_ignored():
     assert call(of_text(), url, "add") == 2
 
 
-def test_a_new_schema_of_the_user_does_not_empty_a_service():
+@pytest.mark.parametrize("schema", ["app", '"My app"'])
+def test_a_new_schema_of_the_user_does_not_empty_a_service(schema):
     url = shared().database()
+    sql(url, f"CREATE SCHEMA {schema}")
+    sql(url, f'ALTER DATABASE {name_of(url)} SET search_path = "$user", {schema}')
 
     async def main():
         async with opened(of_text(), url) as connection:

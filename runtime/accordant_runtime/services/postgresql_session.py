@@ -10,6 +10,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, TypeAlias
+from urllib.parse import quote
 
 from accordant_runtime.services.transaction import Result, Statement, Unusable
 
@@ -84,7 +85,8 @@ def inspect(run: Run, process: int, options: str) -> Session:
 
     A pooler announces an id of its own, since it must route requests to cancel a query.
     """
-    names = [*_PREFERRED, *_REQUIRED, "search_path", "default_transaction_read_only"]
+    names = [*_PREFERRED, *_REQUIRED, "search_path", "statement_timeout"]
+    names.append("default_transaction_read_only")
     [(actual, user)], rows = run(
         [("SELECT pg_backend_pid(), current_user", ()), (_SETTINGS, [names])]
     )
@@ -96,7 +98,8 @@ def inspect(run: Run, process: int, options: str) -> Session:
     }
     if pooled:  # it may have dropped the URL's options
         settings |= {name: value for name, value in given.items() if name not in _NOT_REPEATED}
-        # This undoes another client's setting. It also fails if the pooler has moved to a standby.
+        # These undo other clients' settings. The last also fails if the pooler leads to a standby.
+        settings["statement_timeout"] = configured["statement_timeout"]
         settings["transaction_read_only"] = configured["default_transaction_read_only"]
     settings |= _REQUIRED
     if configured["synchronous_commit"].lower() == "remote_apply":  # which waits even longer
@@ -121,10 +124,12 @@ def choose_schema(run: Run, session: Session, table: str) -> str:
         raise Unusable("the user's search path needs a schema in which it can create tables")
     holder = next((name for name in session.path if name in holders), schema)
     if holder != schema:
+        name = holder if re.fullmatch("[a-z0-9_]+", holder) else identifier(holder)
+        option = quote("-csearch_path=" + re.sub(r"[\\ ]", r"\\\g<0>", name), safe="")
         raise Unusable(
             f"its tables belong in the schema `{schema}`, the first usable one of the search path, "
             f"but `{holder}` has them. To use those, put `{holder}` first, as in ?options="
-            f"-csearch_path%3D{holder}; to start an empty service, take it out of the search path"
+            f"{option}; to start an empty service, take it out of the search path"
         )
     if session.url_has_path and session.path[0] not in (schema, session.user):
         raise Unusable(

@@ -96,7 +96,7 @@ class Transaction:
         self._seen: list[tuple[Sequence[Shape], Sequence[Values], dict[Shape, set[Any]]]] = []
         self._spans: dict[Table, range] = {}
         self._used: set[Read] = set()
-        self._used_earlier: set[Read] = set()
+        self._used_earlier: list[set[Read]] = []
 
     def entry(self, table: Table, keys: Keys) -> Any:
         """Return the value of a row, or `ABSENT`."""
@@ -123,7 +123,7 @@ class Transaction:
 
     def needed(self) -> Iterator[tuple[Table, str]]:
         """Yield the ids, or the beginnings of the ids, of all rows that calls have asked for."""
-        for table, keys, _ in self._used | self._used_earlier:
+        for table, keys, _ in self._used.union(*self._used_earlier):
             yield table, table.id(keys)
         for table, span in self._spans.items():
             ends = [(span.start - 1,), (span.start,), (span.stop - 1,), (span.stop,)]
@@ -136,7 +136,7 @@ class Transaction:
         The keys are positions in its arguments.
         """
         used, self._used = self._used, set()
-        self._used_earlier |= used
+        self._used_earlier.append(used)
         scanned = [one.table for one in used if not one.keys and len(one.table.keys) == 1]
         found = set()
         for table, keys, _ in used:
