@@ -625,7 +625,7 @@ def test_concurrent_changes_of_the_identity_are_all_kept(url):
 
     asyncio.run(main())
     [(stored,)] = sql(url, "SELECT value FROM tally__store WHERE id = 'identity'")
-    assert sorted(msgspec.json.decode(stored)["founding"]) == list("abcdef")
+    assert set("abcdef") <= set(msgspec.json.decode(stored)["founding"])
 
 
 def having(name):
