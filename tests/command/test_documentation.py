@@ -107,7 +107,7 @@ def or_placeholder(action: argparse.Action) -> Callable[[str], object]:
 
 def rejected(text: str) -> list[str]:
     """Return the parser's error for each command in the text that it rejects."""
-    parsers = {complete: command_line() for complete in (False, True)}
+    parsers = {complete: command_line.__wrapped__() for complete in (False, True)}  # not shared
     for complete, parser in parsers.items():
         relax(parser, complete)
     errors = []

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Callable
+from functools import cache
 from importlib import import_module
 from pathlib import Path
 from textwrap import fill
@@ -70,8 +71,9 @@ def lazily(module: str, function: str = "run") -> Callable[[argparse.Namespace],
     return run
 
 
+@cache
 def command_line() -> argparse.ArgumentParser:
-    """Return the parser of the whole command line."""
+    """Return the parser of the whole command line. Callers share it, and must not change it."""
     parser = _Overview(
         prog="accordant",
         description=(

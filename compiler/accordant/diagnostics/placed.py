@@ -6,11 +6,14 @@ a second to define, each time that a command starts.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from operator import attrgetter
 from typing import Any, ClassVar, Final
 
 from msgspec import Struct
+from msgspec.structs import astuple
+
+from accordant.diagnostics.span import Span
 
 
 class Placed(Struct, frozen=True):
@@ -40,3 +43,20 @@ def _saying(kind: type[Placed]) -> Callable[[object], Any]:
 
 
 _known: Final[dict[type[Placed], Callable[[object], Any]]] = {}
+
+
+def preorder(root: object) -> Iterator[Struct]:
+    """Yield every `Struct` in a tree of structs and tuples, parents first."""
+    waiting: list[Any] = [root]
+    while waiting:
+        part = waiting.pop()
+        if type(part) in _LEAVES:  # most are, and this test is the fastest
+            continue
+        if isinstance(part, tuple):
+            waiting += part[::-1]
+        elif isinstance(part, Struct):
+            yield part
+            waiting += astuple(part)[::-1]
+
+
+_LEAVES: Final = frozenset({str, bool, int, type(None), Span})

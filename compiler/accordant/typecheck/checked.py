@@ -15,12 +15,13 @@ whoever reads a tree needs most of them.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any, Final, Literal, TypeAlias, Union
+from functools import lru_cache
+from typing import Final, Literal, TypeAlias, Union
 
 from msgspec import Struct
 
 from accordant.diagnostics import Source, Span
-from accordant.diagnostics.placed import Placed
+from accordant.diagnostics.placed import Placed, preorder
 from accordant.syntax.tree import StepKind
 from accordant.typecheck.types import (
     BOOL,
@@ -1649,24 +1650,25 @@ class Protocol(Placed, frozen=True):
 
 def walk(node: object) -> Iterator[object]:
     """Yield a node of the tree and everything below it, parents first."""
-    waiting: list[Any] = [node]
-    while waiting:
-        next_ = waiting.pop()
-        if isinstance(next_, tuple):
-            waiting.extend(reversed(next_))
-            continue
-        kind = type(next_)
-        if kind not in _parts:
-            _parts[kind] = _parts_of(kind)
-        names = _parts[kind]
-        if names is not None:
-            yield next_
-            waiting.extend([getattr(next_, name) for name in names])
+    if not isinstance(node, Protocol | Role):
+        return preorder(node)
+    return iter(_all_nodes(_Same(node)))
 
 
-def _parts_of(kind: type) -> tuple[str, ...] | None:
-    """Return the names of a node's fields, the last one first; None if it is no node."""
-    return tuple(reversed(kind.__struct_fields__)) if issubclass(kind, Struct) else None
+class _Same:
+    """A key that is equal only for the same object. Nodes are equal whatever their locations."""
+
+    def __init__(self, node: object) -> None:
+        self.node = node
+
+    def __hash__(self) -> int:
+        return id(self.node)
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, _Same) and self.node is other.node
 
 
-_parts: Final[dict[type, tuple[str, ...] | None]] = {}
+@lru_cache(maxsize=16)
+def _all_nodes(key: _Same) -> tuple[object, ...]:
+    """Dozens of passes walk the whole protocol, and nodes never change."""
+    return tuple(preorder(key.node))

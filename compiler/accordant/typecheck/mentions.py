@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
+from accordant.diagnostics.placed import preorder
 from accordant.syntax import tree
 
 
@@ -21,13 +22,4 @@ def names(node: object) -> Iterator[tree.Name]:
 
 def nodes(node: object) -> Iterator[Struct]:
     """Yield every node in a part of the syntax tree, parents first."""
-    waiting = [node]
-    while waiting:
-        part = waiting.pop()
-        if isinstance(part, tree.Name):
-            yield part
-        elif isinstance(part, tuple):
-            waiting.extend(reversed(part))
-        elif isinstance(part, Struct):
-            yield part
-            waiting.extend(getattr(part, name) for name in reversed(part.__struct_fields__))
+    return preorder(node)
