@@ -10,13 +10,18 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from hypothesis.internal.conjecture import providers
 
-pytest_plugins = ["tests.stages"]
+pytest_plugins = ["tests.stages", "tests.changed"]
 
 os.environ.pop("GITHUB_ACTIONS", None)  # commands say more in a job of GitHub's
 
 
 gc.set_threshold(200_000)  # as in a command
+
+# Hypothesis would parse all of the product's modules for constants to try. That takes seconds in
+# each process, and makes the examples of a derandomized test depend on what else was imported.
+providers.is_local_module_file = lambda path: False
 
 
 def pytest_collection(session: pytest.Session) -> None:
