@@ -10,15 +10,17 @@ from __future__ import annotations
 import os
 from collections import Counter
 from fnmatch import fnmatchcase
+from functools import cache
 from pathlib import Path
 
 import pytest
 
-SHARDS = ("shard-1", "shard-2", "shard-3", "shard-4")
+SHARD_COUNT = 16
+SHARDS = tuple(f"shard-{number}" for number in range(1, SHARD_COUNT + 1))
 STAGES = ("build", "tests", "guards", *SHARDS)
 
 TABLE = Path(__file__).with_name("durations.tsv")
-HEADER = "# Seconds per test, from 1 s up. Refresh with: ACCORDANT_RECORD_DURATIONS=1 .ci/slow\n"
+HEADER = "# Seconds per test. Refresh with: ACCORDANT_RECORD_DURATIONS=1 .ci/slow\n"
 UNLISTED = 0.3
 """The seconds assumed for a test that the table lacks."""
 LONG = 20
@@ -50,7 +52,12 @@ def assign(markers: dict[str, set[str]], seconds: dict[str, float]) -> dict[str,
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--stage", choices=STAGES, help="run the tests of one stage of .ci/run")
+    parser.addoption(
+        "--stage",
+        choices=STAGES,
+        action="append",
+        help="run the tests of a stage of .ci/run; may be repeated",
+    )
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -68,9 +75,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     markers = {item.nodeid: {one.name for one in item.iter_markers()} for item in items}
     assigned = assign(markers, seconds)
     stages = config.stash[COLLECTED] = {item: assigned.get(item.nodeid) for item in items}
-    if stage := config.getoption("stage"):
-        config.hook.pytest_deselected(items=[i for i in items if stages[i] != stage])
-        items[:] = [item for item in items if stages[item] == stage]
+    if chosen := config.getoption("stage"):
+        config.hook.pytest_deselected(items=[i for i in items if stages[i] not in chosen])
+        items[:] = [item for item in items if stages[item] in chosen]
     yield
     if hasattr(config, "workerinput"):
         items[:] = long_first(items, seconds, config.workerinput["workercount"])
@@ -132,11 +139,16 @@ class Recorder:
 
     def pytest_sessionfinish(self) -> None:
         rows = sorted({**durations(self.table), **self.measured}.items())
-        kept = (f"{took:.0f}\t{test}\n" for test, took in rows if took >= 1 and _defined(test))
+        kept = (f"{took:.2f}\t{test}\n" for test, took in rows if _defined(test))
         self.table.write_text(HEADER + "".join(kept), "utf-8")
 
 
 def _defined(test: str) -> bool:
     path, *_, name = test.partition("[")[0].split("::")
+    return name in _source(path)
+
+
+@cache
+def _source(path: str) -> str:
     file = TABLE.parents[1] / path
-    return file.exists() and name in file.read_text("utf-8")
+    return file.read_text("utf-8") if file.exists() else ""

@@ -3,6 +3,7 @@
 import os
 import shutil
 import subprocess
+import sys
 from types import SimpleNamespace
 
 import pytest
@@ -11,9 +12,10 @@ from tests import stages
 from tests.compiling import ROOT
 
 
-def ci(*arguments, root=ROOT):
+def ci(*arguments, root=ROOT, **variables):
     command = ["bash", root / ".ci/run", *arguments]
-    return subprocess.run(command, capture_output=True, text=True, check=False)
+    environment = os.environ | variables
+    return subprocess.run(command, capture_output=True, text=True, check=False, env=environment)
 
 
 def test_every_test_belongs_to_a_stage(request):
@@ -38,7 +40,7 @@ def test_no_test_lies_where_pytest_does_not_look():
 
 
 def test_the_shards_take_equally_long():
-    seconds = {f"slow{number}": 1.0 + number**2 % 97 for number in range(60)}
+    seconds = {f"slow{number}": 1.0 + number**2 % 97 for number in range(240)}
     markers = {test: {"slow", "ci"} for test in [*seconds, "new"]}
     markers |= {"plain": set(), "guard": {"ci"}, "spec": {"build"}}
     assigned = stages.assign(markers, seconds)
@@ -63,50 +65,90 @@ def test_recording_keeps_the_tests_that_did_not_run(tmp_path):
     table = tmp_path / "durations.tsv"
     table.write_text(f"{stages.HEADER}5\t{kept}\n7\t{run}\n9\ttests/test_gone.py::test_it\n")
     recorder = stages.Recorder(table)
-    for seconds in (1.0, 2.0):  # setup and call
+    for seconds in (0.01, 0.02):  # setup and call
         recorder.pytest_runtest_logreport(SimpleNamespace(nodeid=run, duration=seconds))
     recorder.pytest_sessionfinish()
-    assert stages.durations(table) == {kept: 5, run: 3}
+    assert stages.durations(table) == {kept: 5, run: 0.03}
+
+
+def script(path, text):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(f"#!/bin/sh\necho {path.name} ran\n{text}\n")
+    path.chmod(0o755)
 
 
 def checkout(root, **scripts):
     """Make a checkout whose environment has these shell scripts as its programs."""
     shutil.copytree(ROOT / ".ci", root / ".ci")
-    shutil.copy(ROOT / "README.md", root)
-    (programs := root / ".venv/bin").mkdir(parents=True)
-    for name, script in scripts.items():
-        (programs / name).write_text(f"#!/bin/sh\necho {name} ran\n{script}\n")
-        (programs / name).chmod(0o755)
+    (root / "tests").mkdir()
+    for name in ("README.md", "pyproject.toml", "tests/stages.py"):
+        shutil.copy(ROOT / name, root / name)
+    for name, text in scripts.items():
+        script(root / ".venv/bin" / name, text)
 
 
 def summary(done):
     rows = (line.split() for line in done.stdout.rpartition("\n\n")[2].splitlines())
-    return [f"{row[0]} {row[-1]}" for row in rows]
+    return sorted(f"{row[0]} {row[-1]}" for row in rows if row[0] != "total")
 
 
 @pytest.mark.parametrize(
-    ("released", "build", "code", "rows"),
+    ("types", "released", "code", "rows"),
     [
-        ("exit 0", "exit 0", 0, ["released passed", "build passed", "lint passed"]),
-        ("exit 0", "exit 5", 5, ["released passed", "build FAILED"]),
-        ("exit 7", "sleep 600; echo survived", 7, ["released FAILED"]),
+        ("exit 0", "exit 0", 0, ["lint passed", "released passed", "types passed"]),
+        ("exit 0", "exit 5", 5, ["released FAILED", "types passed"]),
+        ("exit 7", "sleep 600; echo survived", 7, ["types FAILED"]),
     ],
-    ids=["neither", "build", "released"],
+    ids=["neither", "released", "types"],
 )
-def test_either_of_two_concurrent_stages_can_end_the_run(tmp_path, released, build, code, rows):
-    checkout(root := tmp_path / "checkout", ruff="", pytest=f"touch building; {build}")
-    (script := tmp_path / "shared/released/try").parent.mkdir(parents=True)
-    script.write_text(f"until [ -e building ]; do sleep 0.01; done; {released}")
-    done = ci("released", "build", "lint", root=root)
-    assert (done.returncode, summary(done)) == (code, [*rows, "total s"])
+def test_either_of_two_concurrent_stages_can_end_the_run(tmp_path, types, released, code, rows):
+    checkout(tmp_path, ruff="", mypy=f"until [ -e trying ]; do sleep 0.01; done; {types}")
+    script(tmp_path / "tests/released/try", f"touch trying; {released}")
+    done = ci("types", "released", "lint", root=tmp_path)
+    assert (done.returncode, summary(done)) == (code, rows)
     assert "survived" not in done.stdout
+
+
+def test_guards_and_shards_share_one_run_of_pytest(tmp_path):
+    checkout(tmp_path, pytest='echo with "$@"')
+    done = ci("guards", "shard-2", "shard-11", root=tmp_path)
+    assert "--stage guards --stage shard-2 --stage shard-11\n" in done.stdout
+    assert summary(done) == ["guards+shard-2+shard-11 passed"]
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason=".ci/programs needs Linux")
+def test_an_installation_is_reused_until_its_definition_changes(tmp_path):
+    checkout(root := tmp_path / "checkout")
+    script(tmp_path / "python3", f"[ $2 != venv ] || install -D {tmp_path}/pip .venv/bin/pip")
+    script(tmp_path / "pip", f"test ! -e {tmp_path}/offline")
+    script(tmp_path / "bin/micromamba", f'mkdir -p "$8/bin"; cp {tmp_path}/python3 "$8/bin"')
+    path = f"{tmp_path / 'bin'}{os.pathsep}{os.environ['PATH']}"
+
+    def install():
+        done = ci("install", root=root, PATH=path, ACCORDANT_PROGRAMS=str(tmp_path / "kept"))
+        printed = done.stdout + done.stderr
+        return done.returncode, [name for name in ("micromamba", "pip") if f"{name} ran" in printed]
+
+    def change(name):
+        with (root / name).open("a") as file:
+            file.write("# changed\n")
+
+    assert install() == (0, ["micromamba", "pip"])
+    assert install() == (0, [])
+    change("pyproject.toml")
+    (tmp_path / "offline").touch()
+    assert install() == (1, ["pip"])
+    (tmp_path / "offline").unlink()
+    assert install() == (0, ["pip"])
+    change(".ci/programs")
+    assert install() == (0, ["micromamba", "pip"])
 
 
 def test_a_failed_stage_ends_the_run(tmp_path):
     checkout(tmp_path, ruff="", mypy="exit 7", pytest="")
     done = ci("lint", "types", "guards", root=tmp_path)
     assert (done.returncode, "pytest ran" in done.stdout) == (7, False)
-    assert summary(done) == ["lint passed", "types FAILED", "total s"]
+    assert summary(done) == ["lint passed", "types FAILED"]
     unknown = ci("lint", "typos", root=tmp_path)
     assert (unknown.returncode, unknown.stdout) == (2, "")
     assert "there is no stage typos" in unknown.stderr
