@@ -68,6 +68,7 @@ def test_a_refuted_spec_is_false_and_has_a_counterexample():
     assert "crash" in result.counterexample.text
 
 
+@pytest.mark.ci
 def test_a_report_names_the_option_that_kept_a_spec_from_being_proved():
     assert "the time limit was reached" in accordant.verify("paxos", timeout=0.01, cache=False).text
     name = next(c.name for c in accordant.verify("weak.accord").claims if c.kind == "safety")
@@ -137,6 +138,7 @@ def test_an_exploration_says_that_it_lacks_sets_of_larger_integers():
     assert "without messages with sets" in accordant.explore("sets.accord", size="int=1").text
 
 
+@pytest.mark.ci
 def test_an_exploration_that_is_cut_short_is_unknown():
     result = accordant.explore("paxos", size={"Acceptor": 5, "Ballot": 5}, time=1)
     assert (result.status, result.ok) == ("unknown", False)

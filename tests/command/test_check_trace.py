@@ -6,6 +6,7 @@ import json
 from pathlib import Path
 
 import accordant
+import pytest
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate
 
@@ -26,6 +27,7 @@ def traces(directory: Path, *changes: tuple[str, str]) -> Path:
     return directory
 
 
+@pytest.mark.ci
 def test_a_run_of_the_model(tmp_path: Path) -> None:
     result = run("check-trace", traces(tmp_path), "--spec", PAXOS)
     assert (result.code, result.err) == (0, "")

@@ -133,7 +133,7 @@ def test_the_json_has_the_graph_and_the_failure():
     assert accordant.verify("once.accord").data["failure"] is None
 
 
-@pytest.mark.default_cases("time ran out-no time left")
+@pytest.mark.ci
 @pytest.mark.parametrize("seconds", [60.0, 0.0], ids=["verified again", "no time left"])
 @pytest.mark.parametrize("reason", ["time ran out", "the search made no progress"])
 def test_inference_that_gives_up(monkeypatch, reason, seconds):

@@ -48,6 +48,7 @@ def test_init_writes_the_source_and_the_permissions():
     assert "contents: read\n      actions: read" in Path(".github/workflows/lock.yml").read_text()
 
 
+@pytest.mark.slow
 def test_existing_requirements_stay_and_init_says_what_to_add():
     Path("requirements.txt").write_text("flask\n")
     assert "\naccordant @ " in run("init").out

@@ -85,6 +85,7 @@ def test_each_message_knows_the_step_that_sent_it() -> None:
         )
 
 
+@pytest.mark.slow
 def test_lines_know_what_leans_on_them() -> None:
     run("verify", "once.accord", "weak.accord", "--no-infer", "--report", "report.html")
     proved, weak = read()["parts"]
@@ -282,6 +283,7 @@ def test_the_page_has_the_warnings_and_says_why_a_claim_is_left_open() -> None:
     assert note.startswith("Inference stops when a claim is refuted, so in_order may still be")
 
 
+@pytest.mark.slow
 def test_a_simulation_names_faults_and_counts_steps_as_the_terminal_does() -> None:
     claim = "eventually ends: Node.asked leads to Node.done\n"
     Path("stuck.accord").write_text(STUCK + claim, "utf-8")

@@ -95,6 +95,7 @@ def test_a_schedule_that_cannot_be_saved_does_not_hide_the_violation(
     assert "to replay" not in result.out
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("check", ["every", "end", "off"])
 def test_an_assertion_of_the_code_that_fails(work: Path, check: str) -> None:
     Path("asserting.accord").write_text(ASSERTING)

@@ -83,7 +83,7 @@ def test_an_inner_limit_does_not_end_the_outer_work(monkeypatch):
     assert limited(1e6, work) == "continued"
 
 
-@pytest.mark.default_cases("pipeline.claims.solve-unknown", "pipeline.lemmas.remembered-unknown")
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("phase", "safety"),
     [

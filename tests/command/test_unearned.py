@@ -182,7 +182,7 @@ UNKNOWN = {
 }
 
 
-@pytest.mark.default_cases("a*", "*two count*")
+@pytest.mark.ci
 @pytest.mark.parametrize("name", UNKNOWN)
 def test_what_could_not_fail_is_unknown_with_a_next_command(name):
     text, reason = UNKNOWN[name]

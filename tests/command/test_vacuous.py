@@ -100,6 +100,7 @@ def test_a_marked_handler_is_proved_unreachable():
     assert run("fmt", "alarm.accord").code == 0
 
 
+@pytest.mark.ci
 def test_a_wrong_mark_is_refuted_by_an_execution():
     code, report = verified(MARKED.replace("when broken", "when closed"))
     assert (code, report["status"]) == (1, "refuted")

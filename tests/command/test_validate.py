@@ -388,6 +388,7 @@ def test_no_time_is_unknown(once):
     assert (result.code, "raise it with --timeout" in result.out) == (3, True)
 
 
+@pytest.mark.ci
 def test_results_are_cached_for_the_same_code_and_spec(monkeypatch, work):
     monkeypatch.setenv("ACCORDANT_CACHE", str(work / "cache"))
     sources = answering(monkeypatch, lambda *_: (Check("Store", "recovery", "validated"),))

@@ -142,6 +142,7 @@ def test_nothing_to_prove_is_not_proved(work: Path, more: str, code: int, status
     assert f"PROVED: Final = {status == 'proved'}" in module
 
 
+@pytest.mark.ci
 def test_a_verdict_says_on_what_it_rests() -> None:
     result = run("verify", SPECS / "ring.accord", "--json")
     (report,) = json.loads(result.out)

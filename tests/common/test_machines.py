@@ -143,6 +143,7 @@ def test_a_scheduler_that_goes_away(monkeypatch: pytest.MonkeyPatch) -> None:
             pool.close()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("work")
 def test_no_scheduler(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(machines, "_PATIENCE", 0.5)

@@ -114,6 +114,7 @@ def docker(text: str, stream: str = "stdout") -> str:
     return json.dumps({"log": text, "stream": stream, "time": "2026-03-03T09:14:02.1Z"}) + "\n"
 
 
+@pytest.mark.ci
 def test_docker_splits_a_line_across_records_and_files() -> None:
     long = SHIPPED.replace("{", '{"padding": "' + "x" * 16_360 + '", ')
     write("c-json.log.1.gz", docker(SHIPPED) + docker(long[:16_384]))

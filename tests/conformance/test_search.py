@@ -134,6 +134,7 @@ def test_links(spec, network: str, received: list[int], line: int | None) -> Non
     assert verdict(log, spec(LINK.format(network))) == ("deviates" if line else "conforms", line)
 
 
+@pytest.mark.ci
 def test_failure_models(spec) -> None:
     assert verdict(host(("count", {}), ("crash", {})), spec(LOTTERY)) == ("deviates", 2)
     log = [{"node": "t", "event": name} for name in ("receive Item", "crash", "restart")]
@@ -226,6 +227,7 @@ def simulated(path: Path, folder: Path, count: int, seed: int):
     return events, {"spec": path, "nodes": nodes, "constants": table}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("path", BUNDLED)
 @pytest.mark.slow_cases("[!cpt]*")
 def test_a_simulated_run_is_explained(path: Path, tmp_path: Path) -> None:

@@ -196,6 +196,7 @@ def test_an_optional_event_needs_no_line(check) -> None:
     assert "receive Beat (optional)" in found.data["hidden"]["Node"]
 
 
+@pytest.mark.ci
 def test_an_optional_event_must_still_be_possible(check) -> None:
     options = {"optional": "Beat", "logged": "receive"}
     assert verdict(check(f"{OLD_BEAT}; a Beat from=b term=5", **options)) == ("deviates", 7)
@@ -277,6 +278,7 @@ def test_what_follows_the_start_is_checked(check, wrong: str) -> None:
     assert verdict(check(log, logged="receive", mid_run=1)) == ("deviates", log.count(";") + 1)
 
 
+@pytest.mark.ci
 def test_an_unknown_variable_has_one_value(check) -> None:
     spec = ORDERS.read_text()
     known, new = "w Ship from=s order=x; w Confirm to=s order=x", "w Shipped order=x"
@@ -349,6 +351,7 @@ def test_states_of_explained_lines_are_freed(monkeypatch: pytest.MonkeyPatch) ->
     assert max(counts) - counts[0] < 1000
 
 
+@pytest.mark.ci
 def test_forgotten_choices_are_revised(check, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(decide, "WINDOW", 50)
     log = "; ".join(["a election", *["a .term=1"] * 600, "a restart .term=0"])

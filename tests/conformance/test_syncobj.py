@@ -28,6 +28,7 @@ def test_without_a_journal_a_restarted_node_reuses_a_term(tmp_path: Path) -> Non
     assert result.data["variables"]["term"] != "0"
 
 
+@pytest.mark.ci
 def test_a_duplicated_vote_counts_twice(tmp_path: Path) -> None:
     result, lines = check(tmp_path, 0, 11, duplicates=True, nodes="abcde")
     assert result.status == "deviates"

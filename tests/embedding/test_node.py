@@ -149,6 +149,7 @@ def test_only_outputs_that_nobody_has_asked_for_are_dropped(tmp_path):
     asyncio.run(main())
 
 
+@pytest.mark.ci
 def test_questions_are_answered_and_a_failure_reaches_everybody(tmp_path):
     file, answers = single(tmp_path), iter([BASKET])
 

@@ -181,6 +181,7 @@ def test_hashes_are_pinned(path):
     assert [spec_hash(compiled.protocol), digest(compiled.source)] == PINNED[path]
 
 
+@pytest.mark.ci
 def test_the_pins_cover_every_kind_of_node():
     text = "".join(canonical(compile_spec(path).protocol) for path in PINNED)
     unions = checked.Expression, checked.Statement, checked.Pattern, checked.Event, types.Type

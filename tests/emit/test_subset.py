@@ -10,6 +10,7 @@ from accordant.typecheck.types import ListType
 
 from tests.emit.building import SPECS, compiled, emitted
 
+SAMPLE = ("specs/paxos.accord", "specs/job_queue.accord", "tests/specs/all_*")
 STATEMENTS = (
     *(ast.Assign, ast.AnnAssign, ast.AugAssign, ast.Expr, ast.If, ast.For),
     *(ast.Return, ast.Assert, ast.Pass),
@@ -234,12 +235,14 @@ def check_order(statements: list[ast.stmt], changed: bool) -> bool:
     return changed
 
 
-def is_routine(node: ast.FunctionDef, spec: str) -> bool:
+def is_routine(node: ast.FunctionDef, lines: list[str]) -> bool:
     """Whether a function is one of the spec's functions or procedures."""
-    above = emitted(spec).splitlines()[node.lineno - 2].split()
+    above = lines[node.lineno - 2].split()
     return above[:1] == ["#"] and above[2:3] in (["function"], ["procedure"])
 
 
+@pytest.mark.slow_cases("*")
+@pytest.mark.default_cases(*SAMPLE)
 @pytest.mark.parametrize("spec", SPECS)
 def test_handlers_keep_to_the_subset(spec: str) -> None:
     module = ast.parse(emitted(spec))
@@ -255,8 +258,9 @@ def test_handlers_keep_to_the_subset(spec: str) -> None:
     ]
     assert handlers
     lists = any(isinstance(node, ListType) for node in walk(compiled(spec)))
+    lines = emitted(spec).splitlines()
     for routine in ast.walk(module):
-        if isinstance(routine, ast.FunctionDef) and is_routine(routine, spec):
+        if isinstance(routine, ast.FunctionDef) and is_routine(routine, lines):
             for statement in routine.body[1:]:
                 Handler(defined, lists).visit(statement)
     for handler in handlers:
@@ -268,6 +272,8 @@ def test_handlers_keep_to_the_subset(spec: str) -> None:
         assert isinstance(statements[-1], ast.Return)
 
 
+@pytest.mark.slow_cases("*")
+@pytest.mark.default_cases(*SAMPLE)
 @pytest.mark.parametrize("spec", SPECS)
 def test_modules_import_only_the_standard_library(spec: str) -> None:
     imported = set()

@@ -76,6 +76,7 @@ def test_updates_agree_with_recomputing_every_row(rng: Random) -> None:
         structure = after
 
 
+@pytest.mark.ci
 @settings(derandomize=True, deadline=None, max_examples=examples(100))
 @given(st.randoms(use_true_random=False))
 def test_guards_agree_with_trying_every_assignment(rng: Random) -> None:

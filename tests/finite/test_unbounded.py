@@ -98,6 +98,7 @@ def test_a_node_recovers_if_its_code_does(recovery: str, status: str) -> None:
     assert status_of(NEXT + text + READY) == status
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "first",
     ["count := count.next", "pick higher in Ticket where higher > ticket", "assume stuck"],

@@ -138,6 +138,7 @@ def test_survivors_and_explanations_must_agree() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_what_is_explained_is_in_the_specs() -> None:
     known = explanations(EXPLANATIONS.read_text(encoding="utf-8"))
     assert known

@@ -58,6 +58,7 @@ def test_a_faulty_node_cannot_speak_as_another_role(tmp_path: Path) -> None:
 # --- the same cluster ----------------------------------------------------------------------------
 
 
+@pytest.mark.ci
 def test_two_that_differ_in_a_parameter_do_not_talk_and_both_say_so(tmp_path: Path) -> None:
     """The learner's file says other quorums than that of the acceptor; each is valid by itself."""
     config, sockets = configure(
@@ -76,6 +77,7 @@ def test_two_that_differ_in_a_parameter_do_not_talk_and_both_say_so(tmp_path: Pa
         assert found["a1"].logged("refused by peer", peer="l1")["reason"] == told
 
 
+@pytest.mark.ci
 def test_two_that_differ_in_the_members_do_not_talk(tmp_path: Path) -> None:
     config, sockets = configure(
         FLEXIBLE, {"Proposer": 1, "Acceptor": 3, "Learner": 1, "q1": 2, "q2": 2}

@@ -17,8 +17,7 @@ from tests.compiling import compile_spec, model_of
 from tests.inference.specimens import ELECTION, random_lemmas, registration, smallest
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("shard_transfer")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["paxos", "shard_transfer"])
 def test_a_step_is_found_where_the_search_for_executions_has_one(name: str) -> None:
     """That grounds each row of a claim, whatever its elements."""

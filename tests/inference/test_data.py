@@ -175,6 +175,7 @@ role Table single:
     assert miner.candidates
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["len", "is_prefix"])
 def test_lemmas_avoid_a_function_that_the_spec_redefines(name):
     text = f"""protocol Copy
@@ -239,8 +240,7 @@ def round_trip(text, count=30):
     )
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("clocks")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["clocks", "entries", "locks", "operations", "shelves"])
 def test_printed_invariants_compile_and_mean_the_same(name):
     assert round_trip(PATHS[name].read_text()) == {True, False}

@@ -30,6 +30,7 @@ def statuses(report):
     return {result.status for result in report.properties}
 
 
+@pytest.mark.slow
 def test_each_obligation_is_proved_from_its_hint(one, invariants, monkeypatch):
     attempt, left_out = Engines.run, []
 

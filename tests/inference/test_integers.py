@@ -248,8 +248,7 @@ def test_round_trip_with_integers_in_every_position():
     assert round_trip((ROOT / "tests/emit/specs/integers.accord").read_text()) == {True, False}
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("1")
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, 1, 13, 100_006, 200_008])
 def test_round_trip_of_random_specs(seed):
     assert round_trip(next(specs(WITH_INTEGERS + seed))[1], 20)

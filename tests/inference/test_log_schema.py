@@ -50,6 +50,7 @@ def test_other_specs_have_no_log(path):
     assert find_log(bare(ROOT / path).model) is None
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["fetch", "step_down"])
 def test_the_declarations_compile_to_the_histories_that_the_search_used(name):
     one = spec(name)
@@ -142,11 +143,13 @@ def test_safety_is_a_corollary_of_the_invariants():
     assert {"heard_before", "grows"} <= {*result.depends_on}
 
 
+@pytest.mark.ci
 def test_a_corollary_of_a_false_invariant_is_not_proved():
     results = statuses(COUNTER.replace("heard := r", "heard := r.next"))
     assert results["heard_before"].status == results["not_ahead"].status == "refuted"
 
 
+@pytest.mark.ci
 def test_two_properties_do_not_follow_from_each_other():
     twice = "safety never: forall n: Node: n.heard = zero\n"
     twice += "invariant also_never: forall n: Node: n.heard <= zero\n"

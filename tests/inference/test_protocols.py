@@ -21,8 +21,7 @@ QUICK = {
 FILES = [path.stem for path in sorted((ROOT / "tests/inference/protocols").glob("*.accord"))]
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("first_committer", "handover")
+@pytest.mark.ci_cases("first_committer", "handover")
 @pytest.mark.parametrize(
     "name",
     [

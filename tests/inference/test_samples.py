@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from accordant.finite.successors import machine
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.columns import Columns
@@ -39,6 +40,7 @@ def test_they_come_to_the_states_that_the_evaluator_comes_to() -> None:
     assert {found[i : i + roamer.size] for i in range(0, len(found), roamer.size)} == reached
 
 
+@pytest.mark.slow
 def test_a_large_set_is_sent_and_a_leader_fills_a_gap() -> None:
     """All that is proved holds in these states, too."""
     text = (

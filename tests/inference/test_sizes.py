@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.inference.sampling import sizes
@@ -41,6 +42,7 @@ def test_no_greater_instance_has_more_of_what_there_is_one_of() -> None:
     assert grown == {"Replica", "Value", "Index", "View"}
 
 
+@pytest.mark.slow
 def test_instances_of_a_protocol_with_wide_messages_stay_affordable() -> None:
     model = compile_spec("specs/raft.accord").model
     first = sizes.with_free_quorums(model, smallest(model))

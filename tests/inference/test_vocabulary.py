@@ -41,6 +41,7 @@ def test_a_message_is_spoken_of_whatever_is_in_it() -> None:
     assert {"sent Verdict(_)", "sent Verdict(true)"} <= said
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "path", ["specs/reliable_broadcast.accord", "tests/inference/protocols/believed.accord"]
 )
@@ -57,8 +58,7 @@ def test_of_a_faulty_node_only_is_said_what_means_something(path: str) -> None:
     assert extended(one, declarations(model, tuple(lemmas), taken)).warnings == one.warnings
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("primary_backup")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["multi_paxos", "primary_backup", "three_phase_commit"])
 def test_a_declaration_says_what_its_lemma_does(name: str) -> None:
     """Of sets of records, of optional fields, and of a message that two roles send."""

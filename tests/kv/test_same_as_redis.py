@@ -67,6 +67,7 @@ def reference() -> Iterator[Reference | None]:
         yield server
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("protocol", [2, 3])
 def test_replies_are_those_of_a_server(reference: Reference | None, protocol: int) -> None:
     @settings(

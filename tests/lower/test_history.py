@@ -46,6 +46,7 @@ def test_only_steps_that_can_add_a_row_have_an_update_and_it_has_no_quantifier()
     assert not any(isinstance(t, Quantified) for value in updates.values() for t in subterms(value))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "claim",
     [

@@ -168,6 +168,7 @@ safety below: not Climber.top
     assert len(sweep.violation("below", 600).trace.steps) == 6
 
 
+@pytest.mark.ci
 def test_the_search_ends_when_nothing_is_left_and_says_what_it_has_checked() -> None:
     *_, (name, last) = answers(Question(compile_text(ALARM).model, ("only_if_pressed",), 3600.0))
     assert name == "only_if_pressed"

@@ -239,6 +239,7 @@ def test_the_evaluator_finds_the_same(monkeypatch: pytest.MonkeyPatch) -> None:
     assert "without a C compiler" in evaluated[1].verdict.skipped[0].reason
 
 
+@pytest.mark.ci
 def test_what_is_not_seen_whole_is_unknown() -> None:
     model = lock(LEAVES)
     verdict = decide(model, model.eventualities[0], 60.0, states=20).verdict

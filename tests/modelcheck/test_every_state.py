@@ -161,6 +161,7 @@ def test_a_sweep_answers_for_all_claims_and_goes_past_no_broken_safety() -> None
     assert sweep.violation("open_is_undecided", 1) is None
 
 
+@pytest.mark.slow
 def test_a_search_that_is_dropped_frees_its_unfinished_visits() -> None:
     search = Search(flawed("two_phase_commit_majority"))
     sweep = search.sweep

@@ -131,6 +131,7 @@ def test_without_a_stable_network_the_lease_can_always_expire_first():
     assert "on_timeout_work" in dict(cycle(verdict(LOCK.replace(" when stable", ""))))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("form", [str, stable])
 def test_a_timer_that_is_as_long_as_the_lease_finds_it_expired(form):
     assert isinstance(verdict(form(ONCE)), Possible)
@@ -138,6 +139,7 @@ def test_a_timer_that_is_as_long_as_the_lease_finds_it_expired(form):
         assert [handler for handler, _ in cycle(verdict(form(early)))] == ["tick"]
 
 
+@pytest.mark.ci
 def test_a_later_write_is_not_outlasted():
     extending = "    on request Take when held: until := now + 500\n    on timeout"
     assert isinstance(verdict(ONCE.replace("    on timeout", extending)), Reachable)
@@ -156,6 +158,7 @@ def test_a_reading_that_was_stored_is_not_the_present():
     assert not isinstance(verdict(stale), Possible)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("form", [str, stable])
 def test_bounds_on_timers_and_messages(form):
     assert isinstance(verdict(form(DETECTOR)), Possible)
@@ -180,6 +183,7 @@ def test_a_step_can_send_a_reading_twice():
     assert isinstance(verdict(RENEWED.replace("send Ask(now) to Server", twice)), Possible)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("form", [str, stable])
 def test_a_fair_question_can_follow_an_expiry(form):
     asking = "check:\n        if now >= until and ask may(): held := false\n        arm check"

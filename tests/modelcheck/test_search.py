@@ -88,6 +88,7 @@ def test_steps_that_share_a_ghost_are_ordered() -> None:
     check(model, Search(model, PATIENT).find_violation("quiet"))
 
 
+@pytest.mark.ci
 def test_a_failed_assertion_is_the_last_step() -> None:
     model = model_of(ASSERTING)
     (assertion,) = (a for action in model.actions for a in action.assertions)

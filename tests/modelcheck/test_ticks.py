@@ -219,6 +219,7 @@ def leads_to(text: str) -> tuple[Model, Possible | Reachable | Unknown]:
     return model, eventually.decide(model, model.eventualities[0], 120, states=3000).verdict
 
 
+@pytest.mark.ci
 def test_a_lease_expires_because_time_passes() -> None:
     claim = "eventually expires: Server.holder is some leads to Server.now >= Server.free\n"
     once = LEASE.replace(" or holder = some client", " and holder is none")
@@ -233,6 +234,7 @@ def test_a_goal_that_time_can_undo_may_come_too_late() -> None:
     )
 
 
+@pytest.mark.ci
 def test_a_reading_in_a_message_can_decide_something() -> None:
     text = LEASE.replace(" or holder = some client", " and holder is none and asked < 7")
     claim = "eventually expires: Server.holder is some leads to Server.now >= Server.free\n"
@@ -241,6 +243,7 @@ def test_a_reading_in_a_message_can_decide_something() -> None:
     assert isinstance(verdict, Possible)
 
 
+@pytest.mark.ci
 def test_a_poll_of_the_clock_must_be_repeated() -> None:
     polling = ALARM.replace("FAULTS", "never crashes").replace(
         "        arm bell\n    on timeout bell: rung := true",

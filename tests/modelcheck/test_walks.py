@@ -28,8 +28,7 @@ def violation(model: Model, name: str) -> Reachable:
     return found
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("paxos_volatile_promise-agreement")
+@pytest.mark.ci_cases("paxos_volatile_promise-agreement")
 @pytest.mark.parametrize(
     ("name", "property_"),
     [

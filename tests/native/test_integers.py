@@ -49,7 +49,7 @@ def written(folder: Path, text: str) -> Path:
     return path
 
 
-@pytest.mark.default_cases("bank-sizes0-True")
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("name", "sizes", "limited"),
     [

@@ -168,6 +168,7 @@ def test_a_full_disk_ends_a_visit_that_needs_it() -> None:
         assert 0 < engine.progress.states < 1_015_089
 
 
+@pytest.mark.ci
 def test_the_published_number_of_states_of_two_phase_commit() -> None:
     """Of the TLA+ model of Lamport and Gray (Consensus on Transaction Commit), as TLC counts."""
     from accordant.frontend import compile_file

@@ -53,7 +53,7 @@ def renamed(state: Structure, names: dict) -> Structure:
     return Structure(state.carriers, relations, functions)
 
 
-@pytest.mark.default_cases("vector clock", "graph")
+@pytest.mark.ci
 @pytest.mark.parametrize("kind", KINDS)
 def test_there_is_one_state_for_each_class_of_renamings(kind: str) -> None:
     model = model_of(SPEC.replace("TYPE", KINDS[kind][0]).replace("PUT", KINDS[kind][1]))

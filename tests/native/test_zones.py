@@ -111,7 +111,7 @@ def test_zones_reach_what_ticks_of_every_length_reach(rule: str) -> None:
     assert reached == expected if rule in RULES[:2] else reached >= expected
 
 
-@pytest.mark.default_cases("1 percent-9802-True", "1 percent-9801-False")
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("drift", "length", "violated"),
     [
@@ -208,6 +208,7 @@ def test_python_searches_what_zones_cannot_express_and_says_why(tmp_path: Path) 
     assert "up to 1 tick, without other amounts of time" in result.text
 
 
+@pytest.mark.ci
 def test_offsets_that_keep_growing_limit_the_instance(tmp_path: Path) -> None:
     text = STAMPS.replace("BODY", "newest := max(newest, now) + 10").replace(
         "CLAIM", "not n.future"
@@ -215,6 +216,7 @@ def test_offsets_that_keep_growing_limit_the_instance(tmp_path: Path) -> None:
     assert explored(tmp_path, text, "Node=1,tick=1").instances[0].limited
 
 
+@pytest.mark.ci
 def test_a_violation_without_real_times_is_not_shown_and_not_passed(tmp_path: Path) -> None:
     text = STAMPS.replace("BODY", "future := at < now and now < at + 1")
     result = explored(tmp_path, text.replace("CLAIM", "not n.future"), "Node=1,tick=1")
@@ -276,7 +278,7 @@ def test_the_report_says_whether_time_stops(tmp_path: Path) -> None:
     assert "`tick=2` goes further" in explored(tmp_path, LEASE, "Client=1,tick=1").text
 
 
-@pytest.mark.default_cases("50-None")
+@pytest.mark.ci
 @pytest.mark.parametrize(("within", "violated"), [(50, None), (60, "accurate")])
 def test_zones_keep_the_bounds_on_timers_and_messages(tmp_path: Path, within, violated) -> None:
     text = text_of("heartbeat", "within 50", f"within {within}", invariants=False)

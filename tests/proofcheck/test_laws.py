@@ -53,6 +53,7 @@ def test_maps(of):
         assert_valid(law)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "body",
     [

@@ -25,6 +25,7 @@ def searched(text, attempt):
     return search.run(math.inf)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", SAMPLE)
 def test_a_spec_is_confirmed_and_its_false_twin_is_not(name):
     text, twin = CASES[name].text(), CASES[name].false_twin()

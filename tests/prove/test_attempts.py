@@ -61,6 +61,7 @@ def test_a_state_of_the_hinted_hypotheses_does_not_end_the_attempts(monkeypatch)
     assert found[-len(unhinted) :] == unhinted
 
 
+@pytest.mark.slow
 def test_the_benchmark_names_the_rows_that_prove_a_spec(capsys):
     assert main(["--attempts", str(Path(__file__).parents[2] / SPECS["integers"])]) == 0
     _, verdict, *rows = capsys.readouterr().out.splitlines()

@@ -258,6 +258,7 @@ eventually arrives:
 """
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("goal", "parts"),
     [
@@ -275,6 +276,7 @@ def test_a_liveness_proof_falls_back_too(goal, parts):
         assert check_certificate(certificate, one, checking()).status == "confirmed"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("old", "new", "parts"),
     [

@@ -82,6 +82,7 @@ def test_a_row_of_branches_is_as_large_as_it_looks(condition: str, effect: str, 
     assert not is_larger(update.value, 40 * 20, 100)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("condition", "effect"),
     [

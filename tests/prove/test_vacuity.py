@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from accordant.model.system import Axiom
 from accordant.model.term import FALSE
 from accordant.modelcheck.search import Search, SearchOptions
@@ -27,6 +28,7 @@ def vacuous() -> str:
     )
 
 
+@pytest.mark.ci
 def test_an_action_that_never_happens_is_a_note() -> None:
     model = model_of(vacuous())
     search = Search(model, SearchOptions(seconds=60, layers=6))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
+import pytest
 from accordant.document.proofs import Node, Obligation
 from accordant.report.html.document import Document, GraphNode, NextStep, Part
 from accordant.report.html.proof import graph_of
@@ -31,6 +32,7 @@ def node(number):
     )
 
 
+@pytest.mark.slow
 @needs_browser
 def test_a_large_cyclic_graph_is_drawn_without_overlaps(tmp_path):
     graph = tuple(map(node, range(COUNT)))

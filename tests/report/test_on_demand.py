@@ -48,6 +48,7 @@ def published(*arguments: object) -> str:
     return "\n".join(line for line in result.out.splitlines() if not line.startswith("::"))
 
 
+@pytest.mark.ci
 def test_verify_counts_it_in_the_last_line_and_names_a_command_that_decides_it(spec: Path) -> None:
     text = published("verify", spec, "--report", "out.html")
     assert text.splitlines()[-1].startswith(

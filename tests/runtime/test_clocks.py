@@ -144,6 +144,7 @@ def test_a_counterexample_with_ticks_replays_on_the_code():
     assert violations(spec, schedule) == [("one_holder", len(schedule.steps))]
 
 
+@pytest.mark.ci
 def test_hypothesis_chooses_ticks_and_deliveries_that_the_model_has():
     machine = protocol_machine(M, CLUSTER, model_of(SPEC))
     chosen = settings(max_examples=15, stateful_step_count=30, deadline=None, derandomize=True)

@@ -101,7 +101,7 @@ def random_specs(first, count):
 FIRSTS = [0, *(value for name, value in vars(declarations).items() if name.startswith("WITH_"))]
 
 
-@pytest.mark.default_cases("500000")
+@pytest.mark.ci
 @pytest.mark.parametrize("first", [0, declarations.WITH_DATA, declarations.WITH_SYSTEMS])
 def test_random_specs(first):
     assert random_specs(first, 4)

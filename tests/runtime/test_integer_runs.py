@@ -106,6 +106,7 @@ def test_a_byzantine_node_forges_integers_that_nobody_sent(tmp_path: Path) -> No
     assert (found.violation.kind, found.violation.name) == ("property", "small")
 
 
+@pytest.mark.ci
 def test_hypothesis_finds_a_duplicate_credit() -> None:
     module = module_of(TWICE)
     machine = protocol_machine(module, make_cluster(module, {"Branch": 2}), model_of(TWICE))

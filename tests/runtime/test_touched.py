@@ -115,7 +115,7 @@ def _few(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(monitoring, "Tracker", partial(Tracker, many=0))
 
 
-@pytest.mark.default_cases("spec7-changes7", "spec9-changes9")
+@pytest.mark.ci
 @pytest.mark.usefixtures("_few")
 @pytest.mark.parametrize(
     ("spec", "changes"),

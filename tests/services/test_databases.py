@@ -231,6 +231,7 @@ def test_so_do_long_runs_and_random_specs(tmp_path, monkeypatch):
     assert sum(map(bool, found)) >= 10
 
 
+@pytest.mark.ci
 def test_keys_are_equal_exactly_when_they_are_in_python(url):
     async def main():
         async with opened(variables(), url) as connection:

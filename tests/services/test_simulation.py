@@ -174,6 +174,7 @@ class Deaf:
         raise AssertionError(f"the application was asked {question}")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["commit", "jobs", "every_form"])
 def test_runs_under_all_faults_are_runs_of_the_model(built: Any, name: str) -> None:
     one, counts = built(name), Counter[str]()

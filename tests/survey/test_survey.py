@@ -83,8 +83,7 @@ def test_one_wrong_line_elects_two_leaders(case: Case, tmp_path: Path) -> None:
     assert case.claim in str(run.violation)
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("suzuki_kasami", "paxos_register")
+@pytest.mark.ci_cases("suzuki_kasami", "paxos_register")
 @pytest.mark.parametrize("case", ALL, ids=lambda case: case.name)
 def test_the_generated_code_conforms(case: Case, tmp_path: Path) -> None:
     module = accordant.build(case.path, output=tmp_path, unproved=True)

@@ -86,6 +86,7 @@ def damaged(draw: st.DrawFn) -> str:
     return text
 
 
+@pytest.mark.ci
 @settings(max_examples=examples(50), deadline=None, derandomize=True, database=None)
 @given(damaged())
 def test_damage_gives_diagnostics_and_never_an_exception(text: str) -> None:
@@ -134,6 +135,8 @@ def test_a_spoilt_line_is_the_only_one_reported(text: str, step: int) -> None:
         assert found == [("E008", number)] * 2, spoilt[number - 1]
 
 
+@pytest.mark.slow_cases("*")
+@pytest.mark.default_cases("Paxos-some", "JobQueue-some", "TwoPhaseCommit-some")
 @SPOILT
 def test_a_line_without_its_last_token_gives_one_diagnostic_at_most(text: str, step: int) -> None:
     for number in chosen(text, step):

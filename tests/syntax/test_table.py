@@ -67,8 +67,7 @@ def with_places(part: Tree[Token] | Token | None) -> object:
     return part.data, where, [with_places(child) for child in part.children]
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("consistent_hashing")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["raft", "consistent_hashing", "reliable_broadcast"])
 def test_a_part_that_is_passed_on_stands_where_it_did(
     name: str, monkeypatch: pytest.MonkeyPatch

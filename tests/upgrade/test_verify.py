@@ -121,6 +121,7 @@ def test_rolling_can_be_safe_where_rolling_back_is_not() -> None:
     assert (upgrade.proved, upgrade.rollback) == ("rolling", False)
 
 
+@pytest.mark.ci
 def test_the_fix_of_an_unsafe_version_needs_the_override() -> None:
     result = check(specs.FORGETFUL, specs.ELECTION)
     assert (result.status, result.data["upgrade"]["unsafe"]) == ("refuted", "v1.accord")
@@ -156,6 +157,7 @@ def test_a_spec_can_ask_for_a_stop_only() -> None:
     assert accordant.build("v2.accord", check=True, jobs=1).status == "current"
 
 
+@pytest.mark.ci
 def test_a_stop_that_cannot_happen_proves_nothing() -> None:
     never = f"{specs.ORDERS}\non upgrade:\n    assume exists s: Shop: s != s\n"
     result = check(specs.ORDERS, never, mode="stop")
@@ -184,6 +186,7 @@ def test_a_broken_new_version_is_reported_alone() -> None:
     assert result.text.endswith("The upgrade was not checked.\n")
 
 
+@pytest.mark.ci
 def test_the_old_version_can_be_a_module_whose_spec_is_unchanged() -> None:
     written(specs.ORDERS, edited(specs.ORDERS, *specs.EDITS["variable"]))
     module = accordant.build("v1.accord", unproved=True)

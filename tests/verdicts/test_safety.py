@@ -45,6 +45,7 @@ safety few: forall item in N.items: size(item) <= 2
 """
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("before", "after"),
     [
@@ -94,6 +95,7 @@ safety seen_entries: N.seen implies N.log != []
 """
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("test", ["log[0] is Entry(_, _)", "(true, log[0]) is (true, _)"])
 def test_code_must_keep_the_subject_of_any_pattern_in_range(test, verified):
     result = verified(INDEXED.format(guard=test))

@@ -149,6 +149,7 @@ safety p: forall n: Node: n.open implies deadline(n.t) != none
     assert failing(model_of(text)) == {("p", "crash"), ("p", "skip_timeout_t")}
 
 
+@pytest.mark.ci
 def test_the_handler_of_a_timer_that_is_never_armed_is_dead():
     text = """
     on request Go(_): open := true

@@ -68,6 +68,7 @@ def changed(name: str, old: str, new: str) -> str:
     return text.replace(old, new).partition("\ninvariant")[0]
 
 
+@pytest.mark.ci
 def test_without_marks_it_holds_in_named_instances(tmp_path: Path, proofs: Path) -> None:
     result, entry = verified(saved(tmp_path, LOCAL), proofs)
     assert (result.status, entry["status"]) == ("as expected", "holds")
@@ -126,6 +127,7 @@ def test_a_write_that_a_crash_loses_refutes_it(text: str, tmp_path: Path, proofs
         accordant.build(spec, output=tmp_path, cache=proofs)
 
 
+@pytest.mark.ci
 def test_a_scenario_can_lead_to_the_violation(tmp_path: Path, proofs: Path) -> None:
     steps = ["request Write(v)", "request Read", "request Read", "crash", "request Read"]
     scenario = "".join(f"    Node: {step}\n" for step in steps)
@@ -248,6 +250,7 @@ role Node single:
     assert (entry["status"], len(entry["history"])) == ("refuted", 3)
 
 
+@pytest.mark.ci
 def test_explore_limits_the_operations(tmp_path: Path) -> None:
     spec = saved(tmp_path, LOCAL.replace("durable value", "value"))
     one = accordant.explore(spec, size={"Value": 1, "operations": 1})

@@ -162,6 +162,7 @@ safety claim: forall a, b: Node: {claim}
 """
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("claim", "status"),
     [
@@ -252,6 +253,7 @@ invariant counted: Node.arrived + size(pending Batch(_)) <= (1 if Node.gone else
 """
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("bound", "status"), [(1, "refuted"), (2, "proved")])
 def test_a_computed_set_is_one_copy(bound: int, status: str, tmp_path: Path) -> None:
     text = SETS.format(bound=bound)

@@ -61,6 +61,7 @@ def test_a_certificate_does_not_cover_it(tmp_path):
     assert accordant.check_proof(file, spec=spec, jobs=1).data["uncovered"] == ["eventually joins"]
 
 
+@pytest.mark.ci
 def test_the_simulator_checks_it_when_asked_and_replays_the_stall(tmp_path):
     accordant.build(written(tmp_path, FALSE["sent once"]), output=tmp_path, unproved=True)
     module, saved = tmp_path / "spec.py", tmp_path / "stuck.json"
@@ -71,6 +72,7 @@ def test_the_simulator_checks_it_when_asked_and_replays_the_stall(tmp_path):
         accordant.simulate(module, on_demand=True, safety_only=True)
 
 
+@pytest.mark.ci
 def test_a_module_with_other_delays_than_its_spec_does_not_pass(tmp_path):
     spec = written(tmp_path, HANDSHAKE)
     accordant.build(spec, output=tmp_path, unproved=True)

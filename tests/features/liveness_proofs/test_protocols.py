@@ -43,6 +43,7 @@ def test_it_is_proved_and_checked(tmp_path, text, name):
     assert (result.status, result.claim(name).status) == ("proved", "proved")
 
 
+@pytest.mark.ci
 def test_a_certificate_covers_the_proof(tmp_path):
     spec, file = written(tmp_path, COMMIT), tmp_path / "proof.json"
     result = accordant.verify(spec, certificate=file, jobs=1)
@@ -71,6 +72,7 @@ def test_a_certificate_covers_the_proof(tmp_path):
         accordant.check_proof(file, spec=spec)
 
 
+@pytest.mark.ci
 def test_a_certificate_of_version_1_gets_new_hints_where_its_own_do_not_fit(tmp_path):
     spec, file = written(tmp_path, TICKETS), tmp_path / "proof.json"
     accordant.verify(spec, certificate=file, jobs=1)
@@ -84,6 +86,7 @@ def test_a_certificate_of_version_1_gets_new_hints_where_its_own_do_not_fit(tmp_
         assert accordant.check_proof(file, spec=spec, jobs=1).status == status
 
 
+@pytest.mark.ci
 def test_a_failed_proof_leaves_the_finite_verdict_and_shows_a_state(tmp_path):
     text = COMMIT.replace("        inductive p.status[t] = Prepared implies t in p.in_doubt\n", "")
     result = accordant.verify(written(tmp_path, text), size="Participant=1", jobs=1)

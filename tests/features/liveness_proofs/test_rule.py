@@ -192,12 +192,14 @@ eventually ends:
     assert "Node.on_request_move" in claim(tmp_path, text)["proof"]["failure"]
 
 
+@pytest.mark.ci
 def test_a_claim_that_cannot_fail_is_not_proved(tmp_path):
     found = claim(tmp_path, edited(HANDSHAKE, "true leads", "c.joined leads"))
     assert found["status"] == "unknown"
     assert "no execution" in found["proof"]["failure"]
 
 
+@pytest.mark.ci
 def test_selecting_a_proof_infers_the_invariants_that_the_spec_needs(tmp_path):
     safety = "safety asked: forall c: Client: c.joined implies sent Hello from c\n"
     (path := tmp_path / "spec.accord").write_text(HANDSHAKE + safety)

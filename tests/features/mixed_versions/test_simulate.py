@@ -58,6 +58,7 @@ def test_every_step_conforms(tmp_path: Path, old: str, new: str, mode: str) -> N
     assert any(run.faults["rollbacks"] for run in found) == (mode == "rollback")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("right", "wrong", "where"),
     [

@@ -23,6 +23,7 @@ def proved(report):
     return {one.property.name for one in report.properties if one.status == "proved"}
 
 
+@pytest.mark.ci
 def test_the_model_the_interpreter_and_the_code_agree_on_list_keys():
     spec = compiled(TALLY + "safety wrong: forall p: list int: Counter.counts[p] <= 0\n")
     comparison = Comparison(spec, Outcome(0))
