@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
 pytest_plugins = ["tests.stages", "tests.changed"]
@@ -22,6 +23,12 @@ gc.set_threshold(200_000)  # as in a command
 # Hypothesis would parse all of the product's modules for constants to try. That takes seconds in
 # each process, and makes the examples of a derandomized test depend on what else was imported.
 providers.is_local_module_file = lambda path: False
+
+# No example fails because the machine is slow.
+settings.register_profile(
+    "patient", settings.default, deadline=None, suppress_health_check=[HealthCheck.too_slow]
+)
+settings.load_profile("patient")
 
 
 def pytest_collection(session: pytest.Session) -> None:
