@@ -49,6 +49,7 @@ def test_a_bundled_spec_is_proved(proofs):
     renders(result)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("spec", ["once.accord", "forgetful.accord", "weak.accord"])
 def test_the_command_line_reports_the_same(spec):
     first = accordant.verify(Path(spec))

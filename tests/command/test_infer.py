@@ -54,6 +54,7 @@ def test_invariants_are_written_beside_the_properties(tmp_path: Path) -> None:
     assert again["invariants"] == []
 
 
+@pytest.mark.ci
 def test_a_spec_is_proved_without_invariants(tmp_path: Path) -> None:
     path = written(tmp_path)
     assert run("verify", "--no-infer", "--search", "1", path).code == 1

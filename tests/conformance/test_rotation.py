@@ -84,6 +84,7 @@ def test_the_order_of_files(names: str) -> None:
     assert ([file.path for file in found.files], found.left_out) == (paths, {})
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("suffix", ["", *PACKERS])
 def test_a_rotated_file_is_read(suffix: str) -> None:
     write(f"shop.log-20260303{suffix}", PLACE)

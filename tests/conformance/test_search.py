@@ -247,6 +247,7 @@ def test_no_part_of_a_simulated_run_is_rejected(path: Path, tmp_path: Path) -> N
         assert result.status != "deviates", result.text
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", sorted(CHEAP))
 def test_a_send_that_no_step_makes_does_not_pass(name: str, tmp_path: Path) -> None:
     """The last send of a run is logged twice."""

@@ -32,7 +32,7 @@ MODELS = {
 }
 
 
-@pytest.mark.default_cases("leaves", "resends", "starves")
+@pytest.mark.ci
 @pytest.mark.skipif(compiler() is None, reason="there is no C compiler")
 @pytest.mark.parametrize("name", MODELS)
 def test_both_graphs_give_the_same_answers(name):

@@ -227,6 +227,7 @@ def test_a_lease_expires_because_time_passes() -> None:
     assert isinstance(leads_to(LEASE + claim)[1], Reachable)  # it can be renewed for ever
 
 
+@pytest.mark.ci
 def test_a_goal_that_time_can_undo_may_come_too_late() -> None:
     claim = "eventually gets: forall c: Client: Server.holder = some c leads to c.now < c.until\n"
     assert isinstance(

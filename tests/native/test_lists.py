@@ -52,7 +52,7 @@ def parsed(folder: Path, text: str) -> Model:
         ("keys", {"Node": 3, "list Node": 1}, False),
     ],
 )
-@pytest.mark.default_cases("mirror-*", "clocks-*", "batches-*")
+@pytest.mark.ci
 def test_both_engines_count_the_same_states(name: str, sizes: dict, symmetric: bool) -> None:
     model = model_of(name)
     start = instance(model, sizes)

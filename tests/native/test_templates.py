@@ -18,6 +18,7 @@ def test_numbers_and_tables_become_constants():
     assert list(constants) == [3, 12, 7, 8, 9]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["lineage", "raft_election", "shard_transfer"])
 def test_shared_actions_take_only_the_steps_of_each_instance(name, monkeypatch):
     model = compile_spec(f"specs/{name}.accord").model

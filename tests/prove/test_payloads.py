@@ -198,6 +198,7 @@ def test_a_proof_from_the_abstraction_depends_on_what_it_used():
     assert [result.status for result in report.properties] == ["unknown", "unknown"]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("added", "status"),
     [

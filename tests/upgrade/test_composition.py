@@ -123,6 +123,7 @@ MIGRATIONS = {
 """Bodies of `on upgrade`, with `;` for the end of a line."""
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", MIGRATIONS)
 def test_an_upgrade_does_not_change_what_formulas_see(name: str) -> None:
     body = MIGRATIONS[name].replace(";", "\n        ")

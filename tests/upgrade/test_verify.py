@@ -164,6 +164,7 @@ def test_a_stop_that_cannot_happen_proves_nothing() -> None:
     assert (result.status, "vacuous" in result.text) == ("unknown", True)
 
 
+@pytest.mark.ci
 def test_the_time_limit_gives_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
     assert check(specs.ORDERS, specs.ORDERS, timeout=0.001, cache=False).exit_code == 3
     monkeypatch.setattr("accordant.prove.houdini.time_left", lambda: 0.0)
@@ -173,6 +174,7 @@ def test_the_time_limit_gives_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
     assert ElementTree.fromstring(result.junit()).find(".//error") is not None
 
 
+@pytest.mark.ci
 def test_a_cached_result_depends_on_the_old_version() -> None:
     first = check(specs.ELECTION, specs.ELECTION, mode="rolling")
     again = check(specs.ELECTION, specs.ELECTION, mode="rolling")

@@ -117,7 +117,7 @@ BUGS = {
 }
 
 
-@pytest.mark.default_cases("change of a copy", "change through an alias", "initial value")
+@pytest.mark.ci
 @pytest.mark.parametrize(("part", "old", "new"), BUGS.values(), ids=BUGS)
 def test_a_bug_is_found_and_confirmed(part, old, new):
     found = {c.title: c for c in verdict(edited([(old, new)])).checks if c.status == "differs"}

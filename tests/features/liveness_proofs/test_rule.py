@@ -162,6 +162,7 @@ FALSE = {
 }
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", FALSE)
 def test_a_false_claim_is_not_proved(tmp_path, name):
     found = claim(tmp_path, FALSE[name])
