@@ -39,7 +39,8 @@ def pytest_collection(session: pytest.Session) -> None:
     """
     number = os.environ.get("PYTEST_XDIST_WORKER", "").removeprefix("gw")
     tests = Path(__file__).parent
-    if not number or session.config.args != session.config.getini("testpaths"):
+    config = session.config
+    if not number or config.args != config.getini("testpaths") or config.getoption("changed"):
         return
     names = sorted(path.relative_to(tests.parent) for path in tests.rglob("test_*.py"))
     for name in names[int(number) :: int(os.environ["PYTEST_XDIST_WORKER_COUNT"])]:
