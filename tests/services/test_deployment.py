@@ -156,6 +156,19 @@ def test_of_two_nodes_that_start_together_one_is_refused(monkeypatch):
     assert {type(one) for one in outcomes} == {type(None), ServiceError}
 
 
+def test_a_node_is_admitted_to_states_that_appear_while_it_reads(monkeypatch):
+    read = service_opening.places.stored_identity
+
+    async def overtaken(declaration, place, caller):
+        identity = await read(declaration, place, caller)
+        if caller.node == "slow" and not Path("fast").exists():
+            await work(node("fast", "AB", A="a", B="b"))
+        return identity
+
+    monkeypatch.setattr(service_opening.places, "stored_identity", overtaken)
+    works("slow", "AB", A="a", B="b")
+
+
 @pytest.mark.parametrize("error", [OSError, Unknown])
 def test_a_record_that_was_interrupted_is_completed(monkeypatch, refused, error):
     recorded, failures = Deployment.recorded, [error("interrupted")]

@@ -90,7 +90,7 @@ async def open_services(
 ) -> None:
     """Add a connection to `opened` for each service. Raises `ServiceError`."""
     if len(wanted) > 1:
-        wanted = [await _inspected(one, deployment) for one in wanted]
+        wanted = await _all_inspected(wanted, deployment)
         deployment.check()
     # An adapter that cannot be made is found before any state is created.
     for one in sorted(wanted, key=lambda one: not places.is_adapter(one.place)):
@@ -108,6 +108,21 @@ async def open_services(
         if one.stand_in is not None:
             file = str(one.stand_in)
             logger.warning("service has no URL, so it is on SQLite", service=one.name, file=file)
+
+
+async def _all_inspected(wanted: Sequence[Wanted], deployment: Deployment) -> list[Wanted]:
+    """Read all places, and those without a state again until no further state appears.
+
+    Another node may create a state meanwhile, and record it in a place that is read later.
+    """
+    found, unread = {}, wanted
+    while True:
+        for one in unread:
+            found[one.name] = await _inspected(one, deployment)
+        empty = [one for one in unread if not deployment.has_state(one.name)]
+        if len(empty) == len(unread):
+            return list(found.values())
+        unread = empty
 
 
 async def _inspected(wanted: Wanted, deployment: Deployment) -> Wanted:

@@ -43,6 +43,10 @@ class Deployment:
         if identity is not None:
             self._stored[service] = identity
 
+    def has_state(self, service: str) -> bool:
+        """Whether a state or an adapter was `found` for a service."""
+        return self._own[service] is not None
+
     def check(self) -> None:
         """Raise `ServiceError` unless all that was found belongs together."""
         self._instances()
