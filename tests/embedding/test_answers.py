@@ -6,7 +6,7 @@ from functools import cache
 
 import pytest
 from accordant.pipeline.modules import module_of
-from accordant_runtime import RequestIgnored, connect, start
+from accordant_runtime import RequestIgnored, TaskEnded, connect, start
 from accordant_runtime.codec import Codec
 from accordant_runtime.host import operations, taken_requests
 from accordant_runtime.host.taken_requests import TakenRequests
@@ -27,12 +27,15 @@ request Acquire(product: Product, client: Client)
 request Release(product: Product, successor: Client)
 request Tick
 request Sweep(product: Product)
+request Ship(product: Product, quantity: int)
 output Restocked(product: Product)
 output Reserved(product: Product)
 output Counted(product: Product, total: int)
 output Ordered(product: Product)
 output Numbered(product: Product, number: int)
 output Granted(product: Product, client: Client)
+output Shipped(quantity: int)
+output Left(product: Product)
 service Stock:
     totals: map Product to int
     operation add(product: Product, quantity: int): int:
@@ -42,6 +45,7 @@ role Web:
     durable ordered: set Product
     durable numbers: int
     swept: set Product
+    waiting: option int
     timer arrival after 0 to 0
     timer sweep after 0 to 0
     async on request Restock(product, quantity) by product:
@@ -71,6 +75,14 @@ role Web:
     on request Next(product) when numbers < 2:
         numbers += 1
         output Numbered(product, numbers)
+    async on request Ship(product, quantity) by product:
+        await Stock.add(product, -quantity) until answered
+        output Shipped(quantity)
+        if waiting is some more:
+            await Stock.add(product, -more)
+            output Shipped(more)
+        output Left(product)
+    on request Ship(_, quantity): waiting := some quantity
     on request Acquire(_, _): pass
     on request Release(product, successor): output Granted(product, successor)
 """
@@ -239,6 +251,39 @@ def test_one_request_can_answer_another(tmp_path, how):
             acquired = await w.call(m.Acquire("tea", "ada"), m.Granted)
             await w.endpoint.request(m.Release("tea", "ada"))
             assert await acquired == m.Granted("tea", "ada")
+
+    asyncio.run(main())
+
+
+@without_predicate
+def test_a_running_task_answers_a_request_that_was_left_for_it(tmp_path, how):
+    m = shop()
+
+    async def main():
+        async with web(tmp_path, how) as w:
+            first, dropped, last = [await w.call(m.Ship("tea", n), m.Shipped) for n in (1, 2, 3)]
+            for _ in range(2):
+                (await w.stock.calls.get()).set_result(0)
+            assert (await first, await last) == (m.Shipped(1), m.Shipped(3))
+            with pytest.raises(TaskEnded):
+                await dropped
+
+    asyncio.run(main())
+
+
+def test_a_paused_task_does_not_answer_a_request_that_another_handler_took(tmp_path):
+    m = shop()
+
+    async def main():
+        async with web(tmp_path, pause_on_stop=True) as w:
+            await w.endpoint.request(m.Ship("tea", 1))
+        async with web(tmp_path, pause_on_stop=True) as w:
+            dropped = await w.call(m.Ship("tea", 2), m.Left)
+            await w.endpoint.request(m.Ship("tea", 3))
+            for _ in range(2):
+                (await w.stock.calls.get()).set_result(0)
+            with pytest.raises(TaskEnded):
+                await dropped
 
     asyncio.run(main())
 

@@ -32,8 +32,9 @@ class Waiting:
 
     The other fields are set in the request's step. `position` is the number of outputs that were
     made before it. `follows` is the work that is expected to answer: the request's own, or the run
-    that an equal request has started. An ignored request `repeats` one that was taken, or not.
-    `held` are outputs that answer only if the run that it follows ends without an answer.
+    that an equal request has started. `until` is the work after whose end no answer is expected.
+    An ignored request `repeats` one that was taken, or not. `held` are outputs that answer only if
+    the run that it follows ends without an answer.
     """
 
     request: Message
@@ -44,6 +45,7 @@ class Waiting:
     position: int | None = None
     own: Origin | None = None
     follows: Origin | None = None
+    until: Origin | None = None
     repeats: bool = False
     may_be_answered: bool = True
     held: list[Message] = field(default_factory=list)
@@ -101,8 +103,8 @@ class Callers:
                 del by_values[values][waiting]
                 if not by_values[values]:
                     del by_values[values]
-            if waiting.follows is not None:
-                waiting.follows.at_end.pop(waiting, None)
+            if waiting.until is not None:
+                waiting.until.at_end.pop(waiting, None)
             if not answer.cancel() and not answer.cancelled():
                 answer.exception()  # the caller may have left with another error
 
@@ -165,7 +167,7 @@ class Callers:
             shared = {name for kind in waiting.kinds for name in _common(type(request), kind)}
             positions = [at for at, name in enumerate(_names(type(request))) if name in shared]
             waiting.repeats = self.taken.is_repeated(request, positions)
-        blocked = any(run.task and run.task.exclusive.issuperset(waiting.kinds) for run in runs)
+        blocked = any(_alone_makes(run, waiting.kinds) for run in runs)
         selects = any(_selects(waiting, kind) for kind in waiting.kinds)
         waiting.may_be_answered = waiting.repeats or (selects and not blocked)
 
@@ -180,9 +182,13 @@ class Callers:
         return None
 
     def _follow(self, waiting: Waiting, origin: Origin) -> None:
-        waiting.follows = origin
+        waiting.follows = waiting.until = origin
+        if not _alone_makes(origin, waiting.kinds):
+            # The request's handler may have left its work for a task that is running.
+            runs = self.tasks.running(waiting.request)
+            waiting.until = next((run for run in runs if _alone_makes(run, waiting.kinds)), origin)
         if not waiting.answer.done():
-            origin.at_end[waiting] = partial(self._ended, waiting)
+            waiting.until.at_end[waiting] = partial(self._ended, waiting)
 
     def made(self, origin: Origin | None) -> None:
         """Learn that a step has made an output."""
@@ -252,6 +258,8 @@ def _may_answer(waiting: Waiting, output: Message, origin: Origin | None, positi
     if origin is None or origin.request is None:
         if run is not None and run.task is not None and type(output) in run.task.exclusive:
             return False  # it comes from another run of the same task
+        if origin is not None and origin.task and origin.task.request is type(waiting.request):
+            return _selects(waiting, type(output))  # it may answer a request from before a pause
     elif _is_answer_to(origin, output, type(waiting.request)):
         return waiting.where is not None and own is not None and run is None
     return own is not None or waiting.repeats or _selects(waiting, type(output))
@@ -281,6 +289,11 @@ def _is_second_choice(waiting: Waiting, output: Message, origin: Origin | None) 
 def _run(waiting: Waiting) -> Origin | None:
     """Return the run of a task that a caller follows, if any."""
     return waiting.follows if waiting.follows is not None and waiting.follows.task else None
+
+
+def _alone_makes(run: Origin, kinds: tuple[type, ...]) -> bool:
+    """Whether only the task of a run makes outputs of these classes."""
+    return run.task is not None and run.task.exclusive.issuperset(kinds)
 
 
 def _selects(waiting: Waiting, kind: type) -> bool:

@@ -16,10 +16,11 @@ class Task:
     """An async handler of requests: an entry of the module's table `TASKS`.
 
     `awaits` is the attribute that says where its runs wait, and `by` has the positions of its keys
-    among the request's fields. It can make the `outputs`, and no other code makes the `exclusive`
+    among the `request`'s fields. It can make the `outputs`, and no other code makes the `exclusive`
     ones. A module that was built by an earlier compiler lists only the latter.
     """
 
+    request: type
     awaits: str
     by: tuple[int, ...]
     outputs: frozenset[type]
@@ -72,7 +73,7 @@ class Tasks:
         role, exclusive = entry["role"], frozenset(entry["outputs"])
         awaits = module.ROLES[role].VARIABLES[entry["awaits"]]
         outputs = exclusive.union(entry.get("shared", ()))
-        task = Task(awaits, tuple(entry["by"]), outputs, exclusive)
+        task = Task(entry["request"], awaits, tuple(entry["by"]), outputs, exclusive)
         self._started_by.setdefault(entry["request"], []).append(task)
         for site in Calls(module).sites.values():
             if (site.role, site.task) == (role, name):
