@@ -25,6 +25,7 @@ request Order(product: Product, quantity: int)
 request Next(product: Product)
 request Acquire(product: Product, client: Client)
 request Release(product: Product, successor: Client)
+request Refill(what: option Product, quantity: int)
 request Tick
 request Sweep(product: Product)
 request Ship(product: Product, quantity: int)
@@ -35,6 +36,7 @@ output Ordered(product: Product)
 output Numbered(product: Product, number: int)
 output Granted(product: Product, client: Client)
 output Shipped(quantity: int)
+output Refilled
 output Left(product: Product)
 service Stock:
     totals: map Product to int
@@ -83,6 +85,10 @@ role Web:
             output Shipped(more)
         output Left(product)
     on request Ship(_, quantity): waiting := some quantity
+    async on request Refill(some product, quantity) by product:
+        await sleep(0)
+        await Stock.add(product, quantity)
+        output Refilled
     on request Acquire(_, _): pass
     on request Release(product, successor): output Granted(product, successor)
 """
@@ -284,6 +290,23 @@ def test_a_paused_task_does_not_answer_a_request_that_another_handler_took(tmp_p
                 (await w.stock.calls.get()).set_result(0)
             with pytest.raises(TaskEnded):
                 await dropped
+
+    asyncio.run(main())
+
+
+def test_a_task_whose_key_is_inside_a_field_answers_only_its_own_request(tmp_path):
+    m = shop()
+
+    async def main():
+        async with web(tmp_path) as w:
+            failed = await w.call(m.Refill("tea", 5), m.Refilled)
+            (await w.stock.calls.get()).set_exception(OSError())
+            other = await w.call(m.Refill("milk", 7), m.Refilled)
+            equal = await w.call(m.Refill("milk", 7), m.Refilled, wait_if_ignored=True)
+            (await w.stock.calls.get()).set_result(7)
+            assert await other == await equal == m.Refilled()
+            assert await w.waits(failed)
+            failed.cancel()
 
     asyncio.run(main())
 

@@ -16,7 +16,7 @@ from functools import lru_cache, partial
 from typing import Any, TypeAlias
 
 from accordant_runtime.codec import Codec
-from accordant_runtime.contract import Message, Module, NodeId, Role
+from accordant_runtime.contract import Effects, Message, Module, NodeId, Role
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.bridge import Where
 from accordant_runtime.host.taken_requests import TakenRequests
@@ -67,7 +67,6 @@ class Callers:
         self._undelivered: deque[Origin | None] = deque()
         self._made = 0
         self.taken: TakenRequests
-        self._code: Role
 
     def begin(
         self,
@@ -77,7 +76,6 @@ class Callers:
         fingerprint: Callable[[bytes], Fingerprint],
     ) -> None:
         """Prepare for the node's first step."""
-        self._code = code
         self.taken = TakenRequests(Codec(self._module, fingerprint), notes, note)
         self.tasks.resume(code)
 
@@ -136,11 +134,12 @@ class Callers:
 
     # --- steps ---
 
-    def took(self, request: Message, future: asyncio.Future[bool], durable: bool) -> Origin:
-        """Learn that a handler has taken a request; `durable` is whether it has written."""
+    def took(self, request: Message, future: asyncio.Future[bool], effects: Effects) -> Origin:
+        """Learn that a handler has taken a request, with these effects."""
+        durable = bool(effects) and effects[0].__class__ is self._module.Persist
         from_caller, waiting = future in self._queued, self._queued.pop(future, None)
         origin = Origin(request, waiting.kinds if waiting and not waiting.where else ())
-        self.tasks.started(self._code, request, origin)
+        self.tasks.started(effects, origin)
         if waiting is not None:
             waiting.position, waiting.own = self._made, origin
             self._follow(waiting, origin if origin.task else self._equal_run(request) or origin)

@@ -534,8 +534,7 @@ class Steps:
                 continue
             steps[name] += 1
             if kind == REQUEST:
-                durable = bool(effects) and effects[0].__class__ is persist_type
-                batch.origin = callers.took(content, about, durable)
+                batch.origin = callers.took(content, about, effects)
             elif kind == DELIVER:
                 batch.origin = None
             else:

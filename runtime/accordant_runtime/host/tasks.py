@@ -4,27 +4,32 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from itertools import chain
+from typing import Any, Final
 
 from accordant_runtime.calls import Call, Calls, Values, fields
-from accordant_runtime.contract import Message, Module, Role, optional_table
+from accordant_runtime.contract import Effects, Message, Module, Role, optional_table
 from accordant_runtime.types import MapShape, Types
+
+_AWAITS: Final = ".awaits"
+"""After a task's name, the variable that says where it waits."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Task:
-    """An async handler of requests: an entry of the module's table `TASKS`.
+    """An async handler, with its entry of the module's table `TASKS`.
 
     `awaits` is the attribute that says where its runs wait, and `by` has the positions of its keys
     among the `request`'s fields. It can make the `outputs`, and no other code makes the `exclusive`
-    ones. A module that was built by an earlier compiler lists only the latter.
+    ones. A module that was built by an earlier compiler lists only the latter. Only `awaits` is
+    known of a task that no request starts, or whose keys are not whole fields of its request.
     """
 
-    request: type
     awaits: str
-    by: tuple[int, ...]
-    outputs: frozenset[type]
-    exclusive: frozenset[type]
+    request: type | None = None
+    by: tuple[int, ...] = ()
+    outputs: frozenset[type] = frozenset()
+    exclusive: frozenset[type] = frozenset()
 
     def keys(self, request: Message) -> Values:
         """Return the keys of the run that a request would start."""
@@ -62,32 +67,42 @@ class Tasks:
 
     def __init__(self, module: Module, role: str) -> None:
         self._started_by: dict[type, list[Task]] = {}
-        self._continued_by: dict[type, Task] = {}
+        self._events: dict[type, tuple[Task, int]] = {}  # with the number of keys
         self._running: dict[tuple[Task, Values], Origin] = {}
         self._ending: list[Origin] = []
-        for name, entry in (optional_table(module, "TASKS") or {}).items():
-            if entry["role"] == role:
-                self._add(module, name.removeprefix(f"{role}."), entry)
+        self._module = module
+        entries = optional_table(module, "TASKS") or {}
+        for variable, attribute in module.ROLES[role].VARIABLES.items():
+            if variable.endswith(_AWAITS):
+                name = variable.removesuffix(_AWAITS)
+                task = _task(attribute, entries.get(f"{role}.{name}"))
+                self._add(role, name, task)
 
-    def _add(self, module: Module, name: str, entry: Mapping[str, Any]) -> None:
-        role, exclusive = entry["role"], frozenset(entry["outputs"])
-        awaits = module.ROLES[role].VARIABLES[entry["awaits"]]
-        outputs = exclusive.union(entry.get("shared", ()))
-        task = Task(entry["request"], awaits, tuple(entry["by"]), outputs, exclusive)
-        self._started_by.setdefault(entry["request"], []).append(task)
+    def _add(self, role: str, name: str, task: Task) -> None:
+        module = self._module
+        if task.request is not None:
+            self._started_by.setdefault(task.request, []).append(task)
         for site in Calls(module).sites.values():
             if (site.role, site.task) == (role, name):
-                self._continued_by[site.answered] = self._continued_by[site.unknown] = task
+                for class_ in (site.call, site.answered, site.unknown):
+                    self._events[class_] = task, site.keys
         # Each `sleep` is a member of the enum of `awaits`, and has a timer of the same name.
-        shape: Any = Types(module).variables(module.ROLES[role])[awaits]
+        shape: Any = Types(module).variables(module.ROLES[role])[task.awaits]
         places: Any = shape.value if isinstance(shape, MapShape) else shape
         for place in places.enum:
             if timer := module.TIMERS.get((role, place.value)):
-                self._continued_by[timer] = task
+                self._events[timer] = task, len(timer.__match_args__)
+
+    def _run_of(self, event: Message) -> tuple[Task, Values] | None:
+        """Return the task and the keys of a call, of its outcome, or of the timer of a `sleep`."""
+        if (found := self._events.get(type(event))) is None:
+            return None
+        task, count = found
+        return task, fields(event)[:count]
 
     def resume(self, code: Role) -> None:
         """Find the runs that a node has kept through a pause."""
-        for task in set(self._continued_by.values()):
+        for task in chain.from_iterable(self._started_by.values()):
             held = getattr(code, task.awaits) if task.by else [()]
             for key in held:
                 keys = (key,) if len(task.by) == 1 else key
@@ -105,28 +120,31 @@ class Tasks:
 
     def waiting_for(self, call: Call) -> Origin | None:
         """Return the run that has made a call, unless no request has started it."""
-        task = self._continued_by.get(call.site.answered)
-        return None if task is None else self._running.get((task, call.keys))
+        task, _ = self._events[call.site.call]
+        return self._running.get((task, call.keys))
 
-    def started(self, code: Role, request: Message, origin: Origin) -> None:
+    def started(self, effects: Effects, origin: Origin) -> None:
         """Learn that a handler has taken a request; set `origin.task` if that has started a run."""
-        for task in self.of(request):
-            keys = task.keys(request)
-            if (task, keys) not in self._running and task.is_running(code, keys):
-                origin.task = task
-                self._running[task, keys] = origin
+        for effect in effects if self._events else ():
+            run = None
+            if isinstance(effect, self._module.Tell):
+                run = self._run_of(effect.output)
+            elif isinstance(effect, self._module.Arm):
+                run = self._run_of(effect.timer)
+            if run is not None:
+                origin.task = run[0]
+                self._running[run] = origin
                 return
         self._ending.append(origin)
 
     def continued(self, code: Role, event: Message) -> Origin | None:
         """Learn that an outcome or a timeout was stepped; return the run that it belongs to."""
-        task = self._continued_by.get(type(event))
-        if task is None:
+        run = self._run_of(event)
+        if run is None or run not in self._running:
             return None
-        keys = fields(event)[: len(task.by)]
-        origin = self._running[task, keys]
+        origin, (task, keys) = self._running[run], run
         if not task.is_running(code, keys):
-            self._ending.append(self._running.pop((task, keys)))
+            self._ending.append(self._running.pop(run))
         return origin
 
     def delivered(self) -> None:
@@ -136,3 +154,12 @@ class Tasks:
             origin.ended = True
             for function in origin.at_end.values():
                 function()
+
+
+def _task(awaits: str, entry: Mapping[str, Any] | None) -> Task:
+    """Return a task with what its entry of the table `TASKS` says."""
+    if entry is None:
+        return Task(awaits)
+    exclusive = frozenset(entry["outputs"])
+    outputs = exclusive.union(entry.get("shared", ()))
+    return Task(awaits, entry["request"], tuple(entry["by"]), outputs, exclusive)
