@@ -113,6 +113,15 @@ def test_what_cannot_be_restored_is_refused() -> None:
         state.save({"a": [counts, vars(counts)]})
 
 
+def test_a_key_that_cannot_be_an_attribute_is_refused() -> None:
+    with pytest.raises(PayloadError, match="key that is no string"):
+        state.save({"a": Row({1: "one"})})
+    point = Point(1)
+    vars(point)["x"] = 2
+    with pytest.raises(PayloadError, match=r"`Point\.x` has another value"):
+        state.save({"a": point})
+
+
 def test_a_new_attribute_may_not_share_a_stored_dict() -> None:
     class Next(Table):
         def __init__(self) -> None:

@@ -27,6 +27,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import cached_property
 from hashlib import sha256
+from itertools import chain
 from types import SimpleNamespace
 from typing import Any, Final, TypeAlias, cast
 
@@ -120,6 +121,11 @@ class _Writer:
                 f"the `__dict__` of the `{kind.__name__}` itself is shared with another value; "
                 "refer to `self`, or use a copy of the dict"
             )
+        if not all(issubclass(one, str) for one in {*map(type, chain.from_iterable(self._dicts))}):
+            raise PayloadError(
+                "the `__dict__` of an instance has a key that is no string; keep such entries in "
+                "a dict of their own"
+            )
         shared = {key for key, count in uses.items() if count > 1}
         shared |= uses.keys() & self._numbers.keys()
         shared |= uses.keys() & constants.keys()
@@ -192,6 +198,11 @@ class _Writer:
             parts, attributes = (), dict(zip(kind._fields, value, strict=True)) | (attributes or {})
         if shape.has_dict:
             self._dicts.append(vars(value))
+            for name in kind._fields if isinstance(value, tuple) else shape.slots:
+                if name in vars(value) and vars(value)[name] is not getattr(value, name, None):
+                    raise PayloadError(
+                        f"the field `{kind.__name__}.{name}` has another value in the `__dict__`"
+                    )
             if id(vars(value)) in self._shared:
                 if kind in STANDARD and kind is not SimpleNamespace:
                     raise PayloadError(f"the `__dict__` of a `{kind.__name__}` is shared; copy it")
