@@ -6,9 +6,10 @@ import asyncio
 import sqlite3
 import subprocess
 from contextlib import closing
+from types import SimpleNamespace
 
 import pytest
-from accordant_runtime.services import marks
+from accordant_runtime.services import marks, sqlite
 from accordant_runtime.services.connection import ServiceError, Unknown
 
 from tests.servers.postgresql import PostgreSQL, shared, wait_until
@@ -139,6 +140,28 @@ def test_old_marks_are_deleted_without_an_alarm(url, monkeypatch):
             assert len(alarms) == 1
 
     asyncio.run(main())
+
+
+def test_a_clock_that_steps_back_does_not_lower_a_deleted_mark(tmp_path, monkeypatch):
+    monkeypatch.setattr(marks, "KEPT", 1)
+    monkeypatch.setattr(marks, "SILENCE", 0)
+    url, alarms = f"sqlite:///{tmp_path}/s.db", []
+
+    async def main():
+        async with watching(url, alarms) as silent, watching(url, alarms) as reader:
+            await silent.call("add", ("first",))
+            await reader.call("has", ("first",))
+            for key in "abc":
+                async with watching(url, alarms) as other:
+                    await other.call("add", (key,))
+            await silent.call("has", ("first",))
+            assert silent._marks.row not in silent.seen
+            monkeypatch.setattr(sqlite, "time", SimpleNamespace(time_ns=lambda: 10**18))
+            await silent.call("add", ("second",))
+            assert await reader.call("has", ("second",))
+
+    asyncio.run(main())
+    assert alarms == []
 
 
 @pytest.mark.slow

@@ -108,7 +108,8 @@ class Marks:
 
     def advance(self, clock: int) -> tuple[Seen, dict[str, tuple[str, str]]]:
         """Return what is seen once a change has committed, and the row to store with it."""
-        mark = max(clock, self.seen.get(self.row, 0) + 1)
+        # The clock may have stepped back since this writer's mark was stored or deleted.
+        mark = max(clock, self.seen.get(self.row, self.seen.get(_FORGOTTEN, 0)) + 1)
         return {self.row: mark}, _row(self.row, mark)
 
     def prune(self, found: Seen) -> dict[str, tuple[str, str] | None]:
