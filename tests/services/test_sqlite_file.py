@@ -8,6 +8,7 @@ import ctypes
 import os
 import shutil
 import sqlite3
+import threading
 from contextlib import ExitStack, closing, contextmanager, suppress
 from ctypes import CFUNCTYPE, c_int, c_int64, c_void_p
 
@@ -17,6 +18,7 @@ from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.sqlite import _SQLite
 from accordant_runtime.services.transaction import Conflict
 
+from tests.servers.postgresql import wait_until
 from tests.services.test_databases import Gate, call, of_text, opened, sql
 
 LARGE = 4_500_000
@@ -179,6 +181,43 @@ def test_the_log_stays_short_and_a_reader_holds_up_nothing(path):
         for writer in (a, b) * 5:
             assert writer.write("t0", 1_000_000)
             assert log.stat().st_size < sqlite_file.LOG_LIMIT + 1_100_000
+
+
+def test_an_idle_node_does_not_hold_up_checkpoints(path, monkeypatch):
+    """Its last commit has restarted the log during the checkpoint of another program."""
+    monkeypatch.setattr(sqlite_file, "_WAIT", 0.01)
+    url, delays = f"sqlite:///{path}", Delays()
+    paused, resumed = threading.Event(), threading.Event()
+
+    def is_copied():
+        [(busy, length, copied)] = sql(url, "PRAGMA wal_checkpoint(PASSIVE)")
+        return not busy and copied == length
+
+    def complete_a_checkpoint():
+        sql(url, "INSERT INTO t0 VALUES (1)")
+        wait_until(is_copied)
+
+    def pause():
+        paused.set()
+        assert resumed.wait(60)
+
+    def checkpoint():
+        with delays.on_new_connections():
+            program = Program(path)
+        with closing(program):
+            delays.steps = [complete_a_checkpoint, pause]
+            program.connection.execute("PRAGMA wal_checkpoint(PASSIVE)")
+
+    async def main():
+        async with opened(of_text(), url) as connection:
+            checkpointing = asyncio.ensure_future(asyncio.to_thread(checkpoint))
+            assert await asyncio.to_thread(paused.wait, 60)
+            assert await connection.call("add", ()) == 1
+            resumed.set()
+            await checkpointing
+            wait_until(is_copied)
+
+    asyncio.run(main())
 
 
 def test_a_recovered_log_is_synced_before_anything_is_read(path, monkeypatch):

@@ -202,6 +202,8 @@ class DatabaseConnection:
     def _serve(self) -> None:
         limit = _BATCH
         while True:
+            while self._database.holds_locks() and self._queue.empty():
+                self._database.rollback()
             jobs, began = [self._queue.get()], time.thread_time()
             while len(jobs) < limit and not self._queue.empty():
                 jobs.append(self._queue.get())

@@ -270,6 +270,9 @@ class _PostgreSQL:
             except Failure:
                 self.close()
 
+    def holds_locks(self) -> bool:
+        return False
+
     def close(self) -> None:
         connection, self._connection, self._prepared = self._connection, None, {}
         if connection is not None:

@@ -128,6 +128,9 @@ class _SQLite:
         except (sqlite3.Error, OSError):
             self.close()
 
+    def holds_locks(self) -> bool:
+        return self._file is not None and self._file.is_reading
+
     def close(self) -> None:
         if self._file is not None:
             self._file.close()

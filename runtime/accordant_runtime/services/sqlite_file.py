@@ -91,6 +91,11 @@ class SharedFile:
             raise
         return connection
 
+    @property
+    def is_reading(self) -> bool:
+        """Whether the read transaction is open. Until it ends, the log can only grow."""
+        return self._reader.in_transaction
+
     def begin(self) -> None:
         """Begin a transaction that has the write lock."""
         self._stop_reading()
@@ -112,7 +117,7 @@ class SharedFile:
     def commit(self) -> None:
         """Make the transaction durable."""
         self.connection.execute("COMMIT")
-        with suppress(Conflict, sqlite3.Error, OSError):  # the next `begin` tries again
+        with suppress(Conflict, sqlite3.Error, OSError):  # `begin` and `rollback` try again
             self._stop_reading()
 
     def rollback(self) -> None:
@@ -126,11 +131,11 @@ class SharedFile:
         """Close the file, once no checkpoint can be misled any more. It never raises."""
         with suppress(sqlite3.Error, OSError), self._resources:
             self.rollback()
-            while self._reader.in_transaction:
+            while self.is_reading:
                 self.rollback()
 
     def _stop_reading(self) -> None:
-        if not self._reader.in_transaction:
+        if not self.is_reading:
             return
         if os.pread(self._log, _HEADER, 0) != self._header:  # a restart writes a new salt there
             deadline = time.monotonic() + _WAIT

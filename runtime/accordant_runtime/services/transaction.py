@@ -57,6 +57,9 @@ class Database(Protocol):
     def rollback(self) -> None:
         """End the open transaction, if there is one. It never raises."""
 
+    def holds_locks(self) -> bool:
+        """Whether a lock has outlasted its transaction. `rollback` tries to release it."""
+
     def close(self) -> None:
         """Disconnect. It never raises."""
 
