@@ -121,9 +121,17 @@ def test_roles_with_other_subsets_pass_the_record_on(refused):
 
 
 def test_a_node_that_does_not_call_a_service_still_prevents_its_stand_in(refused):
-    works("front", "A", A="a", B=Adapter())
+    works("front", "A", A="a", B="b")
     refused("was told where B runs", "w", "AB", A="a")
     works("w", "AB", A="a", B=Adapter())
+
+
+def test_a_node_that_does_not_call_an_adapter_still_records_it(refused):
+    works("front", "A", A="a", B=Adapter())
+    refused("--rebind B=adapter", "w", "AB", A="a", B="b")
+    works("w", "AB", rebind={"B": "adapter"}, A="a", B="b")
+    works("front", "A", A="a", B=Adapter())
+    works("w", "AB", A="a", B="b")
 
 
 def test_a_state_of_an_earlier_release_gets_no_new_stand_in(refused):

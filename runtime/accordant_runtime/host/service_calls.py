@@ -95,7 +95,7 @@ class ServiceCalls:
             declaration = Declaration(module, name, host.cluster, founding(module, config, zero))
             wanted.append(Wanted(declaration, place, caller, stand_in))
             self._older_states[name] = 0
-        named = {*options.services, *config.services}
+        named = {**config.services, **options.services}
         deployment = Deployment(services(module), named, options.rebind)
         await open_services(wanted, deployment, self._connections, host.logger)
         self._save_seen()

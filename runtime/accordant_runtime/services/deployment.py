@@ -16,8 +16,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant_runtime.services.connection import ServiceError
+from accordant_runtime.services.connection import ADAPTED, ServiceError
 from accordant_runtime.services.identity import INSTANCE_OF, Identity, described
+from accordant_runtime.services.places import is_adapter
 
 _HAS_URL: Final = "URL given for "
 """With a service's name, the entry which says that some node was told where that service runs."""
@@ -26,12 +27,12 @@ _HAS_URL: Final = "URL given for "
 class Deployment:
     """What one starting node knows of the instances that belong together.
 
-    `services` are all that the node's version has, and `named` those that it has a URL or an
-    adapter for. `rebind` has the instances whose records are to be replaced, by service.
+    `services` are all that the node's version has, and `named` has the URLs and adapters that it
+    was given. `rebind` has the instances whose records are to be replaced, by service.
     """
 
     def __init__(
-        self, services: Collection[str], named: Collection[str], rebind: Mapping[str, str]
+        self, services: Collection[str], named: Mapping[str, object], rebind: Mapping[str, str]
     ) -> None:
         self._services, self._named, self._rebind = services, named, rebind
         self._own: dict[str, str | None] = {}
@@ -63,7 +64,11 @@ class Deployment:
         }
         if len(self._own) > 1:
             entries |= {INSTANCE_OF + name: one for name, one in self._instances(identity).items()}
-        entries |= {_HAS_URL + name: "yes" for name in self._named if name not in self._own}
+        for name, place in self._named.items():
+            if name not in self._own:
+                entries[_HAS_URL + name] = "yes"
+                if is_adapter(place):  # the instance behind a URL is known only to its callers
+                    entries.setdefault(INSTANCE_OF + name, ADAPTED)
         return replace(identity, founding=entries)
 
     def _instances(self, *more: Identity) -> dict[str, str]:
