@@ -50,12 +50,12 @@ def directory(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
 
-def node(name, role, module=None, rebind=None, **places):
+def node(name, role, module=None, rebind=None, log_level="critical", **places):
     services = {
         service: f"sqlite:///{place}.db" if isinstance(place, str) else place
         for service, place in places.items()
     }
-    settings = {"options": HostOptions(rebind=rebind or {}), "log_level": "critical"}
+    settings = {"options": HostOptions(rebind=rebind or {}), "log_level": log_level}
     return start(
         module or mix(), name, role=f"Uses{role}", data=name, services=services, **settings
     )
@@ -216,6 +216,20 @@ def test_rebinding_from_the_stand_in_to_an_adapter(refused):
     works("w1", "AB", A="a", B=Adapter())
     refused("belongs with an adapter", "w3", "AB", A="a")
     refused("belongs with an adapter", "w3", "AB", rebind=rebind, A="a", B="Mix.B")
+
+
+def test_a_rebinding_is_logged_and_so_is_one_without_effect(capfd):
+    works("w1", "AB", A="a", B="b")
+    rebind = {"B": identity("b", "B")["instance"]}
+
+    def events(name, **places):
+        works(name, "AB", rebind=rebind, log_level="warning", A="a", **places)
+        return [json.loads(line)["event"] for line in capfd.readouterr().err.splitlines()]
+
+    assert events("w1", B="b") == ["nothing to rebind"]
+    assert events("w2", B=Adapter()) == ["service rebound"]  # in the record of A
+    assert events("w1", B=Adapter()) == ["service rebound"]  # in its own data
+    assert events("w1", B=Adapter()) == ["nothing to rebind"]
 
 
 def test_rebinding_reaches_a_record_that_was_passed_on(refused):

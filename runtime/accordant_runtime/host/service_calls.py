@@ -100,6 +100,13 @@ class ServiceCalls:
         await open_services(wanted, deployment, self._connections, host.logger)
         self._save_seen()
         used = {INSTANCE + name: str(one.instance) for name, one in self._connections.items()}
+        for name, old in options.rebind.items():
+            new = used.get(INSTANCE + name)
+            if new != old and (name in deployment.replaced or notes.get(INSTANCE + name) == old):
+                host.logger.warning("service rebound", service=name, old=old, new=new)
+            else:  # what was given is not shown, since it may be a URL with a password
+                advice = "remove the option, unless its instance or the service's URL is wrong"
+                host.logger.warning("nothing to rebind", service=name, advice=advice)
         return {key: instance for key, instance in used.items() if notes.get(key) != instance}
 
     def _save_seen(self) -> None:

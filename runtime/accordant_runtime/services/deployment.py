@@ -28,13 +28,15 @@ class Deployment:
     """What one starting node knows of the instances that belong together.
 
     `services` are all that the node's version has, and `named` has the URLs and adapters that it
-    was given. `rebind` has the instances whose records are to be replaced, by service.
+    was given. `rebind` has the instances whose records are to be replaced, by service, and
+    `replaced` the services for which such a record has been found.
     """
 
     def __init__(
         self, services: Collection[str], named: Mapping[str, object], rebind: Mapping[str, str]
     ) -> None:
         self._services, self._named, self._rebind = services, named, rebind
+        self.replaced: set[str] = set()
         self._own: dict[str, str | None] = {}
         self._stored: dict[str, Identity] = {}
 
@@ -57,11 +59,11 @@ class Deployment:
 
     def recorded(self, identity: Identity) -> Identity:
         """Return an identity with all that is known; `ServiceError` if it contradicts that."""
-        entries = {
-            key: value
-            for key, value in identity.founding.items()
-            if not self._is_replaced(key.removeprefix(INSTANCE_OF), value)
-        }
+        entries = dict(identity.founding)
+        for name, instance in self._rebind.items():
+            if entries.get(INSTANCE_OF + name) == instance:
+                del entries[INSTANCE_OF + name]
+                self.replaced.add(name)
         if len(self._own) > 1:
             entries |= {INSTANCE_OF + name: one for name, one in self._instances(identity).items()}
         for name, place in self._named.items():
