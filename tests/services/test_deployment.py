@@ -200,6 +200,7 @@ def test_rebinding_from_the_stand_in_to_an_adapter(refused):
     rebind = {"B": identity("Mix.B", "B")["instance"]}
     advice = f"--rebind B={rebind['B']}"
     refused(advice, "w1", "AB", A="a", B=Adapter())
+    refused(f"{advice}.*delete the data", "w1", "AB", A="a", B="other")
     refused(advice, "w2", "AB", A="a", B=Adapter())
     refused(advice, "w2", "AB", rebind={"B": "another"}, A="a", B=Adapter())
     with pytest.raises(ConfigError, match="also say where it runs"):

@@ -161,5 +161,8 @@ def _advice(wanted: Wanted) -> Iterator[None]:
         if wanted.stand_in is not None:
             text = f"no URL is given for {wanted.name}, so it is {wanted.stand_in}. {text}"
         if isinstance(error, OtherState) and wanted.caller.instance is not None:
-            text = f"{text}. {how_to_rebind(wanted.name, wanted.caller.instance)}"
+            text = (
+                f"{text}. {how_to_rebind(wanted.name, wanted.caller.instance)}. To start again "
+                "from nothing, empty all services and delete the data of all nodes"
+            )
         raise ServiceError(text) from None

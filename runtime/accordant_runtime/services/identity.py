@@ -67,8 +67,7 @@ def admit(
     if instance is not None and (old is None or old.instance != instance):
         raise OtherState(
             f"{name}: this node has used the state {instance}, but its URL leads to "
-            f"{described(old.instance if old else None)}. Correct the URL or restore the service; "
-            "to start again from nothing, delete the data of all nodes too",
+            f"{described(old.instance if old else None)}. Correct the URL or restore the service",
             old,
         )
     if old is None:
