@@ -1,6 +1,7 @@
 """A node that fails tells the program that has started it."""
 
 import asyncio
+from contextlib import AsyncExitStack
 
 import pytest
 from accordant_runtime import HostError, connect, replicated
@@ -75,6 +76,25 @@ def test_a_program_that_watches_its_node_is_told_once(tmp_path, how):
                 assert warehouse.host.failed
 
     asyncio.run(main())
+
+
+@pytest.mark.parametrize("how", ["used", "watched once", "entered by another task"])
+def test_a_failure_that_interrupts_nothing_goes_to_the_loops_handler(tmp_path, how):
+    async def block():
+        loop, shop = asyncio.get_running_loop(), node(cluster_file(tmp_path), "s1")
+        reported = loop.create_future()
+        loop.set_exception_handler(lambda _, context: reported.set_result(context["exception"]))
+        async with AsyncExitStack() as stack:
+            entering = stack.enter_async_context(shop)
+            await (asyncio.create_task(entering) if how.startswith("entered") else entering)
+            if how == "used":
+                await shop.request(ORDERS.Place("tea"))
+            elif how == "watched once":
+                assert not shop.host.failed
+            shop.host.fail(OSError("broken"))
+            assert isinstance(await reported, HostError)
+
+    ends_with_the_failure(block)
 
 
 def test_the_error_that_a_client_gets_does_not_tell_the_program(tmp_path):

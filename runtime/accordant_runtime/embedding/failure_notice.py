@@ -16,6 +16,7 @@ class FailureNotice:
 
     A program that has `used` its node, or watches the host, gets an error at its next use. Any
     other program would never learn, so its block is cancelled, as that of a `TaskGroup` would be.
+    If the block goes on and the program has not asked, the loop's exception handler gets the error.
     """
 
     def __init__(self, host: Host) -> None:
@@ -33,6 +34,10 @@ class FailureNotice:
     def _interrupt(self) -> None:
         if self._task is not None and not (self.used or self._host.is_watched):
             self._has_cancelled = self._task.cancel(f"the node {self._host.id} has failed")
+        if not (self._has_cancelled or self._host.is_failure_known):
+            message = f"the node {self._host.id} has failed, and its program has not noticed"
+            context = {"message": message, "exception": self._host.error()}
+            asyncio.get_running_loop().call_exception_handler(context)
 
     def told(self) -> None:
         """Learn that the program gets an error from the node, which shows any failure."""

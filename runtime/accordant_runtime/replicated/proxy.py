@@ -138,7 +138,7 @@ class Runner:
         async def serve() -> None:
             try:
                 await self.__aenter__()
-                self._notice.leaving()  # the block is in another thread, and cannot be cancelled
+                self._notice.used = True  # the block is in another thread, and cannot be cancelled
                 try:
                     opened.set_result(None)
                     await self._closing.wait()
