@@ -6,11 +6,12 @@ import ast
 import asyncio
 import inspect
 import io
+import os
 import sys
 import threading
 import traceback
 from contextlib import asynccontextmanager
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -163,6 +164,10 @@ def test_a_failure_is_unknown_and_shows_no_password(charge, reason) -> None:
     assert SECRET not in log.getvalue() + "".join(traceback.format_exception(raised.value))
 
 
+def unconfigured(node):
+    return os.environ[f"NO_SUCH_KEY_FOR_{node}"]
+
+
 def test_a_call_that_hangs_can_be_cancelled() -> None:
     release = threading.Event()
 
@@ -187,6 +192,8 @@ def test_a_call_that_hangs_can_be_cancelled() -> None:
         ("python:no_such_module:make", "no module `no_such_module`"),
         (f"python:{__name__}:nothing", "has no callable `nothing`"),
         (f"python:{__name__}:leaking", "raised ConnectionError at"),
+        (f"python:{__name__}:unconfigured", "raised KeyError at .*test_adapter.py:"),
+        (partial(unconfigured), "raised KeyError at .*test_adapter.py:"),
     ],
 )
 def test_a_wrong_adapter_stops_the_start(place, message) -> None:

@@ -217,10 +217,17 @@ def _copy_used_by(adapter: object, module: Any) -> Any:
 
 
 def _described(error: BaseException, code: object) -> str:
-    """Return an exception's class, and its last line in the file of `code` or else in any file."""
-    own = getattr(sys.modules.get(getattr(code, "__module__", "")), "__file__", None)
-    frames = traceback.extract_tb(error.__traceback__)
-    frame = [frames[-1], *(one for one in frames if one.filename == own)][-1]
+    """Return an exception's class, and its last line in the module of `code` or else in any.
+
+    `code` is an adapter, one of its methods, its factory, or the URL of that.
+    """
     if isinstance(error, ModuleNotFoundError):
         return f"ModuleNotFoundError for `{error.name}`"
-    return f"{type(error).__name__} at {frame.filename}:{frame.lineno}"
+    if isinstance(code, str):
+        module = code.removeprefix("python:").partition(":")[0]
+    else:
+        module = getattr(code.func if isinstance(code, partial) else code, "__module__", "")
+    frames = list(traceback.walk_tb(error.__traceback__))
+    own = [(frame, line) for frame, line in frames if frame.f_globals.get("__name__") == module]
+    frame, line = (own or frames)[-1]
+    return f"{type(error).__name__} at {frame.f_code.co_filename}:{line}"
