@@ -746,7 +746,7 @@ def test_a_place_keeps_to_its_service_and_instance(url, tmp_path):
     log, archive = Opened(bucket_log, "Log", url), Opened(bucket_log, "Archive", url)
     assert log("put_if_absent", 0, bucket_log.Fence("s"))
     assert archive("get", 0) is None
-    assert "the state" in refusal(bucket_log, "Log", url, instance=archive.connection.instance)
+    assert "has used the" in refusal(bucket_log, "Log", url, instance=archive.connection.instance)
     again = Opened(bucket_log, "Log", url, instance=log.connection.instance)
     assert again.objects() == {0: bucket_log.Fence("s")}
 

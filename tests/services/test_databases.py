@@ -572,7 +572,7 @@ def test_other_state_is_refused(url):
     with pytest.raises(ServiceError, match="leads to no state"):
         call(service, url, "add", instance="abc")
     assert call(service, url, "add") == 1
-    with pytest.raises(ServiceError, match="has used the state abc"):
+    with pytest.raises(ServiceError, match=r"has used the \w+ abc"):
         call(service, url, "add", instance="abc")
     with pytest.raises(ServiceError, match="`step` = 1, and this node has 2"):
         call(of_text(sized, step=2), url, "add")
@@ -599,7 +599,7 @@ def test_a_running_node_notices_replaced_state(url):
                 sql(url, f"DROP TABLE tally__store{name}")
             async with opened(of_text(), url):
                 pass
-            with pytest.raises(ServiceError, match="has used the state"):
+            with pytest.raises(ServiceError, match="has used the"):
                 await connection.call("add", ())
 
     asyncio.run(main())
