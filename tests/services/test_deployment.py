@@ -98,15 +98,15 @@ def refused(tmp_path):
 @pytest.mark.parametrize(("stored", "adapted"), ["AB", "BA"])
 def test_a_new_node_cannot_replace_an_adapter_by_a_stand_in(refused, stored, adapted):
     works("w1", "AB", **{stored: "db", adapted: Adapter()})
-    refused(f"belongs with an adapter.*--rebind {adapted}=adapter", "w2", "AB", **{stored: "db"})
-    refused("belongs with an adapter", "w2", "AB", **{stored: "db", adapted: "other"})
+    refused(f"used with an adapter.*--rebind {adapted}=adapter", "w2", "AB", **{stored: "db"})
+    refused("used with an adapter", "w2", "AB", **{stored: "db", adapted: "other"})
     works("w2", "AB", **{stored: "db", adapted: Adapter()})
 
 
 def test_staging_and_production_do_not_mix(refused):
     works("p", "AB", A="a1", B="b1")
     works("s", "AB", A="a2", B="b2")
-    refused("belongs with the state", "w", "AB", A="a1", B="b2")
+    refused("used with the instance", "w", "AB", A="a1", B="b2")
     refused("but this node has no state", "w", "AB", A="typo", B="b2")
     refused("but this node has an adapter", "w", "AB", A="a1", B=Adapter())
     works("w", "AB", A="a2", B="b2")
@@ -116,7 +116,7 @@ def test_roles_with_other_subsets_pass_the_record_on(refused):
     works("ab", "AB", A="a", B="b")
     works("bc", "BC", B="b", C="c")
     works("a", "A", A="other")
-    refused("this node's C belongs with the state .* of A", "ac", "AC", A="other", C="c")
+    refused("this C has been used with the instance .* for A", "ac", "AC", A="other", C="c")
     works("ac", "AC", A="a", C="c")
 
 
@@ -141,7 +141,7 @@ def test_a_state_of_an_earlier_release_gets_no_new_stand_in(refused):
         database.execute("UPDATE mix__a SET value = ? WHERE id = 'identity'", (earlier,))
     refused("from an earlier Accordant", "w2", "AB", A="a")
     works("w1", "AB", A="a", B=Adapter())
-    refused("belongs with an adapter", "w2", "AB", A="a", B="b")
+    refused("used with an adapter", "w2", "AB", A="a", B="b")
 
 
 def test_of_two_nodes_that_start_together_one_is_refused(monkeypatch):
@@ -190,9 +190,9 @@ def test_a_record_that_was_interrupted_is_completed(monkeypatch, refused, error)
     if error is OSError:
         with pytest.raises(ServiceError, match="interrupted"):
             works("w1", "AB", A="a", B="b")
-        refused("belongs with the state", "w2", "AB", A="a", B="other")
+        refused("used with the instance", "w2", "AB", A="a", B="other")
     works("w1", "AB", A="a", B="b")
-    refused("belongs with the state", "w2", "AB", A="other", B="b")
+    refused("used with the instance", "w2", "AB", A="other", B="b")
 
 
 def test_rebinding_from_the_stand_in_to_an_adapter(refused):
@@ -209,14 +209,14 @@ def test_rebinding_from_the_stand_in_to_an_adapter(refused):
     async def main():
         async with node("w1", "AB", A="a") as running:
             await work(node("w2", "AB", rebind=rebind, A="a", B=Adapter()))
-            with pytest.raises(HostError, match="now belongs with an adapter"):
+            with pytest.raises(HostError, match="now used with an adapter"):
                 await running.call(mix().Go(), mix().Done)
 
     asyncio.run(main())
     works("w1", "AB", rebind=rebind, A="a", B=Adapter())
     works("w1", "AB", A="a", B=Adapter())
-    refused("belongs with an adapter", "w3", "AB", A="a")
-    refused("belongs with an adapter", "w3", "AB", rebind=rebind, A="a", B="Mix.B")
+    refused("used with an adapter", "w3", "AB", A="a")
+    refused("used with an adapter", "w3", "AB", rebind=rebind, A="a", B="Mix.B")
 
 
 def test_a_rebinding_is_logged_and_so_is_one_without_effect(capfd):
@@ -251,10 +251,10 @@ def test_an_upgrade_adds_and_removes_services_only_among_its_own(tmp_path, refus
     new = build(tmp_path, "new", version("ABC"), "old")
     last = build(tmp_path, "last", version("AC"), "new", covers=(old.SPEC_SHA256,))
     works("w1", "", old, A="a", B="b")
-    refused("belongs with the state", "w2", "", new, A="a", B="other", C="c")
+    refused("used with the instance", "w2", "", new, A="a", B="other", C="c")
     works("w1", "", new, A="a", B="b", C="c")
     works("w1", "", last, A="a", C="c")
-    refused("belongs with the state", "w2", "", last, A="a", C="other")
+    refused("used with the instance", "w2", "", last, A="a", C="other")
 
 
 @pytest.mark.ci_cases("directory")
@@ -279,7 +279,7 @@ def test_every_place_keeps_the_record(request, place):
     assert not list(Path().glob("other*"))
     rebind = dict([re.search(r"--rebind (\w+)=(\w+)", str(refusal.value)).groups()])
     asyncio.run(open_("w2", ours | changed, rebind=rebind))
-    with pytest.raises(ServiceError, match="belongs with the state"):
+    with pytest.raises(ServiceError, match="used with the instance"):
         asyncio.run(open_("w3", ours))
 
 

@@ -129,7 +129,7 @@ def test_a_forgotten_adapter_is_not_replaced_by_sqlite(tmp_path):
         asyncio.run(open_("w1"))
     assert not list(tmp_path.glob("*.db"))
     asyncio.run(open_("w2"))
-    with pytest.raises(ServiceError, match="has used the state"):
+    with pytest.raises(ServiceError, match="has used the instance"):
         asyncio.run(open_("w2", Store=Store()))
 
 

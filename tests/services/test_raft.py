@@ -398,7 +398,7 @@ def test_callers_of_another_state_are_refused(store, tmp_path):
         tables = await asyncio.gather(*(site.open(declared(store), servers.url) for _ in "abc"))
         (instance,) = {table.instance for table in tables}
         await site.open(declared(store), servers.url, instance=instance)
-        await refused(f"leads to the state {instance}", declared(store), instance="earlier")
+        await refused(f"leads to the instance {instance}", declared(store), instance="earlier")
         await refused("made with `step` = 1", declared(store, step=2))
         await refused("Prove the upgrade", declared(other))
         await refused("leads to the state of Store.Table", east)
@@ -500,7 +500,7 @@ def test_a_call_that_is_too_large_fails_only_its_caller(tmp_path, monkeypatch):
             await node.call(module.Pair("other", "small"), module.Done)
             labels = {"service": "Table", "operation": "put", "outcome": "unknown"}
             assert node.host.registry.get_sample_value("accordant_calls_total", labels) == 2
-        with pytest.raises(ServiceError, match="this node's Table belongs with the state"):
+        with pytest.raises(ServiceError, match="this Table has been used with the instance"):
             await client("d", "typo").__aenter__()
 
     on_site(tmp_path, test)

@@ -85,7 +85,7 @@ class Deployment:
                         other = f"this node was given no `--service {name}=…`"
                     raise _mixed(identity.service, name, instance, other)
                 if instances.setdefault(name, instance) != instance:
-                    other = f"{witnesses[name]} belongs with {described(instances[name])}"
+                    other = f"{witnesses[name]} with {described(instances[name])}"
                     raise _mixed(identity.service, name, instance, other)
                 witnesses.setdefault(name, identity.service)
         return instances
@@ -124,7 +124,7 @@ def how_to_rebind(service: str, instance: str) -> str:
 
 def _mixed(witness: str, service: str, instance: str, other: str) -> ServiceError:
     return ServiceError(
-        f"{service}: this node's {witness} belongs with {described(instance)} of {service}, but "
+        f"{service}: this {witness} has been used with {described(instance)} for {service}, but "
         f"{other}. Give all nodes the same services; check where {service} and {witness} run. "
         f"{how_to_rebind(service, instance)}"
     )

@@ -35,7 +35,7 @@ def described(instance: str | None) -> str:
     """Return an instance in words."""
     if instance is None:
         return "no state"
-    return "an adapter" if instance == ADAPTED else f"the state {instance}"
+    return "an adapter" if instance == ADAPTED else f"the instance {instance}"
 
 
 def stored_variables(declaration: Declaration) -> tuple[str, ...]:
@@ -66,7 +66,7 @@ def admit(
         )
     if instance is not None and (old is None or old.instance != instance):
         raise OtherState(
-            f"{name}: this node has used the state {instance}, but its URL leads to "
+            f"{name}: this node has used the instance {instance}, but its URL leads to "
             f"{described(old.instance if old else None)}. Correct the URL or restore the service",
             old,
         )
@@ -123,8 +123,8 @@ def _founding(declaration: Declaration, old: Identity) -> dict[str, str]:
                 )
         elif founding.get(what, given) != given:
             raise ServiceError(
-                f"{name} now belongs with {described(founding[what])} of the {what}, and this node "
-                f"has {described(given)}; restart it with the services that the other nodes have"
+                f"{name} is now used with {described(founding[what])} for the {what}, and this "
+                f"node has {described(given)}; restart it with the services of the other nodes"
             )
     return founding
 
