@@ -264,6 +264,21 @@ def test_nothing_is_acknowledged_once_the_file_has_moved(tmp_path, move, during_
     asyncio.run(main())
 
 
+def test_the_advice_for_a_renamed_file_keeps_its_acknowledged_calls(tmp_path):
+    path, url = tmp_path / "s.db", f"sqlite:///{tmp_path}/s.db"
+
+    async def main():
+        async with opened(of_text(), url) as connection:
+            assert await connection.call("add", ()) == 1
+            path.rename(tmp_path / "other.db")
+            with pytest.raises(ServiceError, match="move it back, and keep its -wal file"):
+                await connection.call("add", ())
+
+    asyncio.run(main())
+    (tmp_path / "other.db").rename(path)
+    assert call(of_text(), url, "add") == 2
+
+
 def test_a_node_of_a_deleted_file_leaves_the_new_one_alone(tmp_path):
     url = f"sqlite:///{tmp_path}/s.db"
 

@@ -117,8 +117,9 @@ class _SQLite:
             self._moved = self._file.locations.problem()
         if self._moved is not None:
             raise Unusable(
-                f"{self._moved}. Stop all nodes that use {self._path.name}, put the right file "
-                "there, with its own -wal file or none, and start them again"
+                f"{self._moved}. Stop all nodes that use {self._path.name}. If a file was moved, "
+                "move it back, and keep its -wal file, which has acknowledged calls; remove that "
+                "only if you restore a backup. Then start the nodes again"
             )
 
     def rollback(self) -> None:
