@@ -19,7 +19,7 @@ from accordant_runtime.services.sqlite import _SQLite
 from accordant_runtime.services.transaction import Conflict
 
 from tests.servers.postgresql import wait_until
-from tests.services.test_databases import Gate, call, of_text, opened, sql
+from tests.services.test_databases import Gate, call, of_text, opened, opening, sql
 
 LARGE = 4_500_000
 """Bytes that make any connection start a checkpoint."""
@@ -311,6 +311,34 @@ def test_a_new_file_is_private_and_a_prepared_one_keeps_its_mode(tmp_path, prepa
 
     names = "s.db", "s.db-wal", "s.db-shm"
     assert asyncio.run(main()) == dict.fromkeys(names, prepared or 0o600)
+
+
+def test_a_second_name_of_the_file_is_refused_but_stops_no_running_node(tmp_path):
+    url = f"sqlite:///{tmp_path}/s.db"
+
+    async def main():
+        async with opened(of_text(), url) as connection:
+            os.link(tmp_path / "s.db", tmp_path / "other.db")
+            assert await connection.call("add", ()) == 1
+            for name in ("s.db", "other.db"):
+                with pytest.raises(ServiceError, match="has 2 hard links"):
+                    await opening(of_text(), f"sqlite:///{tmp_path}/{name}")
+
+    asyncio.run(main())
+    os.remove(tmp_path / "other.db")
+    assert call(of_text(), url, "add") == 2
+
+
+def test_a_file_that_is_mounted_without_its_directory_is_refused(tmp_path, monkeypatch):
+    mounts, folder = tmp_path / "mounts", os.path.realpath(tmp_path)
+    monkeypatch.setattr(sqlite_file, "_MOUNTS", mounts)
+    url = f"sqlite:///{tmp_path}/a b.db"
+    assert call(of_text(), url, "add") == 1  # not every system has that list
+    mounts.write_text(f"36 35 98:0 /srv {folder} rw - ext4 /dev/sda rw\n")
+    assert call(of_text(), url, "add") == 2
+    mounts.write_text(f"36 35 98:0 /srv/s.db {folder}/a\\040b.db rw - ext4 /dev/sda rw\n")
+    with pytest.raises(ServiceError, match="mount its directory"):
+        call(of_text(), url, "add")
 
 
 def test_a_path_may_be_a_link_and_have_any_characters(tmp_path):

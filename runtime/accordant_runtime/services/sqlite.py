@@ -13,7 +13,7 @@ from accordant_runtime.services.connection import Caller, Connection, ServiceErr
 from accordant_runtime.services.database import DatabaseConnection
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import admit
-from accordant_runtime.services.sqlite_file import SharedFile, create
+from accordant_runtime.services.sqlite_file import SharedFile, create, other_name
 from accordant_runtime.services.transaction import (
     SQL,
     Conflict,
@@ -60,6 +60,8 @@ async def connect(declaration: Declaration, place: str, caller: Caller) -> Conne
         admit(declaration, None, caller.instance)  # refuses, before the file is created
     try:
         create(path)
+        if problem := other_name(path):
+            raise ServiceError(f"{declaration.name}: {path}: {problem}")
         database = _SQLite(path)
     except OSError as error:
         raise ServiceError(f"{declaration.name}: {path}: {error.strerror}; {_INTACT}") from None

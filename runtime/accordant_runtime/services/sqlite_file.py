@@ -22,6 +22,7 @@ an existing database or its `-shm` file. The log has no locks.
 from __future__ import annotations
 
 import os
+import re
 import sqlite3
 import time
 from contextlib import ExitStack, closing, suppress
@@ -39,6 +40,7 @@ LOG_LIMIT: Final = 3_600_000
 
 _WAIT: Final = 0.25
 _HEADER: Final = 32
+_MOUNTS: Final = Path("/proc/self/mountinfo")
 _PRAGMAS: Final = (
     "journal_mode = WAL",
     "synchronous = FULL",
@@ -54,6 +56,28 @@ def create(path: Path) -> None:
     # The lock keeps other threads from opening the new file before the descriptor is closed.
     with _creating, suppress(FileExistsError):
         os.close(os.open(os.path.realpath(path), os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600))
+
+
+def other_name(path: Path) -> str | None:
+    """Explain, with advice, if a file has a name that leads to another log. Raises `OSError`.
+
+    SQLite looks for the log beside the name that it was given, after following symbolic links.
+    """
+    if not path.is_file():
+        return None
+    if (links := path.stat().st_nlink) > 1:
+        return (
+            f"it has {links} hard links, and each would get its own log, which loses commits; keep "
+            "the name that nodes have used, and remove the others (`find DIRECTORY -samefile FILE`)"
+        )
+    with suppress(OSError):  # only Linux has this list
+        escaped = re.sub(rb"[ \t\n\\]", lambda c: b"\\%03o" % ord(c[0]), bytes(path.resolve()))
+        if any(line.split(b" ")[4] == escaped for line in _MOUNTS.read_bytes().splitlines()):
+            return (
+                "it is mounted by itself, so its log would stay outside the mount, which loses "
+                "commits; mount its directory instead"
+            )
+    return None
 
 
 class SharedFile:
