@@ -9,6 +9,7 @@ from generated import bucket_log, job_queue, table_commit
 from tests.servers import postgresql
 from tests.servers.minio import s3  # noqa: F401
 from tests.servers.raft import RaftServers, in_thread
+from tests.services.test_databases import call, declared
 
 MODULES = {"Table": table_commit, "Database": job_queue, "Payments": job_queue, "Log": bucket_log}
 
@@ -23,6 +24,14 @@ def test_a_database(database, service, accordant_adapter, tmp_path) -> None:
     assert result.data["start_read"]
     with pytest.raises(accordant.UsageError, match="has been used before"):
         accordant_adapter(MODULES[service], service, url)
+
+
+@pytest.mark.parametrize("scheme", ["sqlite:///", "file:"])
+def test_a_place_that_a_node_has_only_opened_is_refused(scheme, tmp_path) -> None:
+    url, service = f"{scheme}{tmp_path}/place", declared(bucket_log, "Log")
+    assert call(service, url, "get", 0) is None
+    with pytest.raises(accordant.UsageError, match="has been used before"):
+        accordant.check_adapter(bucket_log, "Log", url, rounds=1)
 
 
 @pytest.mark.ci

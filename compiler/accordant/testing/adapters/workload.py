@@ -26,8 +26,7 @@ from accordant_runtime.roster import by_role
 from accordant_runtime.services.adapter import Adapter
 from accordant_runtime.services.connection import Caller, Connection, ServiceError, Unknown
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.final_state import entries_of
-from accordant_runtime.services.places import connect
+from accordant_runtime.services.places import connect, is_adapter, stored_identity
 from accordant_runtime.types import (
     ClassShape,
     IntegerShape,
@@ -76,6 +75,14 @@ class Workload:
         """Make the calls. Raises `ServiceError`, or `Unknown` if the place cannot be read."""
         operations, random = self._declaration.operations, self._random
         changing = [name for name, one in operations.items() if one.changes] or [*operations]
+        # Even a state without rows may be one on which nodes wait for work.
+        if not is_adapter(place) and await stored_identity(
+            self._declaration, place, Caller("caller1", logger)
+        ):
+            raise ServiceError(
+                f"{self._declaration.name} has been used before, and the check would write to it; "
+                "give it an empty database, directory or prefix that no node has opened"
+            )
         async with AsyncExitStack() as stack:
             open_: dict[str, Connection] = {}
             for name in (f"caller{number + 1}" for number in range(callers)):
@@ -84,12 +91,6 @@ class Workload:
                 stack.push_async_callback(open_[name].close)
             first, connection = next(iter(open_.items()))
             if state := await connection.state():
-                now, new = (entries_of(self._declaration, one) for one in (state.code, self._guess))
-                if now != new or state.outputs or state.records:
-                    raise ServiceError(
-                        f"{self._declaration.name} has been used before, and the check would write "
-                        "to it; give it an empty database, directory or prefix"
-                    )
                 self.start = state.code
             self._outputs = await self._recorded(connection)
             for name in [*operations] * _PROBES:
