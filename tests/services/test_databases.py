@@ -526,9 +526,9 @@ def test_a_wrong_url_stops_the_start_and_shows_no_password():
 
     refused(server.url(name, password="wrong-secret"), "authentication failed.*check the URL")
     refused(server.url("missing"), "does not exist")
-    refused(readonly, "read-only")
+    refused(readonly, "read-only.*default_transaction_read_only")
     refused(server.url("latin"), "UTF8")
-    refused(server.url(name, user="guest"), "must be able to create tables")
+    refused(server.url(name, user="guest"), "first start and an upgrade also need CREATE")
     for password in ("a@secret", "secret/a", "1/secret", "secret%zz", "a?secret"):
         refused(f"postgresql://accordant:{password}@{at}/{name}", "write @ / ")
     refused(f"postgresql://{at}/{name}?password=a&secret=b", "libpq's options")
@@ -536,7 +536,9 @@ def test_a_wrong_url_stops_the_start_and_shows_no_password():
     sql(url, "GRANT ALL ON ALL TABLES IN SCHEMA public TO guest")
     assert call(of_text(), server.url(name, user="guest"), "add") == 2
     sql(url, "REVOKE DELETE ON tally__store__left FROM guest")
-    refused(server.url(name, user="guest"), "permission denied for table tally__store__left")
+    refused(
+        server.url(name, user="guest"), "permission denied for table tally__store__left.*DELETE"
+    )
 
 
 @pytest.mark.slow
@@ -560,7 +562,7 @@ def test_a_wrong_sqlite_url_stops_the_start(tmp_path):
         with pytest.raises(ServiceError, match=r"^Store: its URL should be sqlite:///FILE"):
             call(of_text(), place, "add", directory=tmp_path)
     for name in ("text", "missing/s.db", "."):
-        with pytest.raises(ServiceError, match="must be an intact SQLite file"):
+        with pytest.raises(ServiceError, match=r"must be an intact SQLite file.* permission"):
             call(of_text(), f"sqlite:///{name}", "add", directory=tmp_path)
     assert [path.name for path in tmp_path.iterdir()] == ["text"]
 

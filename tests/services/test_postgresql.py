@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 from urllib.parse import quote
 
 import pytest
+from accordant_runtime.services import postgresql
 from accordant_runtime.services.connection import ServiceError, Unknown
+from accordant_runtime.services.transaction import Failure
+from psycopg.conninfo import conninfo_to_dict
 
 from tests.servers.postgresql import PASSWORD, PgBouncer, SynchronousPair, shared, wait_until
 from tests.services.test_databases import Gate, call, of_text, opened, opening, sql, variables
@@ -144,6 +148,14 @@ def test_a_pooler_that_refuses_options_is_explained():
         url = with_options(strict.url(shared().url()), "-c lock_timeout=7s")
         with pytest.raises(ServiceError, match="add it to `ignore_startup_parameters`"):
             call(of_text(), url, "add")
+
+
+def test_a_login_that_times_out_points_to_the_poolers_log():
+    """PgBouncer stays silent like this if the database does not exist."""
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        url = f"postgresql://app@127.0.0.1:{silent.getsockname()[1]}/missing?connect_timeout=2"
+        with pytest.raises(Failure, match=r"timeout expired.*see its log"):
+            postgresql._PostgreSQL(conninfo_to_dict(url), []).run([])
 
 
 def test_tables_that_only_the_poolers_session_finds_are_not_ignored(pooler):

@@ -68,9 +68,20 @@ another in its place. `$schema` and `$literal` stand for the schema as a name an
 _CONFLICTS: Final = ("40001", "40P01", "55P03")
 _DENIED: Final = "42501"
 _RIGHTS: Final = (
-    "the user must be able to create tables, and to read and change all rows of the service's, "
-    "with no row-level security"
+    "the user needs USAGE on the schema, and SELECT, INSERT, UPDATE and DELETE on the service's "
+    "tables, with no row-level security. The first start and an upgrade also need CREATE on the "
+    "schema"
 )
+_CONNECTION_ADVICE: Final = {
+    "unsupported startup parameter": "add it to `ignore_startup_parameters` in the pooler's "
+    "configuration",
+    "session is read-only": "check that the URL leads to the primary, and that "
+    "`default_transaction_read_only` is off for this user and database",
+    "timeout expired": "check the URL, and that the server runs. A pooler may stay silent if the "
+    "database does not exist; see its log",
+}
+"""By parts of libpq's message; a failure to connect has no code."""
+
 _ADVICE: Final = {
     "3F000": "correct the URL, or restore the service's schema",
     "42P01": "correct the URL, or restore the service's tables",
@@ -138,10 +149,9 @@ class _PostgreSQL:
             if isinstance(error, Failure):
                 raise
             text = self._clean(str(error))
-            if "unsupported startup parameter" in text:
-                text += "; add it to `ignore_startup_parameters` in the pooler's configuration"
-            elif not was_connected:
-                text += "; check the URL, and that the server runs"
+            if not was_connected:
+                known = (advice for part, advice in _CONNECTION_ADVICE.items() if part in text)
+                text += "; " + next(known, "check the URL, and that the server runs")
             raise Failure(text) from None
 
     def _connect(self) -> psycopg.Connection[Any]:

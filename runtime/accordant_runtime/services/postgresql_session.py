@@ -121,7 +121,10 @@ def choose_schema(run: Run, session: Session, table: str) -> str:
     holders = {name for name, _, has_table in rows if has_table == "t"}
     schema = next((name for name in session.path if name in usable), None)
     if schema is None:
-        raise Unusable("the user's search path needs a schema in which it can create tables")
+        raise Unusable(
+            "the user's search path needs a schema that exists, and on which it has the right "
+            "USAGE. The first start and an upgrade also need CREATE on it"
+        )
     holder = next((name for name in session.path if name in holders), schema)
     if holder != schema:
         name = holder if re.fullmatch("[a-z0-9_]+", holder) else identifier(holder)

@@ -40,7 +40,10 @@ _SQL: Final = {kind: text.replace("$1", "?").replace("$2", "?") for kind, text i
     "put": 'INSERT INTO "{0}" VALUES (?, ?, ?) '
     "ON CONFLICT (id) DO UPDATE SET value = excluded.value",
 }
-_INTACT: Final = "it must be an intact SQLite file, or a new one, in a writable directory"
+_INTACT: Final = (
+    "it must be an intact SQLite file, or a new one, and this user needs permission to read and "
+    "write both it and its directory"
+)
 _PERMANENT: Final = (
     *(sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB),
     *(sqlite3.SQLITE_READONLY, sqlite3.SQLITE_CANTOPEN),
