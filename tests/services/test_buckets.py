@@ -779,7 +779,7 @@ def test_updates_of_the_identity_are_atomic(url):
         asyncio.run(one.update_identity(refusing))
     assert caught.value is error
     after = json.loads(one._store.read("identity.json"))
-    assert after == before | {"founding": {"other": "x", "one": "x"}}
+    assert after == before | {"founding": before["founding"] | {"other": "x", "one": "x"}}
 
 
 @pytest.mark.ci
