@@ -290,7 +290,8 @@ class Child:
 
     async def _outlasts(self, request: Message, seconds: float) -> bool:
         """Wait for the task that a request has started, if any; return whether it still runs."""
-        runs, ended = self.host.callers.tasks.running(request), asyncio.Event()
+        runs = self.host.callers.tasks.running(request)
+        ended = asyncio.Event()
         if not runs:
             return False
         runs[0].at_end[ended] = ended.set

@@ -21,7 +21,8 @@ class FailureNotice:
 
     def __init__(self, host: Host) -> None:
         self.used = False
-        self._host, self._task = host, asyncio.current_task()
+        self._host = host
+        self._task = asyncio.current_task()
         self._timer: asyncio.TimerHandle | None = None
         self._has_cancelled = False
         self._has_left = False

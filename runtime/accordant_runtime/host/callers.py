@@ -60,7 +60,9 @@ class Callers:
     def __init__(self, module: Module, node: NodeId, role: str) -> None:
         self.tasks = Tasks(module, role)
         self.answered = False
-        self._module, self._node, self._types = module, node, Types(module)
+        self._module = module
+        self._node = node
+        self._types = Types(module)
         # By class of output, names of the fields to match, and their values.
         self._waiting: dict[type, dict[tuple[str, ...], _ByValues]] = {}
         self._queued: dict[asyncio.Future[bool], Waiting | None] = {}
@@ -87,7 +89,8 @@ class Callers:
     ) -> Iterator[Waiting]:
         """Wait for the answer to a request, which must then be `submitted`."""
         answer = asyncio.get_running_loop().create_future()
-        waiting, places = Waiting(request, kinds, where, insists, answer), []
+        waiting = Waiting(request, kinds, where, insists, answer)
+        places = []
         for kind in dict.fromkeys(kinds):
             names = () if where else self._compared(type(request), kind)
             by_values = self._waiting.setdefault(kind, {}).setdefault(names, {})
@@ -113,9 +116,11 @@ class Callers:
 
     def _compared(self, request: type, output: type) -> tuple[str, ...]:
         """Return the fields that a request and an output share, whose types must fit."""
-        asked, given = self._types.of_class(request), self._types.of_class(output)
+        asked = self._types.of_class(request)
+        given = self._types.of_class(output)
         for name in _common(request, output):
-            one, other = asked.parts[asked.names.index(name)], given.parts[given.names.index(name)]
+            one = asked.parts[asked.names.index(name)]
+            other = given.parts[given.names.index(name)]
             if one != other and getattr(other, "content", None) != one:
                 raise RequestError(
                     f"the field `{name}` has different types in {request.__name__} and "
@@ -137,11 +142,13 @@ class Callers:
     def took(self, request: Message, future: asyncio.Future[bool], effects: Effects) -> Origin:
         """Learn that a handler has taken a request, with these effects."""
         durable = bool(effects) and effects[0].__class__ is self._module.Persist
-        from_caller, waiting = future in self._queued, self._queued.pop(future, None)
+        from_caller = future in self._queued
+        waiting = self._queued.pop(future, None)
         origin = Origin(request, waiting.kinds if waiting and not waiting.where else ())
         self.tasks.started(effects, origin)
         if waiting is not None:
-            waiting.position, waiting.own = self._made, origin
+            waiting.position = self._made
+            waiting.own = origin
             self._follow(waiting, origin if origin.task else self._equal_run(request) or origin)
         if from_caller and not _is_identified(request, origin):
             self.taken.add(request, durable=durable)
@@ -245,7 +252,8 @@ def _may_answer(waiting: Waiting, output: Message, origin: Origin | None, positi
     """Whether an output that fits a caller can be the answer to its request."""
     if waiting.position is None:
         return False
-    own, run = waiting.own, _run(waiting)
+    own = waiting.own
+    run = _run(waiting)
     if origin is not None and origin in (own, waiting.follows):
         return True
     if origin is not None and origin.request == waiting.request:

@@ -22,7 +22,8 @@ def check_request(
 
     That is so if the task passes values of its type to services, and none of them takes this one.
     """
-    types, tasks = Types(module), optional_table(module, "TASKS") or {}
+    types = Types(module)
+    tasks = optional_table(module, "TASKS") or {}
     started = {name for name, task in tasks.items() if task["request"] is type(request)}
     sites = [
         site

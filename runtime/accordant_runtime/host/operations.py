@@ -72,7 +72,9 @@ async def _candidates(
     call: Call, request: Json, outputs: Json, wait_if_ignored: bool = False
 ) -> None:
     """Step a request; push each of the named outputs that may answer it, until cancelled."""
-    asked, kinds, codec = _decoded(call, request), _kinds(call, outputs), _codec(call)
+    asked = _decoded(call, request)
+    kinds = _kinds(call, outputs)
+    codec = _codec(call)
 
     def push(output: Message) -> bool:
         if data := codec.encode(output):

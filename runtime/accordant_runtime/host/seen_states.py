@@ -23,7 +23,8 @@ class SeenStates:
     """The marks in the directory `data`."""
 
     def __init__(self, data: Path, logger: Any) -> None:
-        self._path, self._logger = data / SEEN, logger
+        self._path = data / SEEN
+        self._logger = logger
         self._marks: dict[str, tuple[str, str]] = {}
         try:
             content = self._path.read_bytes()

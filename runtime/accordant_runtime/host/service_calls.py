@@ -72,8 +72,10 @@ class ServiceCalls:
         self, config: ClusterConfig, data: Path, notes: Mapping[Any, Any], zero: Mapping[str, str]
     ) -> dict[str, str]:
         """Open the services; return the notes to store. Raises `ConfigError` and `ServiceError`."""
-        host, wanted = self._host, []
-        module, options = host.module, host.options
+        host = self._host
+        wanted = []
+        module = host.module
+        options = host.options
         called = {site.service for site in self.calls.sites.values() if site.role == host.role}
         if not called:
             return {}
@@ -193,14 +195,16 @@ class ServiceCalls:
 
         If the task repeats the call instead, its callers get the error, and the outcome comes late.
         """
-        host, name = self._host, f"{call.site.service}.{call.site.operation}"
+        host = self._host
+        name = f"{call.site.service}.{call.site.operation}"
         host.logger.error("call too large", call=name, reason=str(error))
         run = host.callers.tasks.waiting_for(call)
         if run is None:
             is_repeated = call.task in self._refused
             self._refused.add(call.task)
         else:
-            is_repeated, run.problem = run.problem is not None, str(error)
+            is_repeated = run.problem is not None
+            run.problem = str(error)
         if is_repeated:
             if run is not None:
                 host.callers.give_up(run)

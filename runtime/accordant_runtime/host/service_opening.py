@@ -115,7 +115,8 @@ async def _all_inspected(wanted: Sequence[Wanted], deployment: Deployment) -> li
 
     Another node may create a state meanwhile, and record it in a place that is read later.
     """
-    found, unread = {}, wanted
+    found = {}
+    unread = wanted
     while True:
         for one in unread:
             found[one.name] = await _inspected(one, deployment)
@@ -127,7 +128,9 @@ async def _all_inspected(wanted: Sequence[Wanted], deployment: Deployment) -> li
 
 async def _inspected(wanted: Wanted, deployment: Deployment) -> Wanted:
     """Read a place and check it; return what opens exactly the state that it has."""
-    declaration, place, caller = wanted.declaration, wanted.place, wanted.caller
+    declaration = wanted.declaration
+    place = wanted.place
+    caller = wanted.caller
     with _advice(wanted):
         places.check_kind(declaration, place, caller)
         if places.is_adapter(place):

@@ -39,7 +39,8 @@ class TakenRequests:
     def __init__(
         self, codec: Codec, notes: Mapping[Any, Any], note: Callable[[object, object], None]
     ) -> None:
-        self._codec, self._note = codec, note
+        self._codec = codec
+        self._note = note
         found: dict[str, list[_Entry]] = {}
         for key, value in notes.items():
             if isinstance(key, str) and key.startswith(TAKEN_REQUEST):

@@ -142,14 +142,16 @@ class Tasks:
         run = self._run_of(event)
         if run is None or run not in self._running:
             return None
-        origin, (task, keys) = self._running[run], run
+        origin = self._running[run]
+        task, keys = run
         if not task.is_running(code, keys):
             self._ending.append(self._running.pop(run))
         return origin
 
     def delivered(self) -> None:
         """Learn that the outputs of all steps so far have been delivered."""
-        ending, self._ending = self._ending, []
+        ending = self._ending
+        self._ending = []
         for origin in ending:
             origin.ended = True
             for function in origin.at_end.values():

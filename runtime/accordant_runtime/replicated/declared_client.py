@@ -129,7 +129,8 @@ class _Client:
 
     async def _admit(self) -> None:
         """Take the stored instance, or propose the identity that this caller needs."""
-        declaration, found = self._declaration, await self._ask(DESCRIBE, "null")
+        declaration = self._declaration
+        found = await self._ask(DESCRIBE, "null")
         stored = found and json.dumps(found["identity"])
         identity, is_new = admit(declaration, stored, self._caller.instance)
         if is_new:
@@ -210,13 +211,15 @@ class _Client:
             self._servers,
             key=lambda id: (max(self._failed.get(id, since), since), id != self._leader),
         ):
-            channel, sent = None, False
+            channel = None
+            sent = False
             try:
                 channel = await self._channel(id)
                 if kind in (READ, WRITE, STATE) and self._compared.get(id) is not channel:
                     await self._compare_marks(channel)
                     self._compared[id] = channel
-                sent, restores = True, self._restores
+                sent = True
+                restores = self._restores
                 reply = await self._exchange(channel, kind, data)
             except (ClientError, TimeoutError) as error:
                 self._failed[id], reason = monotonic(), f"{id}: {str(error) or 'no answer'}"
@@ -250,9 +253,11 @@ class _Client:
 
     async def _compare_marks(self, channel: Channel) -> None:
         """Tell the caller if the log has gone back. Servers of earlier releases show no index."""
-        before, restores = self._index, self._restores
+        before = self._index
+        restores = self._restores
         reply = await self._exchange(channel, DESCRIBE, "null")
-        about, index = reply.get("result"), reply.get("index", before)
+        about = reply.get("result")
+        index = reply.get("index", before)
         is_same_state = about is not None and about["identity"]["instance"] == self.instance
         is_news = self._stopped is None and restores == self._restores
         if is_same_state and index < before and is_news:

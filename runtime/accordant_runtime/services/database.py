@@ -307,7 +307,8 @@ class DatabaseConnection:
         It reads only the rows of the service's `own` table that it needs. Given more than two,
         PostgreSQL would watch their whole page, on which every writer's mark changes.
         """
-        marks, sql = self._marks, self._sql
+        marks = self._marks
+        sql = self._sql
         exclusive = exclusive or self._takes_turns or marks.crowded
         # Writers that overlap would conflict if each read the others' marks in its transaction.
         all_inside = not changes or marks.crowded or (exclusive and not marks.own_suffices)
@@ -340,7 +341,8 @@ class DatabaseConnection:
             for table, positions, along in self._habits.get(name, ())
             for arguments in several
         )
-        operations, timed = self._declaration.operations, not self._timed.isdisjoint(by_operation)
+        operations = self._declaration.operations
+        timed = not self._timed.isdisjoint(by_operation)
         own = ["clock"] if timed else []
         own += ["records"] if self._keeps_outputs else []
         may_change = any(operations[name].changes for name in by_operation)
@@ -348,7 +350,8 @@ class DatabaseConnection:
         for name, several in by_operation.items():
             begun.rows.see([*operations[name].parameters.values()], several)
         before = int(begun.own.get("clock", 0))
-        now, failed = max(before, begun.clock // 1000), dict[int, Unknown]()
+        now = max(before, begun.clock // 1000)
+        failed = dict[int, Unknown]()
         while (effects := self._run(begun.rows, calls, now, failed)) is None:
             pass
         changes: Changes = defaultdict(dict, effects.changes)
@@ -361,7 +364,8 @@ class DatabaseConnection:
 
     def _mark(self, begun: _Begun, changes: Changes) -> Seen:
         """Add marks to the changes of the variables; return what is seen after the commit."""
-        marks, has_changed = self._marks, bool(changes)
+        marks = self._marks
+        has_changed = bool(changes)
         if begun.exclusive and begun.marks is not None:
             changes[self._own].update(marks.prune(begun.marks))
         if has_changed:
@@ -397,7 +401,9 @@ class DatabaseConnection:
         self, rows: Transaction, calls: Sequence[_Call], now: int, failed: dict[int, Unknown]
     ) -> _Effects | None:
         """Run the calls that have not `failed`. If another one does, all must start again."""
-        declaration, plain, habits = self._declaration, self._plain, dict[str, set[Read]]()
+        declaration = self._declaration
+        plain = self._plain
+        habits = dict[str, set[Read]]()
         code = Loader(declaration, self._tables, rows).code
         effects = _Effects([], defaultdict(dict), [], [])
         for number, (_, name, arguments) in enumerate(calls):

@@ -35,7 +35,9 @@ class Deployment:
     def __init__(
         self, services: Collection[str], named: Mapping[str, object], rebind: Mapping[str, str]
     ) -> None:
-        self._services, self._named, self._rebind = services, named, rebind
+        self._services = services
+        self._named = named
+        self._rebind = rebind
         self.replaced: set[str] = set()
         self._own: dict[str, str | None] = {}
         self._stored: dict[str, Identity] = {}

@@ -113,7 +113,8 @@ def _founding(declaration: Declaration, old: Identity) -> dict[str, str]:
 
     A caller's instances are only compared, since a restored state may be older than their record.
     """
-    name, founding = declaration.name, dict(old.founding)
+    name = declaration.name
+    founding = dict(old.founding)
     for what, given in declaration.founding.items():
         if not what.startswith(INSTANCE_OF):
             if founding.setdefault(what, given) != given:

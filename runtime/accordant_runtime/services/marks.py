@@ -48,7 +48,8 @@ class Marks:
     """
 
     def __init__(self, database: Database, table: str, caller: Caller) -> None:
-        self._database, self._table = database, table
+        self._database = database
+        self._table = table
         self._went_back = caller.went_back
         self._refusal: ServiceError | None = None
         self.seen: Seen = {}

@@ -166,7 +166,8 @@ class _PostgreSQL:
         try:
             info = connection.info
             session = postgresql_session.inspect(run, info.backend_pid, info.options)
-            self._pooled, self._settings = session.pooled, session.statements()
+            self._pooled = session.pooled
+            self._settings = session.statements()
             if not session.pooled:
                 run(self._settings)
             if self._schema is None:
@@ -183,7 +184,8 @@ class _PostgreSQL:
 
     def _run_pooled(self, server: PGconn, statements: Sequence[Statement]) -> list[Result]:
         """Run statements, with the settings after each `BEGIN`."""
-        extended, positions = list[Statement](), list[int]()
+        extended = list[Statement]()
+        positions = list[int]()
         for one in statements:
             positions.append(len(extended))
             extended.append(one)

@@ -90,7 +90,8 @@ def inspect(run: Run, process: int, options: str) -> Session:
     [(actual, user)], rows = run(
         [("SELECT pg_backend_pid(), current_user", ()), (_SETTINGS, [names])]
     )
-    pooled, given = int(actual) != process, _parse_options(options)
+    pooled = int(actual) != process
+    given = _parse_options(options)
     current = {name: setting for name, setting, _ in rows}
     configured = {name: default for name, _, default in rows} | given if pooled else current
     settings = {

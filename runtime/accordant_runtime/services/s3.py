@@ -108,7 +108,8 @@ class S3:
 
     def _check_order(self) -> None:
         """List objects of its own: all together, and parts that a store must select in order."""
-        folder, names = f"probes/{uuid4().hex}/", sorted(_SAMPLES)
+        folder = f"probes/{uuid4().hex}/"
+        names = sorted(_SAMPLES)
 
         def require(after: str, count: int) -> None:
             def listed() -> list[str]:

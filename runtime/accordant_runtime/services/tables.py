@@ -78,7 +78,8 @@ class Table:
     """The table of a variable: `depth` maps around a `leaf`. A row has `keys` and a `value`."""
 
     def __init__(self, declaration: Declaration, variable: str, plain: PlainCodec) -> None:
-        self.variable, self.name = variable, variable_table(declaration, variable)
+        self.variable = variable
+        self.name = variable_table(declaration, variable)
         self._codec, self._plain = declaration.codec, plain
         leaf, keys = declaration.variables[variable], list[Shape]()
         while isinstance(leaf, MapShape):
