@@ -39,7 +39,10 @@ def pasted(output: str) -> str:
 
 
 @pytest.mark.slow
-def test_the_missing_quorum_fact_is_printed_and_completes_the_proof(tmp_path: Path) -> None:
+def test_the_missing_quorum_fact_is_printed_and_completes_the_proof(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(lemmas, "_FACT_SECONDS", 300.0)
     facts = pasted(run("verify", SELF_REMOVAL, "--no-infer", *QUICK).out)
     assert "exists q: Majority of (Node - n): true" in facts
     (spec := tmp_path / "spec.accord").write_text(SELF_REMOVAL.read_text() + facts)

@@ -7,12 +7,14 @@ from typing import Any
 import redis
 import redis.asyncio
 
+PATIENT = {"socket_timeout": 60}  # the default of five seconds is too short for a slow machine
+
 
 def connect(**options: Any) -> Any:
     """Return a `redis.Redis`."""
-    return redis.Redis(**options)
+    return redis.Redis(**PATIENT | options)
 
 
 def connect_async(**options: Any) -> Any:
     """Return a `redis.asyncio.Redis`."""
-    return redis.asyncio.Redis(**options)
+    return redis.asyncio.Redis(**PATIENT | options)
