@@ -286,12 +286,14 @@ class Skipped(Struct, frozen=True):
 class Possible(Struct, frozen=True):
     """It holds in each of these instances, and only of them is this said.
 
-    `budget`: in words, the bounds on crashes, requests and duplicates, if some instance has any.
+    `budget`: in words, the bounds on executions, such as those on crashes or on the values of a
+    type. `bounded`: for each of them, the name in a scope of a size that enlarges it.
     """
 
     instances: tuple[Explored, ...]
     skipped: tuple[Skipped, ...] = ()
     budget: str = ""
+    bounded: tuple[str, ...] = ()
 
 
 class PossibilityResult(Struct, frozen=True):

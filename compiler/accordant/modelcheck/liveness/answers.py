@@ -32,6 +32,7 @@ from accordant.model.term import (
     negation,
 )
 from accordant.modelcheck.liveness.links import channels, ignoring, link_of, phase_is
+from accordant.modelcheck.liveness.reductions import keeps_all_executions
 
 
 class Answer(NamedTuple):
@@ -48,6 +49,7 @@ class Answer(NamedTuple):
         return tuple(variable.sort for variable in self.row)
 
 
+@keeps_all_executions("it only adds steps")
 def with_refusals(model: Model, fair: Collection[str]) -> Model:
     """Return the model with steps that ignore a message on default links after a question.
 

@@ -45,6 +45,7 @@ from accordant.model.term import (
     ite,
 )
 from accordant.modelcheck.liveness import links
+from accordant.modelcheck.liveness.reductions import leaves_out_executions
 from accordant.modelcheck.scope import BUDGETS, CRASHES, DUPLICATES, REQUESTS, Scope
 from accordant.modelcheck.untimed import formals
 
@@ -81,6 +82,7 @@ class Budget:
             added[_OFFERED] = frozenset((value,) for value in scope.offered(model))
         return changed(start, relations={**start.relations, **added})
 
+    @leaves_out_executions("see `left_out.budgets`")
     def bounded(self, model: Model) -> Model:
         """Return the model with the limits on crashes, requests and resends."""
         actions = []
@@ -102,6 +104,7 @@ class Budget:
         model = links.with_relations(model, (*self.left(CRASHES), *self.left(REQUESTS)), actions)
         return replace(model, symbols=(*model.symbols, *[_OFFERED] * self._offers(model)))
 
+    @leaves_out_executions("see `left_out.budgets`")
     def with_few_duplicates(self, model: Model) -> Model:
         """Return the model with the limit on the duplicates of default links."""
         if DUPLICATES not in self.limits:

@@ -44,11 +44,13 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
+from accordant.modelcheck.liveness.reductions import keeps_all_executions, leaves_out_executions
 from accordant.modelcheck.replay import take
 from accordant.modelcheck.scope import drawn_sorts
 from accordant.verdict import Step
 
 
+@leaves_out_executions("an instance `lacks` the values that run out")
 def with_draws(model: Model) -> Model:
     """Return the model in which fresh values are no answers, but what an instance may lack."""
 
@@ -118,6 +120,7 @@ def holders(model: Model, asked: Iterable[Symbol], used: Collection[Symbol]) -> 
     return relevant(model, asked).difference(used)
 
 
+@keeps_all_executions("a value that no state has behaves like a new one")
 def recycled(model: Model, used: Collection[Symbol], kept: Collection[Symbol]) -> Model:
     """Return the model in which only the values that `kept` symbols have count as `used`."""
 
@@ -141,6 +144,7 @@ def recycled(model: Model, used: Collection[Symbol], kept: Collection[Symbol]) -
     return replace(model, actions=tuple(actions)) if used else model
 
 
+@keeps_all_executions("late calls can only land more often")
 def with_any_late_values(model: Model, late: Collection[Symbol]) -> Model:
     """Return a model in which the `late` calls can land repeatedly, with any fresh values.
 

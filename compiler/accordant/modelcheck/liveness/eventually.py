@@ -44,6 +44,7 @@ from accordant.modelcheck.liveness.labelled import STAGE, Instance, Path
 from accordant.modelcheck.liveness.lasso import refutation
 from accordant.modelcheck.liveness.links import collapsed
 from accordant.modelcheck.liveness.livelock import find_livelock, raised_sorts, shiftable
+from accordant.modelcheck.liveness.reductions import Omission, concluded
 from accordant.modelcheck.liveness.stable.check import StableNetwork
 from accordant.modelcheck.liveness.state_graph import VISIT
 from accordant.modelcheck.replay import ReplayError
@@ -61,11 +62,11 @@ from accordant.verdict import (
     Unknown,
 )
 
-_FORCED = Unknown(
+_FORCED = Omission(
     "it holds, but perhaps only since a delay, `timers late` or `messages within` restricts a step "
     "that `without` excuses"
 )
-_ALL_RECOVER = Unknown(
+_ALL_RECOVER = Omission(
     "it holds in instances if all nodes recover; `without recover` needs a proof"
 )
 
@@ -118,7 +119,7 @@ def decide(
             if isinstance(verdict := one.cached(cache, claim), Possible):
                 early = claim.stable and any(t.name in claim.without for t in model.timers)
                 forced = early or (claim.without and model.clocks and model.clocks.bounded)
-                return _FORCED if own is fine and forced else verdict
+                return concluded(verdict, [_FORCED] if own is fine and forced else [])
             if isinstance(verdict, Reachable) or (instants and verdict is not timed.SPURIOUS):
                 break
         return verdict
@@ -133,14 +134,13 @@ def decide(
             return timed.restored(model, found) if plain is None else retimed(model, found)
         fixed = any(name in BUDGETS or Sort(name) == source.positions for name in sizes)
         why = found.reason if isinstance(found, Unknown) else ""
-        tight = (
-            found.budget if isinstance(found, Possible) else FULL.name in why or timed.ONCE in why
-        )
+        tight = _has_budget(found) or FULL.name in why or timed.ONCE in why
         if fixed or not tight or (few := collapsed(with_draws(source), eventuality)) is None:
             return found
         wider = check(few, states // _COLLAPSED)
         if not isinstance(wider, Possible) or (
-            isinstance(found, Possible) and (wider.budget or wider.skipped[len(found.skipped) :])
+            isinstance(found, Possible)
+            and (_has_budget(wider) or wider.skipped[len(found.skipped) :])
         ):
             return found
         return _stating(wider, "any link capacity")
@@ -153,10 +153,16 @@ def decide(
     except NoCompiler as error:
         verdict = Unknown(f"it depends on clocks, and zones need a C compiler: {error}")
     if model.lacks_recovery(eventuality) and isinstance(verdict, Possible):
-        verdict = _ALL_RECOVER
-    if isinstance(verdict, Possible) and timed.ignores_readings(model, eventuality, verdict.budget):
+        verdict = concluded(verdict, [_ALL_RECOVER])
+    if isinstance(verdict, Possible) and timed.ignores_readings(
+        model, eventuality, _has_budget(verdict)
+    ):
         verdict = _stating(verdict, "fairness and bounds that ignore readings")
     return EventualityResult(eventuality, verdict)
+
+
+def _has_budget(verdict: Verdict) -> bool:
+    return isinstance(verdict, Possible) and not BUDGETS.keys().isdisjoint(verdict.bounded)
 
 
 def _stating(verdict: Possible, words: str) -> Possible:

@@ -100,6 +100,7 @@ from accordant.modelcheck.liveness.links import (
     with_links,
 )
 from accordant.modelcheck.liveness.picks import orders, other_pick
+from accordant.modelcheck.liveness.reductions import keeps_all_executions, leaves_out_executions
 from accordant.modelcheck.untimed import formals as _formals
 from accordant.modelcheck.untimed import lost_timers, with_arming
 
@@ -208,6 +209,7 @@ class Taking:
         return Update(self.event.symbol(group), formals, value)
 
 
+@leaves_out_executions("only with a budget; see `left_out.budgets`")
 def labelled(model: Model, eventuality: Eventuality, budget: Budget | None = None) -> Labelled:
     """Return the model with labels for the fairness conditions of a claim."""
     if budget is not None:
@@ -233,6 +235,7 @@ def labelled(model: Model, eventuality: Eventuality, budget: Budget | None = Non
     return with_recycling(model, eventuality, asked)
 
 
+@keeps_all_executions("a draw ends the fairness that is owed to unused values")
 def with_recycling(model: Model, claim: Eventuality, asked: Labelled) -> Labelled:
     """Return the labelled form of a model with its fresh values recycled; see `draws`.
 
@@ -268,6 +271,7 @@ def with_recycling(model: Model, claim: Eventuality, asked: Labelled) -> Labelle
     )
 
 
+@keeps_all_executions("no step reads a label")
 def with_labels(
     model: Model,
     eventuality: Eventuality,
@@ -403,6 +407,7 @@ def _enabled(
     return (Taking(event, (action.node,), TRUE),)
 
 
+@keeps_all_executions("no step reads a label")
 def looked_at(model: Model, formula: Term, lasts: Sequence[bool]) -> Labelled:
     """Return the model with labels that say where a formula holds.
 
@@ -425,6 +430,7 @@ def looked_at(model: Model, formula: Term, lasts: Sequence[bool]) -> Labelled:
     return Labelled(whole, events, before, after, tuple(lasts), ((),), kept)
 
 
+@keeps_all_executions("it only adds an action that sets labels")
 def _with_look(
     model: Model, symbols: Sequence[Symbol], actions: Sequence[Action], look: tuple[Update, ...]
 ) -> Model:

@@ -30,16 +30,17 @@ from accordant.model.term import INT, Sort
 from accordant.modelcheck import MORE_TIME
 from accordant.modelcheck.enumeration import LIVENESS_CAPACITY, small_instances
 from accordant.modelcheck.initial_states import are_all, starts
-from accordant.modelcheck.liveness.budget import Budget, timers_wait
+from accordant.modelcheck.liveness import left_out
+from accordant.modelcheck.liveness.budget import Budget
 from accordant.modelcheck.liveness.fairness import Labelled, labelled
 from accordant.modelcheck.liveness.labelled import STAGE, Instance
+from accordant.modelcheck.liveness.left_out import FULL_LINK
+from accordant.modelcheck.liveness.reductions import Reduction, concluded, leaves_out_executions
 from accordant.modelcheck.liveness.timed import ONCE, UNSUPPORTED, coverage
 from accordant.modelcheck.scope import (
     BUDGETS,
-    DUPLICATES,
     REQUESTS,
     Scope,
-    budget_words,
     carriers,
     drawn_sorts,
     size_option,
@@ -63,7 +64,6 @@ _LONGER = 4
 _JOINED, _JOINED_INPUTS = 500, 16
 """The greatest radius in a last attempt, without and with inputs, which take every integer."""
 
-_FULL = "place on a full link"
 _CUT = "a step leaves the range of integers"
 _UNBOUNDED = "; no range is enough if a guard reads a value that grows without bound"
 _CUT_LISTS = f"{_CUT} or exceeds the length of lists"
@@ -131,6 +131,7 @@ class Survey:
         for needed, scope in small_instances(self.model, self.sizes):
             yield needed, Scope((*scope.sizes, *given * bool(self.claim)), scope.parameters)
 
+    @leaves_out_executions("see `left_out.budgets`")
     def within(self, budget: Budget) -> Labelled:
         """Return what takes the place of `asked` in an instance with a budget."""
         assert self.claim is not None
@@ -226,7 +227,8 @@ class Survey:
             if self.finest and not any(map(self.finest().is_ever_pending, deciding)):
                 return self.untested("with real times, the premise never holds without the goal")
             instances = (replace(one, decides=s in deciding) for s, one in self.explored.items())
-            return Possible(tuple(instances), tuple(self.skipped.values()), self._budget())
+            passed = Possible(tuple(instances), tuple(self.skipped.values()))
+            return concluded(passed, self.reductions())
         except OutOfTime:
             return Unknown(
                 f"out of time {stage}; raise --search and --timeout", (*self._given(), *MORE_TIME)
@@ -251,11 +253,25 @@ class Survey:
                     return True
         return False
 
-    def _budget(self) -> str:
-        """Return in words the least budget of the instances that were checked."""
-        sizes = sorted((pair for scope in self.explored for pair in scope.sizes), reverse=True)
-        waits = DUPLICATES in dict(sizes) and timers_wait(self.model)
-        return budget_words(dict(sizes)) + ", and timers that wait for crowded links" * waits
+    def reductions(self) -> Iterator[Reduction]:
+        """Yield what the instances that were checked leave out of the executions of the `claim`."""
+        if self.claim is None:
+            return
+        yield from left_out.budgets(self.model, self.explored)
+        yield from left_out.ranges(self.asked, self.deciding)
+        yield from left_out.lacking(self.model, self.lacks())
+
+    def lacks(self) -> dict[str, Scope]:
+        """Return what the best instance for some number of nodes lacks, with that instance."""
+        groups = dict[object, list[Scope]]()
+        for scope in self.deciding:
+            groups.setdefault(self.nodes(scope), []).append(scope)
+        found = dict[str, Scope]()
+        for scopes in groups.values():
+            best = min(scopes, key=lambda scope: (len(self.explored[scope].lacks), -scope.total))
+            for name in self.explored[best].lacks:
+                found.setdefault(name, best)
+        return found
 
     def _more_range(self, scope: Scope) -> tuple[str, ...]:
         lists = (d.sort.name for d in self.model.sorts_of(ListSort))
@@ -283,7 +299,7 @@ class Survey:
         if wider and self._joins and _is_cut(found) and (joined := _without_gaps(model, scope)):
             retry(joined)
             self._joins = not _is_cut(found)  # such attempts are costly, and later ones larger
-        if needed and isinstance(found, Explored) and _FULL in found.lacks:
+        if needed and isinstance(found, Explored) and FULL_LINK in found.lacks:
             retry(_with_longer_links(model, scope))
         return scope, found
 
@@ -291,7 +307,7 @@ class Survey:
         """Whether an instance would leave the property unknown, or is like one that would have."""
         if isinstance(found, Explored):
             decided = self.nodes(scope) in map(self.nodes, self.deciding)
-            return _FULL in found.lacks and scope in self.open and not decided
+            return FULL_LINK in found.lacks and scope in self.open and not decided
         too_large = isinstance(found, Skipped) and found.states > 0
         return too_large if needed else _is_cut(found) and self._budgeted
 
@@ -311,7 +327,7 @@ class Survey:
             if isinstance(found, Explored):
                 if planned in self.tested and scope not in self.tested:
                     return None  # the budget has excluded all that could fail
-                if scope not in self.open or not (closed or _FULL in found.lacks):
+                if scope not in self.open or not (closed or FULL_LINK in found.lacks):
                     self._budgeted = True
                     return scope, found
             if isinstance(found, Reachable | Unknown):
@@ -328,7 +344,7 @@ class Survey:
             scope = scope.resized(name, sizes[0])
         while True:
             found = self.explored.get(scope) or self.scope(scope, needed, until_cut=True)
-            full = isinstance(found, Explored) and _FULL in found.lacks and scope in self.open
+            full = isinstance(found, Explored) and FULL_LINK in found.lacks and scope in self.open
             tight = (n for n in ladders if (full if Sort(n) == model.positions else _is_cut(found)))
             larger = (scope.resized(n, k) for n in tight for k in ladders[n] if k > scope.size(n))
             if (following := next(larger, None)) is None:
@@ -396,7 +412,7 @@ class Survey:
         if cut or lacks & sets:  # nothing is known of the executions that continue from there
             return Skipped(sizes, _CUT_LISTS if model.sorts_of(ListSort) else _CUT, count)
         if model.positions is not None:
-            lacks = {_FULL if name == model.positions.name else name for name in lacks}
+            lacks = {FULL_LINK if name == model.positions.name else name for name in lacks}
         return Explored(sizes + coverage(self.asked.model), count, tuple(sorted(lacks)))
 
 

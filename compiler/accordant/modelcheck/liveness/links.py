@@ -62,6 +62,7 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.modelcheck.liveness.calls import call_step
+from accordant.modelcheck.liveness.reductions import keeps_all_executions
 from accordant.modelcheck.untimed import formals
 
 DEAFENING: Final = "become deaf"
@@ -173,6 +174,7 @@ def must_advance(model: Model, sender: Var, receiver: Var) -> Term:
     return disjunction(cases)
 
 
+@keeps_all_executions("no node and no formula can observe the backlog that it drops")
 def with_links(model: Model, claim: Eventuality) -> Model:
     """Return the model in which to check a property; see the module's description."""
     if not model.links:
@@ -209,6 +211,7 @@ def sends_on(model: Model, action: Action, sender: Var, receiver: Var) -> Term:
     return disjunction(cases)
 
 
+@keeps_all_executions("messages can only arrive more often")
 def with_endless_copies(model: Model) -> Model:
     """Return a model in which pending messages stay pending, and arrive in any order.
 
@@ -238,6 +241,7 @@ def with_endless_copies(model: Model) -> Model:
     return replace(model, actions=tuple(actions))
 
 
+@keeps_all_executions("default links allow all that the others do")
 def collapsed(model: Model, claim: Eventuality) -> Model | None:
     """Return the model on default links, where any number of equal messages are one; or None.
 
@@ -286,6 +290,7 @@ def collapsed(model: Model, claim: Eventuality) -> Model | None:
     )
 
 
+@keeps_all_executions("it only declares relations")
 def with_relations(model: Model, symbols: Collection[Symbol], actions: Sequence[Action]) -> Model:
     """Return the model with other actions, and with further relations that are empty at first."""
     empty = (Update(symbol, formals(symbol.arguments), FALSE) for symbol in symbols)
@@ -319,6 +324,7 @@ def is_faulty(model: Model, node: Var) -> Term:
 # --- reliable messages on default links --------------------------------------------------------
 
 
+@keeps_all_executions("it only records sends, and lets messages be ignored")
 def with_undelivered(model: Model, without: Collection[str]) -> Model:
     """Return the model with the `undelivered` relations, and steps that ignore such messages."""
     ignored = [
@@ -382,6 +388,7 @@ def ignoring(
 # --- backlog -----------------------------------------------------------------------------------
 
 
+@keeps_all_executions("a copy that it drops may be lost anyway")
 def _with_loss(model: Model, without: Collection[str], seen: Collection[Symbol]) -> Model:
     """Let a copy on a lossy link replace the one in the last position, which is then lost."""
     columns = {
@@ -424,6 +431,7 @@ def _stalled(ends: tuple[Sort, ...]) -> Symbol:
     return Symbol(f"stalled link from {ends[0]} to {ends[1]}", ends, BOOL, mutable=True)
 
 
+@keeps_all_executions("a link need not stall")
 def _with_stall(model: Model, link: Sequence[Pending]) -> Model:
     """Let the fifo links between two roles stall, which drops their present and later messages.
 
@@ -468,6 +476,7 @@ def _with_stall(model: Model, link: Sequence[Pending]) -> Model:
     return with_relations(model, (stalled,), (*actions, stalling))
 
 
+@keeps_all_executions("a node that has stopped or is deaf takes no message anyway")
 def _without_backlog(model: Model, role: Sort, exempt: bool, seen: Collection[Symbol]) -> Model:
     """Drop the messages to those nodes of a role that have stopped or become deaf."""
     pending = pending_symbols(model)

@@ -28,12 +28,14 @@ from accordant.model.term import (
     disjunction,
 )
 from accordant.modelcheck.liveness.links import deliveries, with_relations
+from accordant.modelcheck.liveness.reductions import keeps_all_executions
 from accordant.modelcheck.untimed import formals
 
 LOSS: Final = "lose the messages in flight"
 """The name of the further step."""
 
 
+@keeps_all_executions("it only adds a step")
 def with_loss(model: Model, formula: Term) -> Model | None:
     """Return the model with that step; None if no message can be lost."""
     special = {link.message for link in model.links if link.reliable or link.order != "any"}

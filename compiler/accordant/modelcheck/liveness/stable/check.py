@@ -28,6 +28,7 @@ from accordant.modelcheck.liveness.fairness import FULL, Labelled, labelled
 from accordant.modelcheck.liveness.instances import Survey, Verdict
 from accordant.modelcheck.liveness.labelled import Instance, Path
 from accordant.modelcheck.liveness.lasso import refutation
+from accordant.modelcheck.liveness.left_out import CROWDED_LINK
 from accordant.modelcheck.liveness.livelock import (
     can_shift_all,
     grown,
@@ -35,6 +36,7 @@ from accordant.modelcheck.liveness.livelock import (
     raised_sorts,
     shiftable,
 )
+from accordant.modelcheck.liveness.reductions import leaves_out_executions
 from accordant.modelcheck.liveness.stable.gaps import Gaps, reach
 from accordant.modelcheck.liveness.stable.phases import (
     CROWDED,
@@ -106,6 +108,7 @@ class StableNetwork(Survey):
         """See `Survey`."""
         return _LOST if self._phases.hides_loss else super().verdict()
 
+    @leaves_out_executions("see `left_out.budgets`")
     def within(self, budget: Budget) -> Labelled:
         """See `Survey`."""
         return Phases(self.model, self._claim, self._raised, budget).labelled()
@@ -203,7 +206,7 @@ class StableNetwork(Survey):
 
     def _lacks(self, instance: Instance, missing: int) -> set[str]:
         if missing & instance.rows_of(CROWDED.symbol("can")):
-            return {"copy of a message in flight"}
+            return {CROWDED_LINK}
         positions = self.model.positions
         if positions is not None and missing & instance.rows_of(FULL.symbol("can")):
             return {positions.name}
