@@ -12,7 +12,7 @@ from collections.abc import Collection, Hashable, Iterable, Iterator
 from typing import TypeAlias
 
 from accordant.finite.bounds import contributes
-from accordant.model.clocks import is_clock
+from accordant.model.clocks import is_any_value, is_clock
 from accordant.model.system import Action, Model, Update
 from accordant.model.term import (
     INT,
@@ -102,7 +102,7 @@ class IntegerClasses:
         match term:
             case Var():
                 return self.find((place, term))
-            case Apply(symbol=symbol) if not is_clock(term):
+            case Apply(symbol=symbol) if not is_clock(term) and not is_any_value(term):
                 return self.find(result_of(symbol))
             case Operation(operator="at" | "get", arguments=(whole, *_)):
                 return self.find((whole.sort, None))
@@ -111,7 +111,10 @@ class IntegerClasses:
 
     def is_timed(self, place: Place, term: Term) -> bool:
         """Whether a reading may flow into the value of an integer term."""
-        return any(is_clock(leaf) or self.of(place, leaf) in self.timed for leaf in leaves(term))
+        return any(
+            is_clock(leaf) or is_any_value(leaf) or self.of(place, leaf) in self.timed
+            for leaf in leaves(term)
+        )
 
     def _read(self, place: Place, updates: Iterable[Update], formulas: Iterable[Term]) -> None:
         terms = list(formulas)

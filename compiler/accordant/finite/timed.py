@@ -52,7 +52,7 @@ def _carries(term: Term, timed: Set[Symbol | Var]) -> bool:
         case Var():
             return term in timed
         case Apply(symbol=symbol):
-            return symbol in timed
+            return symbol in timed or symbol.kind == "arbitrary"
         case AtMost():
             return False
         case Ite(then=then, otherwise=otherwise):

@@ -1,7 +1,7 @@
 """The reductions of an instance for the explicit-state search for safety violations.
 
 Integer inputs take a few representative values (see `few_values`), and the readings of clocks are
-zones, as for timed automata (see `native.zones`).
+zones, as for timed automata (see `native.safety_zones`).
 """
 
 from __future__ import annotations
@@ -21,7 +21,8 @@ from accordant.modelcheck.scope import TICKS, Scope, with_range
 from accordant.native.build import TooLarge, compiler
 from accordant.native.engine import Limits
 from accordant.native.layout import Layout
-from accordant.native.zones import Zones, with_zones
+from accordant.native.safety_zones import safety_zones
+from accordant.native.zones import Zones
 from accordant.verdict import Trace
 
 _TICKS = 2
@@ -77,7 +78,7 @@ class Searched:
 
     def zones(self, start: Structure) -> Zones:
         """Return the instance of one initial state with zones. Raises `TooLarge`."""
-        return with_zones(self.model, start, self.claims, self.instants)
+        return safety_zones(self.model, start, self.claims, self.instants)
 
     def native(
         self, start: Structure, limits: Limits, symmetric: bool = True, quick: bool = True

@@ -1,6 +1,6 @@
 """`eventually` where steps or the claim read clocks: the model whose state graph has zones.
 
-The zones are the loose ones of `native.zones`. Each execution in which time diverges is a path of
+The zones are those of `native.liveness_zones`. Each execution in which time diverges is a path of
 their graph that takes the event `PASSING` infinitely often. That path is fair if the execution is,
 because whether an event is enabled does not depend on the times within a zone:
 
@@ -58,7 +58,8 @@ from accordant.modelcheck.liveness import links
 from accordant.modelcheck.liveness.calls import call_step
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled, labelled
 from accordant.modelcheck.untimed import formals, retimed
-from accordant.native.zones import TIME, Unsupported, Zones, any_value, with_zones
+from accordant.native.liveness_zones import liveness_zones
+from accordant.native.zones import TIME, Unsupported, Zones, any_value
 from accordant.verdict import Reachable, Step, Unknown
 
 UNSUPPORTED: Final = "it depends on a clock in a way that liveness checking does not support"
@@ -165,12 +166,12 @@ def without_collections(model: Model, claim: Eventuality) -> Model:
             timed & symbols_of(one) for part in lists for one in action.unfolded(part)
         )
 
-    def vague(action: Action, cell: Term, term: Term) -> Term:
+    def vague(action: Action, cell: Apply, term: Term) -> Term:
         if isinstance(term, Ite) and not reads(action, term.condition):
             return ite(
                 term.condition, *(vague(action, cell, t) for t in (term.then, term.otherwise))
             )
-        return any_value(clocks.reading(action.node), cell) if reads(action, term) else term
+        return any_value(cell.symbol.name, cell.arguments) if reads(action, term) else term
 
     def storing(action: Action) -> Action:
         if not any(clock.arguments == (action.node.sort,) for clock in clocks.clocks):
@@ -373,7 +374,7 @@ def zoned(asked: Labelled, start: Structure, most: int) -> tuple[Labelled, Zones
     )
     count = messages + sum(map(prod, sizes))
     try:
-        zones = with_zones(asked.model, start, (), min(count, most), loose=True)
+        zones = liveness_zones(asked.model, start, min(count, most))
         vague = messages or count > most or zones.uneven  # such readings may seem equal
         armed = [timer.armed for timer in asked.model.timers]
         own = (s for s in readings if s.holder or s in armed or s.kind in _STORING)
