@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from accordant.interpreter import operations
-from accordant.model.fairness import Fairness
+from accordant.model.liveness.calls import Calls
 from accordant.modelcheck.liveness import fairness
 from accordant.modelcheck.scenarios import search
 
@@ -52,7 +52,7 @@ def test_a_proof_about_links_clocks_or_services_is_confirmed(words):
 
 
 def test_a_proof_that_relies_on_a_stopped_service_is_noticed(monkeypatch):
-    monkeypatch.setattr(Fairness, "_is_answering", lambda *_: True)
+    monkeypatch.setattr(Calls, "_is_answering", lambda *_: True)
     assert "proved and refuted" in examine(1052).findings
 
 

@@ -5,7 +5,12 @@ from __future__ import annotations
 from collections import Counter
 
 import pytest
-from accordant.model.fairness import Fairness, Step
+from accordant.model.liveness import all_steps
+from accordant.model.liveness.calls import Calls
+from accordant.model.liveness.events import Events
+from accordant.model.liveness.messages import Messages
+from accordant.model.liveness.races import Races
+from accordant.model.liveness.step import Step
 from accordant.model.term import TRUE
 
 from tests.fuzz import liveness_edits
@@ -25,8 +30,8 @@ def test_no_refuted_claim_is_proved():
 
 WRONG_RULES = {
     "a restart postpones nothing": (7, Step, "takes_or_postpones", Step.takes),
-    "no event is ignored": (4, Fairness, "_events", lambda _: ()),
-    "an assume holds nothing up": (20, Fairness, "_enabled", lambda *_: TRUE),
+    "no event is ignored": (4, all_steps, "_idle_actions", lambda _: ()),
+    "an assume holds nothing up": (20, Events, "enabled", lambda *_: TRUE),
 }
 
 
@@ -50,7 +55,8 @@ def test_no_edit_with_links_clocks_or_calls_is_proved_and_refuted():
 )
 def test_an_edit_shows_that_a_condition_is_needed(monkeypatch, seed, test):
     assert not liveness_edits.examine(seed).findings
-    monkeypatch.setattr(Fairness, test, lambda *_: True)
+    (owner,) = (one for one in (Messages, Races, Calls) if hasattr(one, test))
+    monkeypatch.setattr(owner, test, lambda *_: True)
     assert liveness_edits.examine(seed).findings == ["false proof"]
 
 

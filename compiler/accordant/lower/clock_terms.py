@@ -10,9 +10,9 @@ from accordant.lower.pending import patterns
 from accordant.lower.temporal_symbols import earlier
 from accordant.lower.values import Columns, Names, OptionValue, all_equal
 from accordant.model.clocks import NANOSECONDS, REAL_TIME, stamp_symbol
-from accordant.model.fairness import recorded_row
 from accordant.model.forms import rename
 from accordant.model.layout import Leaf
+from accordant.model.liveness.symbols import recorded_row
 from accordant.model.substitute import exists_conjunction
 from accordant.model.system import Effect
 from accordant.model.term import (

@@ -16,8 +16,8 @@ from accordant.lower.histories import Recorded, is_sent_set
 from accordant.lower.storage import Placeholder
 from accordant.lower.values import Columns, OptionValue, Scalar, SetValue, SymbolicValue, flatten
 from accordant.model.clocks import armed_symbol
-from accordant.model.fairness import owed_symbol, pending_symbol, race_symbol, recorded_row
 from accordant.model.layout import FieldLayout, History, Leaf, SignatureLayout
+from accordant.model.liveness.symbols import owed_symbol, pending_symbol, race_symbol, recorded_row
 from accordant.model.pending import Pattern, Query
 from accordant.model.term import (
     BOOL,

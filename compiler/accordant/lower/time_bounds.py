@@ -26,10 +26,10 @@ from msgspec.structs import replace
 from accordant.lower.clock_terms import REAL_CLOCK, real_time
 from accordant.lower.temporal import unused_names
 from accordant.model.clocks import ClockLayout, stamp_symbol
-from accordant.model.fairness import received_row, recorded_row
 from accordant.model.forms import Names, rename, transform
 from accordant.model.history import after_updates
 from accordant.model.layout import History
+from accordant.model.liveness.symbols import received_row, recorded_row
 from accordant.model.pending import in_flight, same_row
 from accordant.model.system import Action, Model, Property, Received, Ticked, Update
 from accordant.model.term import (

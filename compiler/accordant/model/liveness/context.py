@@ -1,0 +1,126 @@
+"""A claim about a model: the nodes that it relies on, its fixed values, and what may block."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from accordant.model import forms
+from accordant.model.answers import answers_in, may_decline
+from accordant.model.liveness.symbols import Rows
+from accordant.model.system import Action, Crashed, Eventuality, Model, Received, Recovered, Started
+from accordant.model.term import (
+    BOOL,
+    FALSE,
+    TRUE,
+    Apply,
+    Element,
+    Sort,
+    Term,
+    Var,
+    conjunction,
+    disjunction,
+    equal,
+    exists,
+    forall,
+    implication,
+    negation,
+)
+
+
+class Context:
+    """What all kinds of event have in common. `constants` stand for the claim's variables."""
+
+    def __init__(self, model: Model, claim: Eventuality, constants: Sequence[Term]) -> None:
+        self.model = model
+        self.claim = claim
+        self.constants = constants
+        self.actions = [action for action in model.actions if not action.raises]
+        self.nodes_stay_down = model.lacks_recovery(claim)
+        self.new_variable = forms.numbered("hidden ")
+
+    # --- nodes ---
+
+    def in_phase(self, node: Term, phase: str) -> Term:
+        """Return that a node is in a phase. The nodes of a role without phases are always up."""
+        for symbol in self.model.symbols:
+            if symbol.kind == "phase" and symbol.arguments == (node.sort,):
+                return equal(Apply(symbol, (node,)), Element(phase, symbol.result))
+        return TRUE if phase == "Up" else FALSE
+
+    def has_stopped(self, node: Term) -> Term:
+        """Return that a node is down for good, in a tail.
+
+        After `without recover` every node that is down in the tail counts as stopped. Finitely
+        many crashes allow finitely many recoveries, so the tail still has none.
+        """
+        triggers = [action.trigger for action in self.actions if action.node.sort == node.sort]
+        stays_down = self.nodes_stay_down and Recovered() in triggers
+        if stays_down or Crashed(stops=True) in triggers:
+            return self.in_phase(node, "Down")
+        return FALSE
+
+    def is_correct(self, node: Term) -> Term:
+        """Return that fairness applies to a node, while it is up."""
+        if node.sort.name in self.claim.without:
+            return FALSE
+        faulty = (one.faulty for one in self.model.byzantine if one.role == node.sort)
+        return conjunction(negation(Apply(symbol, (node,))) for symbol in faulty)
+
+    def runs(self, node: Term) -> Term:
+        """Return that a node is correct and up."""
+        return conjunction((self.is_correct(node), self.in_phase(node, "Up")))
+
+    def is_gone(self, node: Term) -> Term:
+        """Return that a node is correct and has stopped, so that it sends nothing any more."""
+        return conjunction((self.is_correct(node), self.has_stopped(node)))
+
+    def all_started(self) -> Term:
+        """Return that each correct node is up or has stopped, unless its start may wait."""
+        starts = [a for a in self.actions if isinstance(a.trigger, Started | Recovered)]
+        found = []
+        for role, _ in self.model.role_sorts():
+            if any(action.node.sort == role and self.may_wait(action) for action in starts):
+                continue
+            node = Var("a node", role)
+            started = disjunction((self.in_phase(node, "Up"), self.has_stopped(node)))
+            found.append(forall((node,), implication(self.is_correct(node), started)))
+        return conjunction(found)
+
+    # --- values ---
+
+    def is_finite(self, sort: Sort) -> bool:
+        """Whether a sort has finitely many values in every cluster."""
+        return sort == BOOL or sort in self.model.enums or sort in dict(self.model.role_sorts())
+
+    def is_fixed(self, value: Term, settled: Sequence[Rows] = ()) -> Term:
+        """Return that a value is in a finite set which is the same throughout the tail.
+
+        These are the values of finite types, of the claim's variables, and in the `settled` sets.
+        """
+        if self.is_finite(value.sort):
+            return TRUE
+        cases = [equal(value, one) for one in self.constants if one.sort == value.sort]
+        for row, formula in settled:
+            for column in row:
+                if column.sort == value.sort:
+                    inside = exists([other for other in row if other != column], formula)
+                    cases.append(forms.rename(inside, self.new_variable, {column: value}))
+        return disjunction(cases)
+
+    # --- handlers ---
+
+    def may_wait(self, action: Action) -> bool:
+        """Whether an `assume` or an answer can keep a handler from taking its event."""
+        return action.assumption != TRUE or may_decline(action)
+
+    def needs_answer(self, action: Action) -> bool:
+        """Whether its guard or an `assume` depends on an answer, which may always be the same.
+
+        The exception is the `assume` of a message on a stable network. The message takes no time,
+        so it stays in flight only if the `assume` is false of every answer.
+        """
+        if may_decline(action):
+            return True
+        if self.claim.stable and isinstance(action.trigger, Received):
+            return False
+        return not answers_in(action, action.assumption).issubset(self.model.draws)
