@@ -111,10 +111,9 @@ BY_REQUEST = (
 )
 
 
-def test_an_instance_is_left_open_where_requests_use_up_its_values():
+def test_requests_that_use_up_the_values_of_an_instance_can_starve_the_goal():
     # With a new round before each retry, every message is sent only once and may be lost.
-    instances = verdict_on(BY_REQUEST).instances
-    assert {instance.lacks for instance in instances} == {("Round",)}
+    assert verdict_on(BY_REQUEST).endless.raised == ("Round",)
 
 
 def test_requests_after_the_goal_leave_nothing_open():

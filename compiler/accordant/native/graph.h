@@ -11,7 +11,9 @@
    and a state with such bits gets only the edge by which it is found.
 
    With zones, a state begins with its zone, and edges tell their actions apart. The second event is
-   then always enabled, and is taken by the ticks in which time passes (see zones.h). */
+   then always enabled, and is taken by the ticks in which time passes (see zones.h).
+
+   Renewals are further edges, which rearrange the bits of a state; see renewal.py. */
 
 #ifdef INSTANTS
 #define PASSES(w) (2 * (w)->cases->passes)
@@ -32,11 +34,21 @@ typedef struct { u64 can[EW], here[EW], before[RW], after[RW]; } Mark;
 typedef struct { void *data; u64 count, room; } List;
 typedef struct { List items; u32 *table; u64 slots; } Set;
 typedef struct { u32 from, to; u64 unsent[EW]; } Task;
+typedef struct { u64 source, target, width, places; } Move;  /* `places` is an offset plus 1, or 0 */
+typedef struct {
+    u64 tested[SW], expected[SW], copied[SW], filled[SW];
+    u64 needed[EW], blocking[EW], took[EW], sent[EW];
+    u64 action, first_move, moves;
+} Renewal;
 
 static struct {
     Set states, kinds, marks, shapes;           /* shapes: states without their monotone bits */
     List ends, targets, by, parents, marked, tasks, scratch, reverse;
     List heads, peers;                          /* by shape, a chain of the uncovered states */
+    const Renewal *renewals, *renewals_end;     /* these four belong to the caller */
+    const Move *moves;
+    const u32 *places;
+    u64 frozen[SW];
     int probing;                                /* whether only a covering successor is wanted */
     Mark mark;
     jmp_buf full;
@@ -51,6 +63,7 @@ static Worker worker;
 #define MARK(s) ((Mark *)G.marks.items.data + AT(marked, s))
 #define STATE(s) ((u64 *)G.states.items.data + (u64)(s) * SW)
 #define COVERED (~0u)                           /* in `peers`; a chain ends in 0, the initial state */
+#define BLOCKED 0xffffffffu
 #define HAS(words, i) ((words)[(i) / 64] >> (i) % 64 & 1)
 
 static void *checked(void *memory) {
@@ -158,10 +171,47 @@ void successor(Worker *w, u64 *t, u32 action) {
     add_bits(kind.took, t, LABELS + EVENTS, EVENTS);
     add_bits(kind.sent, t, LABELS + 2 * EVENTS, EVENTS);
     add_bits(state, t, 0, LABELS);
+    for (u32 i = 0; i < SW; i++) if ((state[i] ^ w->s[i]) & G.frozen[i]) return;
     int stays = same(state, w->s, SW);
     if (stays ? has_monotone(state) : G.probing && !covers(state, w->s)) return;
     u32 from = G.ends.count, to = stays ? from : number_of(state, from);
     if (to != COVERED) push(&G.targets, to), push(&G.by, intern(&G.kinds, &kind, sizeof kind));
+}
+
+void set_renewals(const Renewal *renewals, u64 count, const Move *moves, const u32 *places, const u64 *frozen) {
+    G.renewals = renewals;
+    G.renewals_end = renewals + count;
+    G.moves = moves;
+    G.places = places;
+    memcpy(G.frozen, frozen, sizeof G.frozen);
+}
+
+/* Add the edge of a renewal to the state that is being expanded, if it applies. */
+static void renew(const Renewal *renewal, const u64 *old) {
+    u64 state[SW + 1] = {0}, sends = 0;
+    for (u32 i = 0; i < SW; i++) {
+        if ((old[i] & renewal->tested[i]) != renewal->expected[i]) return;
+        state[i] = old[i] & renewal->copied[i] | renewal->filled[i];
+    }
+    EACH(k) if ((G.mark.can[k] & (renewal->needed[k] | renewal->blocking[k])) != renewal->needed[k]) return;
+    for (u64 i = 0; i < renewal->moves; i++) {
+        const Move *move = G.moves + renewal->first_move + i;
+        u64 value = bits(old, move->source, move->width), shift = move->target % 64;
+        if (move->places && (value = G.places[move->places - 1 + value]) == BLOCKED) return;
+        state[move->target / 64] |= value << shift;
+        if (shift) state[move->target / 64 + 1] |= value >> (64 - shift);
+    }
+    int stays = same(state, old, SW);
+    Kind kind = {.lasts = 1, .action = renewal->action};
+    EACH(k) {
+        kind.took[k] = stays ? 0 : renewal->took[k];
+        sends |= kind.sent[k] = renewal->sent[k];
+    }
+    if (stays && !sends) return;
+    u32 from = G.ends.count, to = stays ? from : number_of(state, from);
+    if (to == COVERED) return;
+    push(&G.targets, to);
+    push(&G.by, intern(&G.kinds, &kind, sizeof kind));
 }
 
 /* Expand states until there are so many expanded states or edges, or `time` is over. Like all that
@@ -180,6 +230,7 @@ int expand(u64 states, u64 edges, double time) {
         for (G.probing = has_monotone(worker.s); G.probing >= 0; G.probing--)
             for (u32 f = 0; f < FUNCTIONS && AT(peers, G.ends.count) != COVERED; f++) actions[f].take(&worker);
         if (AT(peers, G.ends.count) == COVERED) memset(&G.mark, 0, sizeof G.mark);
+        else for (const Renewal *one = G.renewals; one != G.renewals_end; one++) renew(one, worker.s);
         push(&G.marked, intern(&G.marks, &G.mark, sizeof G.mark));
         push(&G.ends, G.by.count);
     }

@@ -16,6 +16,7 @@ from weakref import finalize
 from accordant.deadline import spend
 from accordant.native.build import load
 from accordant.native.layout import WORD, Layout
+from accordant.native.renewal import Renewals
 from accordant.native.source import Labels, write_graph
 
 Column: TypeAlias = Literal[
@@ -32,7 +33,7 @@ _EDGE, _WORD = 1e-7, 5e-9
 class NativeGraph:
     """One compiled instance. All results are copies; no pointer to C's memory leaves this class."""
 
-    def __init__(self, layout: Layout, labels: Labels) -> None:
+    def __init__(self, layout: Layout, labels: Labels, renewals: Renewals | None = None) -> None:
         """Compile the instance. Raises `NoCompiler`."""
         program = write_graph(layout, labels)
         library = self._library = load(program.files)
@@ -54,6 +55,32 @@ class NativeGraph:
         }
         finalize(self, library.end)
         spend(program.compilation)
+        if renewals is not None:
+            self._set_renewals(renewals, state, events)
+
+    def _set_renewals(self, renewals: Renewals, state_bytes: int, event_bytes: int) -> None:
+        """Hand the renewals to C, in the form of the structures of graph.h."""
+        records = bytearray()
+        moves = array("Q")
+        places = array("I")
+        offsets = dict[int, int]()  # many moves share one table
+        for one in renewals.edges:
+            for mask in (one.tested, one.expected, one.copied, one.filled):
+                records += mask.to_bytes(state_bytes, "little")
+            for mask in (one.needed, one.blocking, one.took, one.sent):
+                records += mask.to_bytes(event_bytes, "little")
+            records += array("Q", (one.action, len(moves) // 4, len(one.moves))).tobytes()
+            for move in one.moves:
+                if move.places and id(move.places) not in offsets:
+                    offsets[id(move.places)] = len(places) + 1
+                    places.extend(move.places)
+                offset = offsets[id(move.places)] if move.places else 0
+                moves.extend((move.source, move.target, move.width, offset))
+        self._lent = (bytes(records), moves.tobytes(), places.tobytes())  # C keeps the pointers
+        pointer = ctypes.c_void_p
+        self._library.set_renewals.argtypes = (pointer, ctypes.c_uint64, pointer, pointer, pointer)
+        frozen = renewals.frozen.to_bytes(state_bytes, "little")
+        self._library.set_renewals(self._lent[0], len(renewals.edges), *self._lent[1:], frozen)
 
     def expand(self, states: int, edges: int, seconds: float = math.inf) -> None:
         """Continue until so many states are expanded, there are so many edges, or time is up."""

@@ -9,8 +9,9 @@ could have failed there, and the instance's bounds hid nothing that a subclass o
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from dataclasses import replace as changed
 from itertools import pairwise
 from typing import TypeAlias
 
@@ -21,22 +22,28 @@ from accordant.deadline import Deadline, OutOfTime, working_on
 from accordant.finite.integers import inputs
 from accordant.finite.links import burst
 from accordant.finite.rigid import all_sets, constants
-from accordant.finite.structure import Structure, Value
+from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.unbounded import SETS
 from accordant.model.layout import leaves
 from accordant.model.sorts import ListSort, OpaqueSort, OrderedSort, RoleSort, SetSort
 from accordant.model.system import Eventuality, Model
-from accordant.model.term import INT, Sort
+from accordant.model.term import INT, Sort, Symbol
 from accordant.modelcheck import MORE_TIME
 from accordant.modelcheck.enumeration import LIVENESS_CAPACITY, small_instances
 from accordant.modelcheck.initial_states import are_all, starts
 from accordant.modelcheck.liveness import left_out
 from accordant.modelcheck.liveness.budget import Budget
+from accordant.modelcheck.liveness.fair_cycles import fair_part, loop
 from accordant.modelcheck.liveness.fairness import Labelled, labelled
 from accordant.modelcheck.liveness.labelled import STAGE, Instance
+from accordant.modelcheck.liveness.lasso import refutation
 from accordant.modelcheck.liveness.left_out import FULL_LINK
+from accordant.modelcheck.liveness.new_values import search as new_values
+from accordant.modelcheck.liveness.new_values.renewals import Retirement
+from accordant.modelcheck.liveness.new_values.replay import Cycle, Execution
 from accordant.modelcheck.liveness.reductions import Reduction, concluded, leaves_out_executions
-from accordant.modelcheck.liveness.timed import ONCE, UNSUPPORTED, coverage
+from accordant.modelcheck.liveness.state_graph import VISIT
+from accordant.modelcheck.liveness.timed import ONCE, SPURIOUS, UNSUPPORTED, coverage
 from accordant.modelcheck.scope import (
     BUDGETS,
     REQUESTS,
@@ -47,7 +54,8 @@ from accordant.modelcheck.scope import (
 )
 from accordant.modelcheck.untimed import retimed
 from accordant.native.build import TooLarge, compiler
-from accordant.verdict import Explored, Possible, Reachable, Skipped, Unknown
+from accordant.native.renewal import Renewal
+from accordant.verdict import Endless, Explored, Possible, Reachable, Skipped, Unknown
 
 _EVALUATED = 100
 """Without a C compiler, the limit of an optional instance is divided by this."""
@@ -228,7 +236,10 @@ class Survey:
                 return self.untested("with real times, the premise never holds without the goal")
             instances = (replace(one, decides=s in deciding) for s, one in self.explored.items())
             passed = Possible(tuple(instances), tuple(self.skipped.values()))
-            return concluded(passed, self.reductions())
+            if self.claim is None:
+                return passed
+            stage = "in the search with ever new values"
+            return self._with_new_values(self.claim, passed)
         except OutOfTime:
             return Unknown(
                 f"out of time {stage}; raise --search and --timeout", (*self._given(), *MORE_TIME)
@@ -253,13 +264,27 @@ class Survey:
                     return True
         return False
 
+    def _with_new_values(self, claim: Eventuality, passed: Possible) -> Verdict:
+        """Return the verdict on an `eventually` that has no fair cycle in the plain instances."""
+        smallest = dict[object, Scope]()
+        for scope in sorted(self.deciding, key=lambda scope: scope.total):
+            roles = tuple(scope.size(role.name) for role, _ in self.model.role_sorts())
+            smallest.setdefault(roles, scope)
+        lacks = self.lacks()
+        self._large = False
+        found = new_values.search(self, claim, list(smallest.values()), lacks)
+        if found.verdict is not None:
+            return found.verdict
+        if found.doubtful and self.exact is not None and self.exact.clocks != self.model.clocks:
+            return SPURIOUS  # a graph with the delays of timers may have no such cycle
+        others = {name: scope for name, scope in lacks.items() if name not in found.searched}
+        lacking = left_out.lacking(self.model, others)
+        return concluded(passed, (*self.reductions(), *found.reductions, *lacking))
+
     def reductions(self) -> Iterator[Reduction]:
-        """Yield what the instances that were checked leave out of the executions of the `claim`."""
-        if self.claim is None:
-            return
+        """Yield what the instances that were checked leave out, apart from further values."""
         yield from left_out.budgets(self.model, self.explored)
         yield from left_out.ranges(self.asked, self.deciding)
-        yield from left_out.lacking(self.model, self.lacks())
 
     def lacks(self) -> dict[str, Scope]:
         """Return what the best instance for some number of nodes lacks, with that instance."""
@@ -358,14 +383,76 @@ class Survey:
             self.explored[scope] = found
         return found if isinstance(found, Reachable | Unknown) else None
 
-    def instance(self, scope: Scope, start: Structure) -> Instance:
-        """Return the instance of an initial state, with its budget. Raises `TooLarge`."""
-        asked = self.asked
-        if self.claim is not None and (budget := Budget(self.claim, scope)).limits:
-            key = frozenset(budget.limits.items())
-            asked = self._within[key] = self._within.get(key) or self.within(budget)
-            start = budget.prepared(self.model, scope, start)
-        return Instance(asked, self.prepared(start), self._large, self.instants)
+    def asked_in(self, scope: Scope) -> Labelled:
+        """Return the labelled model of an instance, with its budget."""
+        if self.claim is None or not (budget := Budget(self.claim, scope)).limits:
+            return self.asked
+        key = frozenset(budget.limits.items())
+        if key not in self._within:
+            self._within[key] = self.within(budget)
+        return self._within[key]
+
+    def instance(
+        self, scope: Scope, start: Structure, offered: Collection[Symbol] = ()
+    ) -> Instance:
+        """Return the instance of an initial state, with its budget. Raises `TooLarge`.
+
+        The `offered` relations hold of all its values.
+        """
+        if self.claim is not None:
+            start = Budget(self.claim, scope).prepared(self.model, scope, start)
+        start = self.prepared(start)
+        rows = {s: frozenset((x,) for x in start.carriers[s.arguments[0]]) for s in offered}
+        start = changed(start, relations={**start.relations, **rows})
+        return Instance(self.asked_in(scope), start, self._large, self.instants)
+
+    # --- what `new_values.Network` asks for, on a plain network ----------------------------------
+
+    def initial_states(self, scope: Scope) -> Sequence[Structure] | None:
+        """See `new_values.Network`."""
+        known = with_sets(self.model, scope)
+        parameters = dict(scope.parameters)
+        if known is None or not are_all(self.model, known, parameters, deadline=self.deadline):
+            return None
+        return list(starts(self.model, known, parameters, deadline=self.deadline, offsets=False))
+
+    def adds_values(self, sort: Sort) -> bool:
+        """See `new_values.Network`."""
+        return False
+
+    def offered(self, sorts: Collection[Sort]) -> list[Symbol]:
+        """See `new_values.Network`."""
+        return []
+
+    def restricted(self, instance: Instance, renewal: Renewal) -> Renewal:
+        """See `new_values.Network`."""
+        return renewal
+
+    def cycle(
+        self, instance: Instance, row: Row, retirements: Mapping[int, Retirement]
+    ) -> Cycle | None:
+        """See `new_values.Network`."""
+        space, number = instance.space, instance.row_number(row)
+        self.deadline.check(VISIT * len(space.states))
+        if not space.search(number).fair:
+            return None
+        graph, pending = space.failing(number), space.pending(number)
+        part = fair_part(graph, pending, graph.can)
+        assert part is not None
+        first = next(state for state in pending if state in part.states)
+        stem, due = instance.stem(pending, first)
+        return Cycle(stem, loop(graph, part, first, graph.can), due)
+
+    def refutation(
+        self, instance: Instance, scope: Scope, row: Row, execution: Execution
+    ) -> Reachable | Unknown:
+        """See `new_values.Network`."""
+        assert self.claim is not None
+        endless = Endless(execution.due, execution.again, raised=execution.raised)
+        steps, start = execution.steps, execution.start
+        return refutation(self.model, self.claim, instance, scope, row, steps, endless, start)
+
+    # --- one instance ----------------------------------------------------------------------------
 
     def scope(
         self, scope: Scope, needed: bool, until_open: bool = False, until_cut: bool = False

@@ -27,6 +27,7 @@ from accordant.modelcheck.liveness.timed import zoned
 from accordant.modelcheck.replay import ReplayError, replay, with_positions
 from accordant.native.build import NoCompiler
 from accordant.native.layout import Layout
+from accordant.native.renewal import Renewals
 from accordant.native.source import Labels, check_size
 from accordant.native.symmetry import symmetric_sorts
 from accordant.verdict import Step as Taken
@@ -79,6 +80,12 @@ class Instance:
             first, events, before.count, asked.lasts, awaited, finite, asked.always, monotone
         )
         self.space = StateGraph(self.layout, self.labels)
+        self._renewals: Renewals | None = None
+
+    def renew(self, renewals: Renewals) -> None:
+        """Begin the graph again, with further edges."""
+        self._renewals = renewals
+        self.space = StateGraph(self.layout, self.labels, renewals)
 
     @property
     def compiled(self) -> bool:
@@ -146,7 +153,7 @@ class Instance:
             self.large = not self.space.complete
         if self.large:
             with suppress(*[NoCompiler] * (self.layout.zones is None)):  # only C has zones
-                self.space = CompiledGraph(self.layout, self.labels)
+                self.space = CompiledGraph(self.layout, self.labels, self._renewals)
         limit, stage = limit if self.compiled else max(1, limit // slower), STAGE
         while True:
             self.space.expand(min(stage, limit), deadline)

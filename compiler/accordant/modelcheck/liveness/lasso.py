@@ -53,9 +53,8 @@ def refutation(
     values = tuple((name, _written([*islice(columns, count)])) for name, count in claim.names)
     begins, ends = states[again].relations, states[-1].relations
     new = (sort.name for sort, used in used_symbols(model).items() if begins[used] != ends[used])
-    endless = replace(
-        endless, since=first, again=again, values=values, row=row, raised=(*endless.raised, *new)
-    )
+    raised = tuple(dict.fromkeys((*endless.raised, *new)))
+    endless = replace(endless, since=first, again=again, values=values, row=row, raised=raised)
     trace = replace(trace, parameters=scope.parameters)
     return Reachable(claim.name, trace, instance.describe(sizes), endless)
 

@@ -127,7 +127,7 @@ def find_livelock(instance: Instance, row: Row, deadline: Deadline) -> Livelock 
             targets[state], by[state] = [*targets[state], target], [*by[state], len(kinds)]
             deliveries[len(kinds)] = steps
             kinds.append(Kind(took, sent))
-        finite = graph.finite & ~_events_where(instance, shift.is_moved)  # each is a new one
+        finite = graph.finite & ~events_where(instance, shift.is_moved)  # each is a new one
         rewound = replace(graph, kinds=kinds, targets=targets, by=by, finite=finite)
         part = fair_part(rewound, pending, graph.can)
         if part is None:
@@ -296,7 +296,7 @@ def _rewinds(
 ) -> Iterator[tuple[int, int, list[Step]]]:
     """Yield each rewind among some states: from, to, and deliveries of what it would drop."""
     graph, lowered = instance.space.graph, lowering(instance, shift)
-    dropped = _events_where(instance, lambda sort, index: shift.down(sort, index) < 0)
+    dropped = events_where(instance, lambda sort, index: shift.down(sort, index) < 0)
     for bits, state in numbers.items():
         target = numbers.get(lowered(bits), state)
         if target == state:
@@ -310,7 +310,7 @@ def _rewinds(
             yield state, target, steps
 
 
-def _events_where(instance: Instance, test: Callable[[Sort, int], bool]) -> int:
+def events_where(instance: Instance, test: Callable[[Sort, int], bool]) -> int:
     """Return the events that have a value, given by its sort and index, that passes a test."""
     found = 0
     for event in instance.asked.events:

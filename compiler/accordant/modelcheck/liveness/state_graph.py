@@ -18,6 +18,7 @@ from accordant.modelcheck.liveness.fair_cycles import Graph, Kind, Step, fair_pa
 from accordant.modelcheck.liveness.fairness import GROUPS
 from accordant.native.graph import NativeGraph
 from accordant.native.layout import Layout
+from accordant.native.renewal import Renewals
 from accordant.native.source import Labels
 
 EXPANSION, NODE, VISIT = 5e-4, 1e-5, 2e-7
@@ -58,8 +59,9 @@ class Cycles(NamedTuple):
 class StateGraph:
     """States in breadth-first order. The expanded ones have `marks`, and steps in `graph`."""
 
-    def __init__(self, layout: Layout, labels: Labels) -> None:
+    def __init__(self, layout: Layout, labels: Labels, renewals: Renewals | None = None) -> None:
         self._layout, self._labels = layout, labels
+        self._renewals = renewals or Renewals()
         self._priority = HandlerPriority(layout.model)
         self._actions = {action.name: n for n, action in enumerate(layout.model.actions)}
         group = range(labels.first, labels.first + labels.events)
@@ -99,7 +101,12 @@ class StateGraph:
             if (number := self._actions[action.name]) < len(labels.lasts):
                 here |= said & events
                 took, sent = said >> width & events, said >> 2 * width & events
-                steps.append((target, Kind(took, sent, labels.lasts[number])))
+                if not (target ^ bits) & self._renewals.frozen:
+                    steps.append((target, Kind(took, sent, labels.lasts[number])))
+        for renewal in self._renewals.edges:
+            if (renewed := renewal.applied(bits, can)) is not None:
+                took = 0 if renewed == bits else renewal.took
+                steps.append((renewed, Kind(took, renewal.sent, action=renewal.action)))
         return Mark(can, here, formulas & (1 << labels.rows) - 1, formulas >> labels.rows), steps
 
     def expand(self, limit: int, deadline: Deadline) -> None:
@@ -196,10 +203,10 @@ class StateGraph:
 class CompiledGraph(StateGraph):
     """The graph in C. Python decodes only the states that it is asked about."""
 
-    def __init__(self, layout: Layout, labels: Labels) -> None:
+    def __init__(self, layout: Layout, labels: Labels, renewals: Renewals | None = None) -> None:
         """Raise `NoCompiler` if the instance cannot be compiled."""
-        super().__init__(layout, labels)
-        self._native = NativeGraph(layout, labels)
+        super().__init__(layout, labels, renewals)
+        self._native = NativeGraph(layout, labels, renewals)
 
     def expand(self, limit: int, deadline: Deadline) -> None:
         """See `StateGraph`. Large states and many successors lower the limit; see `_WORK`."""

@@ -10,7 +10,7 @@ lacks a value has none of the stable executions that follow it, and is left open
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace as changed
 from functools import cache
 
@@ -21,7 +21,7 @@ from accordant.finite.links import new_positions
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure
 from accordant.model.system import Eventuality, Model, TimedOut
-from accordant.model.term import Sort
+from accordant.model.term import Sort, Symbol
 from accordant.modelcheck.liveness.bounds import lacking_at_first
 from accordant.modelcheck.liveness.budget import Budget
 from accordant.modelcheck.liveness.fairness import FULL, Labelled, labelled
@@ -36,11 +36,16 @@ from accordant.modelcheck.liveness.livelock import (
     raised_sorts,
     shiftable,
 )
+from accordant.modelcheck.liveness.new_values.renewals import Retirement
+from accordant.modelcheck.liveness.new_values.replay import Cycle, Execution
 from accordant.modelcheck.liveness.reductions import leaves_out_executions
 from accordant.modelcheck.liveness.stable.gaps import Gaps, reach
 from accordant.modelcheck.liveness.stable.phases import (
+    _ENTRY,
+    _STABLE,
     CROWDED,
     ENTRY,
+    QUIET,
     RISING,
     SUFFIX,
     Phases,
@@ -55,6 +60,7 @@ from accordant.modelcheck.liveness.timed import SPURIOUS
 from accordant.modelcheck.replay import ReplayError, take
 from accordant.modelcheck.scope import Scope, size_option
 from accordant.native.build import TooLarge
+from accordant.native.renewal import Renewal
 from accordant.verdict import Endless, Explored, Faster, Reachable, Skipped, Step, Unknown
 
 _FURTHER = (3, 7)
@@ -181,8 +187,7 @@ class StableNetwork(Survey):
         for row in rows:
             number = instance.row_number(row)
             search = Search(instance, entries, number, gaps, self._timers, limit, self.deadline)
-            stall = search.standstill() or (search.exchange() if echoing(self.model) else None)
-            if stall := stall or search.livelock():
+            if stall := self._stall(search):
                 return self._refuted(instance, scope, row, stall, _faster(search, stall))
             if search.doubtful:
                 return SPURIOUS
@@ -203,6 +208,10 @@ class StableNetwork(Survey):
             self._down.add(scope)
             lacks |= instance.lacking(stuck)
         return lacks
+
+    def _stall(self, search: Search) -> Stall | None:
+        stall = search.standstill() or (search.exchange() if echoing(self.model) else None)
+        return stall or search.livelock()
 
     def _lacks(self, instance: Instance, missing: int) -> set[str]:
         if missing & instance.rows_of(CROWDED.symbol("can")):
@@ -240,6 +249,67 @@ class StableNetwork(Survey):
                     return found
                 decided.add(nodes)
         return None if self._comes else self.untested("no stable execution reaches the goal")
+
+    # --- what `new_values.Network` asks for ------------------------------------------------------
+
+    def initial_states(self, scope: Scope) -> Sequence[Structure] | None:
+        """See `new_values.Network`."""
+        self._further = _FURTHER[0]
+        return super().initial_states(scope)
+
+    def adds_values(self, sort: Sort) -> bool:
+        """See `new_values.Network`."""
+        return sort in self._raised
+
+    def offered(self, sorts: Collection[Sort]) -> list[Symbol]:
+        """See `new_values.Network`."""
+        return [early(sort) for sort in sorts if sort in self._raised]
+
+    def restricted(self, instance: Instance, renewal: Renewal) -> Renewal:
+        """See `new_values.Network`."""
+        cells = instance.layout.cells
+        stable, entry = (1 << cells[flag.symbol].start for flag in (_STABLE, _ENTRY))
+        return changed(
+            renewal,
+            tested=renewal.tested | stable | entry,
+            expected=renewal.expected | stable,
+            needed=instance.rows_of(QUIET.symbol("can")),
+        )
+
+    def cycle(
+        self, instance: Instance, row: Row, retirements: Mapping[int, Retirement]
+    ) -> Cycle | None:
+        """See `new_values.Network`. Renewals take the place of narrowed gaps."""
+        entry = instance.rows_of(ENTRY.symbol("can"))
+        entries = [state for state, mark in enumerate(instance.space.marks) if mark.can & entry]
+        search = Search(
+            instance,
+            entries,
+            instance.row_number(row),
+            Gaps(instance, {}),
+            self._timers,
+            self.states // _PARTIAL + 1,
+            self.deadline,
+            {number: retirement.events for number, retirement in retirements.items()},
+        )
+        if (stall := self._stall(search)) is None:
+            return None
+        first = instance.space.path_to(stall.entry)
+        stem = [*first, *(move.step for move in stall.stem)]
+        return Cycle(stem, [move.step for move in stall.cycle], len(first))
+
+    def refutation(
+        self, instance: Instance, scope: Scope, row: Row, execution: Execution
+    ) -> Reachable | Unknown:
+        """See `new_values.Network`."""
+        prefix = _shortened(instance, list(execution.steps[: execution.due]))
+        steps = _shown([*prefix, *execution.steps[execution.due :]])
+        again = len(prefix) + execution.again - execution.due
+        endless = Endless(again, again, raised=execution.raised, stable=True)
+        start = execution.start
+        return refutation(self.model, self._claim, instance, scope, row, steps, endless, start)
+
+    # --- verdicts --------------------------------------------------------------------------------
 
     def _too_few(self, scope: Scope) -> Unknown:
         explored, larger = self.explored[scope], scope
@@ -281,10 +351,7 @@ class StableNetwork(Survey):
         if _end(instance, start, steps) is None:
             raise ReplayError(f"the cycle that refutes {self._claim.name} does not repeat")
         again = len(prefix) + len(stall.stem)
-        shown = [
-            Step(replace(step.action, name=step.action.name.removesuffix(SUFFIX)), step.arguments)
-            for step in steps[: again + len(stall.cycle)]
-        ]
+        shown = _shown(steps[: again + len(stall.cycle)])
         endless = Endless(again, again, raised=tuple(raised), stable=True, faster=faster)
         return refutation(self.model, self._claim, instance, scope, row, shown, endless, start)
 
@@ -321,6 +388,14 @@ class StableNetwork(Survey):
             if any(min(armed) < low < high for low, high in fired):
                 return True
         return False
+
+
+def _shown(steps: Sequence[Step]) -> list[Step]:
+    """Return steps of either phase under the names that their actions have in the spec."""
+    return [
+        Step(replace(step.action, name=step.action.name.removesuffix(SUFFIX)), step.arguments)
+        for step in steps
+    ]
 
 
 def _end(instance: Instance, state: Structure, steps: Sequence[Step]) -> Structure | None:

@@ -26,6 +26,7 @@ from accordant.model.term import symbols_of
 from accordant.modelcheck.liveness.fair_cycles import Graph, Kind, Step, fair_part, fair_parts, loop
 from accordant.modelcheck.liveness.fairness import CHOICES, FULL, PASSING, TICK, Event
 from accordant.modelcheck.liveness.labelled import Instance
+from accordant.modelcheck.liveness.livelock import events_where
 from accordant.modelcheck.liveness.stable import zones
 from accordant.modelcheck.liveness.stable.gaps import Gaps, Narrowing
 from accordant.modelcheck.liveness.stable.phases import CROWDED, ENTRY, QUIET
@@ -99,7 +100,8 @@ class Search:
     `limit`: the most nodes, with or without zones. Beyond it `TooLarge` is raised, except that
     further nodes of an incomplete instance are left out. `doubtful`: whether a race excludes a
     cycle with comparisons of readings. These do not depend on the delays here, so the faster timer
-    may be able to win only in executions that are not real.
+    may be able to win only in executions that are not real. `renewals`: for each such action, what
+    becomes of the events that it renames (see `new_values`).
     """
 
     def __init__(
@@ -111,7 +113,10 @@ class Search:
         timers: Mapping[Event, TimerLayout],
         limit: int,
         deadline: Deadline,
+        renewals: Mapping[int, Mapping[int, int]] = {},
     ) -> None:
+        self._renewals = renewals
+        self._renamed_events = cache(self._events_above)
         self._instance, self._limit, self._deadline = instance, limit, deadline
         space, labels = instance.space, instance.labels
         self._kinds, self._awaited = space.graph.kinds, labels.awaited
@@ -200,7 +205,13 @@ class Search:
         kinds = [Kind(kind.took | moving, kind.sent & finite) for kind in self._kinds]
         for can, moves in zip(self._can, self._moves, strict=True):
             self._deadline.check(NODE)
-            found.add(can | moving, [(move.target, kinds[move.step[2]]) for move in moves])
+            edges = []
+            for move in moves:
+                kind = kinds[move.step[2]]
+                if move.narrowings:
+                    kind = Kind(kind.took, kind.sent | self._excused(move))
+                edges.append((move.target, kind))
+            found.add(can | moving, edges)
         graph = found.finished()
         busy = [node for node, can in enumerate(self._can) if not can & self._is_quiet]
         if (part := fair_part(graph, busy, graph.can)) is None:
@@ -219,9 +230,23 @@ class Search:
         lower = tuple(map(narrowing.shift.down, event.columns, places))
         return next(other for other, own in self._timers.items() if own[:2] == (event, lower))
 
+    def _events_above(self, narrowing: Narrowing) -> int:
+        return events_where(self._instance, narrowing.shift.is_moved)
+
+    def _excused(self, move: Move) -> int:
+        """Return the fair questions that are new ones after a move, since their values are."""
+        found = 0
+        for narrowing in move.narrowings:
+            found |= self._renamed_events(narrowing)
+        return found & self._instance.labels.finite
+
     def _ends(self, first: Move, armed: tuple[int, ...]) -> Iterator[Round]:
         """Yield the rounds that begin with a move from a node in which these timers are armed."""
         event, watched, fails = self._kinds[first.step[2]].took, self._watched, self._failing
+        renamed = self._renewals.get(self._kinds[first.step[2]].action)
+        if renamed is not None:  # it is no event, and the timers keep running under new names
+            event = 0
+            armed = tuple(renamed.get(bit, bit) for bit in armed)
         fired = next((n for n, bit in enumerate(armed, 1) if bit & event), 0)
         waiting: list[tuple[Sequence[Move], tuple[Move, ...], tuple[int, ...], int, int]]
         waiting, seen = [((first,), (), armed, 0, 0)], set[object]()
@@ -229,11 +254,11 @@ class Search:
             for move in moves:
                 node, kept = move.target, running
                 took, sent = watched[move.step[2]]
-                if ended := (took | sent) & self._timed:
+                if renamed is None and (ended := (took | sent) & self._timed):
                     kept = tuple(bit * (not bit & ended) for bit in kept)
                 for narrowing in move.narrowings:
                     kept = tuple(bit and self._narrowed_timer(bit, narrowing) for bit in kept)
-                took, sent = took | has_taken | fails[node], sent | has_sent
+                took, sent = took | has_taken | fails[node], sent | has_sent | self._excused(move)
                 if (key := (node, kept, took, sent)) in seen:
                     continue
                 seen.add(key)
@@ -291,6 +316,9 @@ class Search:
             if TIME in symbols_of(term) and not isinstance(action.trigger, Ticked)
         }
 
+    def _is_renewal(self, one: Round) -> bool:
+        return self._kinds[one.moves[0].step[2]].action in self._renewals
+
     def _delays(self, node: int, changed: Mapping[TimerLayout, Delay]) -> tuple[Delay, ...]:
         timers = (self._timers[bit][2] for bit in self._armed(node))
         return tuple(changed.get(timer, timer.delay) for timer in timers)
@@ -339,7 +367,9 @@ class Search:
             found = _Numbering(Graph(self._awaited | self._fails, finite=finite))
 
             @cache
-            def marked(node: int, fired: int, kind: Kind) -> Kind:
+            def marked(node: int, fired: int, kind: Kind, is_renewal: bool) -> Kind:
+                if is_renewal:
+                    return kind
                 lost = sum(races.get((node, n), 0) for n in zones.faster(delays[node], fired))
                 if fired or kind.took & self._tick:
                     return Kind(kind.took | lost, kind.sent | races.get((node, fired), 0))
@@ -351,7 +381,9 @@ class Search:
                 return Kind(kind.took, kind.sent | sum(interrupted))
 
             for (node, _), own in zip(timed, edges, strict=True):
-                kinds = [(to, marked(place[node], r.fired, r.kind)) for to, r in own]
+                kinds = [
+                    (to, marked(place[node], r.fired, r.kind, self._is_renewal(r))) for to, r in own
+                ]
                 found.add(self._can[node], kinds)
             return found.finished()
 

@@ -1,0 +1,238 @@
+"""The values of a labelled model that an execution can use up, and how to rename them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cache
+from typing import Any
+
+from accordant.finite.integer_classes import IntegerClasses, Place, Slot, leaves
+from accordant.finite.priority import event_inputs
+from accordant.finite.ranges import column_sorts
+from accordant.finite.rigid import constants
+from accordant.finite.structure import OTHER, Row, Value
+from accordant.model import layout
+from accordant.model.clocks import is_clock
+from accordant.model.sorts import ListSort, MapSort, OpaqueSort, OrderedSort, SetSort
+from accordant.model.system import Action, Forged, Model, Requested
+from accordant.model.term import INT, AtMost, Equal, Sort, Symbol, Term, Var
+from accordant.modelcheck.liveness.calls import call_step, is_late
+from accordant.modelcheck.liveness.fairness import GROUPS, Labelled
+
+
+@dataclass(frozen=True, slots=True)
+class Family:
+    """The values of an opaque or ordered type, or the integers in some `slots`.
+
+    `given`: whether they come from outside the protocol. New integers are ever greater, or ever
+    smaller if the family is `falling`.
+    """
+
+    sort: Sort
+    given: bool
+    slots: frozenset[Slot] | None = None
+    falling: bool = False
+
+    def has(self, slot: Slot, sort: Sort) -> bool:
+        """Whether the values in a slot of some sort belong to the family."""
+        return sort == self.sort and (self.slots is None or slot in self.slots)
+
+
+class _RelatedIntegers(IntegerClasses):
+    """Classes that also join the integers which are compared, or computed from each other."""
+
+    def __init__(self, model: Model) -> None:
+        self.ordered = list[Slot]()
+        self.clocked = list[Slot]()
+        super().__init__(model)
+
+    def _flow(self, slot: Slot, place: Place, term: Term) -> None:
+        super()._flow(slot, place, term)
+        for leaf in leaves(term):
+            if is_clock(leaf):
+                self.clocked.append(slot)
+            elif (other := self.of(place, leaf)) is not None:
+                self.join(slot, other)
+
+    def _compared(self, place: Place, atom: Equal | AtMost) -> None:
+        super()._compared(place, atom)
+        self._flow((place, atom), place, atom.left)
+        self._flow((place, atom), place, atom.right)
+        if isinstance(atom, AtMost):
+            self.ordered.append((place, atom))
+
+
+def families(model: Model, asked: Labelled, counted: Collection[str]) -> list[Family]:
+    """Return the families of which steps in a cycle take new values, and which the state records.
+
+    `asked` labels the `model`. The requests that are `counted` have a budget, and so are in no
+    cycle. Integers that meet a clock are not among them; see `timed`.
+    """
+    given = list[tuple[Action, Var]]()
+    raised = set[Sort]()
+    for action, lasts in zip(asked.model.actions, asked.lasts, strict=False):
+        if lasts:
+            given += ((action, variable) for variable in _inputs(model, action, counted))
+            raised.update(variable.sort for variable in action.fresh)
+    outside = {sort for _, variable in given for sort in sorts_in(model, variable.sort)}
+    found = [
+        Family(declaration.sort, given=declaration.sort in outside)
+        for declaration in model.sorts
+        if isinstance(declaration, OpaqueSort | OrderedSort)
+        if declaration.sort in outside | raised
+        if declaration.sort not in (model.positions, model.call_sort)
+    ]
+    if INT in outside:
+        found += _integer_families(asked, given)
+    return [family for family in found if _can_be_used_up(asked, family)]
+
+
+def _inputs(model: Model, action: Action, counted: Collection[str]) -> Iterator[Var]:
+    for choice in action.choices:
+        if choice.kind == "ask":
+            yield from choice.variables
+    match action.trigger:
+        case Requested(request=name) if name not in counted:
+            if call_step(model, action) is None and not is_late(model, action):
+                yield from event_inputs(action)
+        case Forged():
+            yield from event_inputs(action)
+        case _:
+            pass
+
+
+def _integer_families(asked: Labelled, given: Iterable[tuple[Action, Var]]) -> Iterator[Family]:
+    classes = _RelatedIntegers(asked.model)
+    for event in asked.events:
+        for column in range(len(event.columns)):
+            for group in GROUPS:
+                classes.join((event.symbol(GROUPS[0]), column), (event.symbol(group), column))
+    wholes = dict[Slot, None]()
+    for action, variable in given:
+        if variable.sort == INT:
+            wholes[classes.find((action.name, variable))] = None
+        for sort in sorts_in(asked.model, variable.sort):
+            if INT in _parts(asked.model, sort):
+                wholes[classes.find((sort, None))] = None
+    clocked = set(map(classes.find, classes.clocked))
+    ordered = set(map(classes.find, classes.ordered))
+    for whole in (whole for whole in wholes if whole not in clocked):
+        slots = frozenset(classes.slots(whole))
+        yield Family(INT, given=True, slots=slots)
+        if whole in ordered:
+            yield Family(INT, given=True, slots=slots, falling=True)
+
+
+def _can_be_used_up(asked: Labelled, family: Family) -> bool:
+    """Whether a value that was used can differ from a new one for good.
+
+    An opaque value that is only ever the value of variables is like a new one once they change.
+    """
+    model = asked.model
+    finite = [event.symbol("took") for event in asked.events if event.finite]
+    stored = asked.kept.difference(asked.labels)
+    is_opaque = isinstance(model.sort(family.sort.name), OpaqueSort)
+    for symbol in (*finite, *(symbol for symbol in stored if symbol.mutable)):
+        keys = len(symbol.arguments) - symbol.unique
+        for column, sort in enumerate((*symbol.arguments, symbol.result)):
+            if family.has((symbol, column), sort) and (column < keys or not is_opaque):
+                return True
+            if is_inside(model, family, sort):
+                return True
+    return False
+
+
+def can_be_renamed(model: Model, family: Family) -> bool:
+    """Whether a value has no attributes that a new one could lack: constants or quorums."""
+    keyed = (
+        family.has((symbol, column), sort) or is_inside(model, family, sort)
+        for symbol in constants(model)
+        for column, sort in enumerate(symbol.arguments)
+    )
+    return not any(keyed) and all(quorum.of != family.sort for quorum in model.quorums)
+
+
+def _parts(model: Model, sort: Sort) -> Sequence[Sort]:
+    """Return the sorts of the columns in a list, map or set; none for another sort."""
+    for declaration in model.sorts:
+        if declaration.sort == sort and isinstance(declaration, ListSort | MapSort):
+            return column_sorts(declaration)
+        if declaration.sort == sort and isinstance(declaration, SetSort):
+            return layout.leaves(declaration.element)
+    return ()
+
+
+def sorts_in(model: Model, sort: Sort) -> list[Sort]:
+    """Return a sort, and those that its lists, maps and sets hold at any depth."""
+    found = [sort]
+    for whole in found:
+        found += _parts(model, whole)
+    return found
+
+
+def is_inside(model: Model, family: Family, sort: Sort) -> bool:
+    """Whether the lists, maps or sets of a sort can hold values of a family."""
+    wholes = sorts_in(model, sort)
+    return any(family.has((whole, None), part) for whole in wholes for part in _parts(model, whole))
+
+
+class Renaming:
+    """Applies `changes` to the values of some families. A value that becomes None is retired."""
+
+    def __init__(
+        self, model: Model, changes: Mapping[Family, Callable[[Value], Value | None]]
+    ) -> None:
+        self._declarations = {declaration.sort: declaration for declaration in model.sorts}
+        self._changes = changes
+        self.value = cache(self._value)
+
+    def _value(self, slot: Slot, sort: Sort, value: Value, prune: bool = False) -> Value | None:
+        """Return a renamed value; None if it is or holds a retired one.
+
+        With `prune`, a list, set or map only loses the elements or keys that are retired.
+        """
+        if value == OTHER:
+            return value
+        for family, change in self._changes.items():
+            if family.has(slot, sort):
+                return change(value)
+        whole: Any = value
+        match self._declarations.get(sort):
+            case ListSort(element=element) | SetSort(element=element):
+                rows = [self._inner(sort, layout.leaves(element), row) for row in whole]
+                kept = [row for row in rows if row is not None]
+                return type(whole)(kept) if prune or len(kept) == len(rows) else None
+            case MapSort() as declaration:
+                entries = set()
+                for old_key, old_value in whole:
+                    key = self._inner(sort, layout.leaves(declaration.key), old_key)
+                    if key is None and prune:
+                        continue
+                    new_value = self._inner(sort, declaration.value_sorts, old_value)
+                    if key is None or new_value is None:
+                        return None
+                    entries.add((key, new_value))
+                return frozenset(entries)
+            case _:
+                return value
+
+    def _inner(self, whole: Sort, sorts: Sequence[Sort], row: Row) -> Row | None:
+        pairs = zip(sorts, row, strict=True)
+        found = tuple(self.value((whole, None), sort, value) for sort, value in pairs)
+        return None if None in found else found
+
+    def row(self, symbol: Symbol, row: Row) -> Row | None:
+        """Return a renamed row of a symbol, or the beginning of one; None if it is retired."""
+        columns = enumerate(zip(symbol.arguments, row, strict=False))
+        found = tuple(self.value((symbol, n), sort, value) for n, (sort, value) in columns)
+        return None if None in found else found
+
+    def result(self, symbol: Symbol, value: Value, prune: bool = False) -> Value | None:
+        """Return a renamed value of a function."""
+        return self.value((symbol, len(symbol.arguments)), symbol.result, value, prune)
+
+    def arguments(self, action: Action, arguments: Mapping[Var, Value]) -> dict[Var, Value]:
+        """Return the renamed arguments of a step, without those that are retired."""
+        renamed = {v: self.value((action.name, v), v.sort, x) for v, x in arguments.items()}
+        return {variable: value for variable, value in renamed.items() if value is not None}

@@ -1,0 +1,226 @@
+"""Liveness where requests, answers or `fresh` bring in ever new values."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import accordant
+import pytest
+from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.liveness import labelled
+from accordant.modelcheck.liveness.eventually import decide
+from accordant.modelcheck.scope import REQUESTS
+from accordant.verdict import Possible, Reachable, Unknown
+
+from tests.compiling import model_of
+
+SPECS = Path(__file__).parent / "new_values"
+
+POOL = """
+protocol Pool
+opaque Job
+request Enqueue(job: Job)
+role Worker single never crashes:
+    open: set Job
+    done: set Job
+    on request Enqueue(job) when job not in done: open += job
+    every 100:
+        pick job in open
+        open -= job
+        done += job
+eventually ends: forall j: Job: j in Worker.open leads to j in Worker.done
+"""
+
+ONE = "        pick job in open\n        open -= job\n        done += job\n"
+ALL = "        for job in open: done += job\n        open := {}\n"
+GIVEN = "    on request Enqueue(job) when job not in done: open += job\n"
+
+
+def with_integers(text):
+    return text.replace("opaque Job\n", "").replace("Job", "int")
+
+
+def ordered(text, kind="ordered"):
+    return text.replace("opaque Job", f"{kind} Job")
+
+
+def taking(text, which):
+    """The worker takes the greatest or the least job."""
+    return text.replace(
+        "pick job in open", f"require open != {{}}\n        let job = {which}(open)"
+    )
+
+
+def from_source(text, source):
+    return text.replace("request Enqueue(job: Job)", "request Enqueue", 1).replace(GIVEN, source)
+
+
+DRAWN = "    on request Enqueue:\n        let job = fresh Job\n        open += job\n"
+NUMBERED = (
+    "    last: Job\n    on request Enqueue:\n        last := last.next\n        open += last\n"
+)
+ASKED = (
+    "    on request Enqueue:\n        let job = ask next_job()\n"
+    "        if job not in done: open += job\n"
+)
+
+DEBOUNCED = """
+protocol Debounced
+opaque Key
+request Touch(key: Key)
+role Cache single never crashes:
+    dirty: set Key
+    timer flush
+    on request Touch(key) when key not in dirty:
+        dirty += key
+        arm flush
+    on timeout flush: dirty := {}
+eventually flushed: forall k: Key: k in Cache.dirty leads to k not in Cache.dirty
+"""
+
+RAISED = """
+protocol Raised
+request Raise(version: int)
+role Cache single never crashes:
+    newest: int = 0
+    stale: bool
+    timer reload
+    on request Raise(version) when version > newest:
+        newest := version
+        stale := true
+        arm reload
+    on timeout reload: stale := false
+eventually reloaded: Cache.stale leads to not Cache.stale
+"""
+
+STACK = """
+protocol Stack
+opaque Job
+request Enqueue(job: Job)
+role Worker single never crashes:
+    open: list Job
+    done: set Job
+    on request Enqueue(job) when job not in done and job not in open and size(open) < 2:
+        open := [job] + open
+    every 100:
+        require size(open) > 0
+        done += open[0]
+        open := open[1:]
+eventually ends: forall j: Job: j in Worker.open leads to j in Worker.done
+"""
+
+REPLICA = """
+protocol Replica
+opaque Item
+request Add(item: Item)
+role Store single never crashes:
+    items: set Item
+    copied: set Item
+    on request Add(item): items += item
+    every 100:
+        pick item in items where item not in copied
+        copied += item
+eventually catches_up: Store.items != Store.copied leads to Store.items = Store.copied
+"""
+
+TIMERS = """
+protocol Timers
+opaque Job
+request Enqueue(job: Job)
+role Worker single never crashes:
+    open: set Job
+    done: set Job
+    timer work(job: Job) after 100 to 100
+    on request Enqueue(job) when job not in done and job not in open:
+        open += job
+        arm work(job)
+    on timeout work(job):
+        open -= job
+        done += job
+eventually ends: forall j: Job: j in Worker.open leads to j in Worker.done
+"""
+
+BUSY = """
+protocol Busy
+opaque Job
+request Enqueue(job: Job)
+role Worker single never crashes:
+    open: set Job
+    done: set Job
+    busy: bool
+    on request Enqueue(job) when job not in done and not busy:
+        open += job
+        busy := true
+    every 100:
+        pick job in open
+        open -= job
+        done += job
+        busy := false
+eventually rests: Worker.busy leads to not Worker.busy
+"""
+
+FALSE = {
+    "a pick": POOL,
+    "a map": POOL.replace("done: set Job", "done: map Job to bool")
+    .replace("job not in done", "not done[job]")
+    .replace("done += job", "done[job] := true")
+    .replace("j in Worker.done", "Worker.done[j]"),
+    "the finished jobs are searched": POOL.replace(
+        "when job not in done", "when not any(other = job for other in done)"
+    ),
+    "a stack": STACK,
+    "the greatest ordered value": taking(ordered(POOL), "max"),
+    "an integer": with_integers(POOL),
+    "a positive integer": with_integers(POOL).replace("when job", "when job > 100 and job"),
+    "the greatest integer": taking(with_integers(POOL), "max"),
+    "the least integer": taking(with_integers(POOL), "min"),
+    "fresh": from_source(POOL, DRAWN),
+    "a counter": from_source(ordered(POOL, "counter"), NUMBERED),
+    "an answer": from_source(POOL, ASKED).replace("role", "ask next_job(): Job\nrole"),
+    "a timer that each new key restarts": DEBOUNCED,
+    "a timer that each greater integer restarts": RAISED,
+    "a timer that each smaller integer restarts": RAISED.replace("version >", "version <"),
+    "a timer that each greater value restarts": RAISED.replace("int = 0", "Version")
+    .replace("int", "Version")
+    .replace("request Raise(version: ", "ordered Version\nrequest Raise(version: "),
+    "a copy that is always behind": REPLICA,
+}
+
+TRUE = {
+    "all at once": POOL.replace(ONE, ALL),
+    "all integers at once": with_integers(POOL.replace(ONE, ALL)),
+    "a queue": STACK.replace("[job] + open", "open + [job]"),
+    "the least ordered value": taking(ordered(POOL), "min"),
+    "the least counter": taking(from_source(ordered(POOL, "counter"), NUMBERED), "min"),
+    "the least positive integer": taking(with_integers(POOL), "min").replace(
+        "when job", "when job > 0 and job"
+    ),
+    "a timer for each job": TIMERS,
+    "a timer for each ordered job": ordered(TIMERS),
+    "a timer that is not restarted": DEBOUNCED.replace("arm flush", "arm flush if idle"),
+    "one job at a time": BUSY,
+}
+
+
+def verdict(text, stable=False, sizes={}):
+    if stable:
+        head, claim = text.split("\neventually ")
+        text = f"{head}\neventually {claim.replace(':', ' when stable:', 1)}"
+    model = model_of(text)
+    return confirmed(model, decide(model, model.eventualities[0], 300, sizes=sizes).verdict)
+
+
+@pytest.mark.default_cases("a pick-*", "a timer that each new key restarts-plain")
+@pytest.mark.parametrize("network", ["plain", "stable"])
+@pytest.mark.parametrize("name", FALSE)
+def test_new_values_starve_an_old_one(name, network):
+    found = verdict(FALSE[name], stable=network == "stable")
+    assert isinstance(found, Reachable)
+    assert found.endless.raised
+
+
+@pytest.mark.default_cases("all at once-*", "one job at a time-plain")
+@pytest.mark.parametrize("network", ["plain", "stable"])
+@pytest.mark.parametrize("name", TRUE)
+def test_a_fair_design_holds(name, network):
+    assert isinstance(verdict(TRUE[name], stable=network == "stable"), Possible)
