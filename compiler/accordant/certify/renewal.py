@@ -1,7 +1,7 @@
-"""Evidence for the liveness proofs in a certificate of format version 1.
+"""Evidence for the liveness proofs in a certificate of format version 1, or of a spec with `fresh`.
 
-Its hints were found for the obligations of an earlier proof rule. Most of them still fit. Where one
-does not, new hints are searched for, starting from the hypotheses that the old one names.
+Its hints may have been found for the obligations of an earlier proof rule. Most of them still fit.
+Where one does not, new hints are searched for, starting from the hypotheses that the old one names.
 """
 
 from __future__ import annotations

@@ -90,6 +90,7 @@ def _lines(model: Model, claim: Eventuality, found: Counterexample) -> Iterator[
     from accordant.describe.states import Painter, stated
     from accordant.finite.evaluate import evaluate
     from accordant.model.fairness import pending_symbol
+    from accordant.model.liveness.names import as_written
     from accordant.model.liveness_rule import reduced
 
     problem, state = reduced(model, claim), found.before
@@ -112,7 +113,11 @@ def _lines(model: Model, claim: Eventuality, found: Counterexample) -> Iterator[
                 text = ", ".join(name(s.result, evaluate(Apply(s, ()), state, {})) for s in own)
                 yield f"  {written} = {text if count == 1 else f'({text})'}"
     yield "state"
-    yield from (f"  {stated(place, value)}" for place, value in picture.places.items())
+    declared = Painter(problem, state, plain=True).picture(state).places
+    for variable, value in picture.places.items():
+        # The ghosts of calls and of `fresh` are not in the spec's text, and seldom matter.
+        if variable in declared or value != painter.initial.places.get(variable):
+            yield f"  {stated(variable, value)}"
     yield from (f"  {line}" for line in (*picture.records, *picture.pending))
     kinds = [(timer.armed, timer.name, 1) for timer in model.timers]
     kinds += [(pending_symbol(h), one.name, 2) for one in model.messages for h in one.histories]
@@ -127,6 +132,6 @@ def _lines(model: Model, claim: Eventuality, found: Counterexample) -> Iterator[
     shown = {*model.symbols, *(symbol for symbol, _, _ in kinds)}
     for symbol in (one for one in problem.symbols if one.mutable and one not in shown):
         for row in sorted(state.relations.get(symbol, ()), key=str):
-            yield f"  {symbol}: {', '.join(map(name, symbol.arguments, row))}"
+            yield f"  {as_written(model, symbol, [*map(name, symbol.arguments, row)])}"
     if found.step is not None and found.step.action.role:
         yield from ("step", f"  {describe_step(painter, found.step)}")

@@ -7,6 +7,7 @@ event that stays `awaited` in a tail is taken or postponed by some step of it. T
 | module | subject |
 | --- | --- |
 | `context` | correct nodes, fixed values, and handlers that may wait |
+| `fresh` | why `fresh` never makes a handler wait |
 | `timers`, `messages`, `inputs`, `calls` | one class for each `kind` of event |
 | `events` | the handler that gets an event, and its `assume` |
 | `all_steps` | the steps that the model leaves out |

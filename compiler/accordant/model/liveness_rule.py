@@ -32,6 +32,7 @@ from accordant.model.fairness import Fairness
 from accordant.model.forms import numbered
 from accordant.model.liveness import rules
 from accordant.model.liveness.finite_sets import FiniteSets
+from accordant.model.liveness.names import as_written
 from accordant.model.liveness.proof import EVENT as EVENT
 from accordant.model.liveness.proof import HELD_UP as HELD_UP
 from accordant.model.liveness.proof import Proof, constants_for, wrong_form
@@ -129,7 +130,11 @@ def _check_form(proof: Proof, written: ProofStep) -> None:
             "`owed` needs `with fair`, fields without options or sets, and for a request a "
             "`never` step. No condition may follow an `ask` of that question"
         )
-        raise wrong_form(written, f"nothing is known about `{min(unknown, key=str)}`", help_)
+        symbol = min(unknown, key=str)
+        roles = dict(model.role_sorts())
+        arguments = [sort.name if sort in roles else "_" for sort in symbol.arguments]
+        message = f"nothing is known about `{as_written(model, symbol, arguments)}`"
+        raise wrong_form(written, message, help_)
     for part in subterms(written.formula):
         if isinstance(part, Sum | Join) and proof.finite_sets.unbounded(part.variables, ()):
             help_ = "use a quantifier, or move the formula into an `invariant`"

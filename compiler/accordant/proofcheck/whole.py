@@ -98,7 +98,8 @@ def check_certificate(
     parts = {}
     for name, (subject, proof, claims) in work.items():
         source: Source = Listed(proof)
-        if renewed and certificate.version == VERSION and name.startswith("eventually "):
+        had_another_rule = certificate.version == VERSION or bool(own.draws)
+        if renewed and had_another_rule and name.startswith("eventually "):
             source = renewed(subject.model, proof, options.solver[0])
         task = Task(subject, proof.omitted, proof.corollaries, source, options)
         parts[name] = (*_omissions(subject, proof, claims), *check(task, partial(progress, name)))

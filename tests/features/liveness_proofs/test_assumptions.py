@@ -433,7 +433,7 @@ def test_only_a_strict_order_has_a_maximal_node():
 
 
 REFUSED = {
-    "wait for ever for an answer": edited(
+    "depends on the answer to `ask ready`, so the event can wait": edited(
         ASSUMES,
         "role",
         "ask ready(): bool\nrole",
@@ -443,9 +443,9 @@ REFUSED = {
     "block its fifo link": edited(
         FIFO, "on Ping: reply Pong", "on Ping:\n        assume done\n        reply Pong"
     ),
-    "on_hello can wait for ever": edited(COMPUTES, " when stable", ""),
-    "about `owed Node.Release`": edited(RELEASE, " with fair Release", ""),
-    "about `owed Node.ready`": edited(
+    "an `assume` of the handler in line": edited(COMPUTES, " when stable", ""),
+    "about `owed(Node.Release": edited(RELEASE, " with fair Release", ""),
+    "about `owed(Node.ready": edited(
         ASKS,
         "poll:\n        if ask ready(tries): done",
         "poll when ask ready(tries):\n        done",
@@ -456,7 +456,9 @@ REFUSED = {
     ),
     "the shorter delay": edited(WATCHDOG, "20 to 40", "20 to 150"),
     "needs `when stable`": edited(WATCHDOG, " when stable", ""),
-    "about `armed Leader.beat before": edited(WATCHDOG, "stable", "stable without suspect"),
+    "about `due_before(Leader.beat, Follower.suspect)`": edited(
+        WATCHDOG, "stable", "stable without suspect"
+    ),
     "write `due_before": edited(WATCHDOG, "l.beat, f.suspect", "l.beat"),
     "bound that with `every`": edited(ECHO, "every Ping shrinks", "shrinks"),
     "cannot keep time from passing": edited(ECHO, "every Ping", "every bell"),
@@ -501,7 +503,7 @@ def test_a_step_in_a_wrong_form_is_refused(words):
     ids=["require", "pick", "guard"],
 )
 def test_an_answer_is_not_owed_if_a_condition_follows_its_question(handler):
-    with pytest.raises(SpecError, match=r"nothing is known about `owed Node\.ready`"):
+    with pytest.raises(SpecError, match=r"nothing is known about `owed\(Node\.ready"):
         compile_source(Source("spec.accord", asking_in_vain(handler)))
 
 

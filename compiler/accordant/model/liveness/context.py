@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from accordant.model import forms
 from accordant.model.answers import answers_in, may_decline
+from accordant.model.liveness.fresh import always_met
 from accordant.model.liveness.symbols import Rows
 from accordant.model.system import Action, Crashed, Eventuality, Model, Received, Recovered, Started
 from accordant.model.term import (
@@ -109,9 +110,13 @@ class Context:
 
     # --- handlers ---
 
+    def has_assume(self, action: Action) -> bool:
+        """Whether a handler assumes something that may be false. There always is a fresh value."""
+        return action.assumption != always_met(self.model, action)
+
     def may_wait(self, action: Action) -> bool:
         """Whether an `assume` or an answer can keep a handler from taking its event."""
-        return action.assumption != TRUE or may_decline(action)
+        return self.has_assume(action) or may_decline(action)
 
     def needs_answer(self, action: Action) -> bool:
         """Whether its guard or an `assume` depends on an answer, which may always be the same.
@@ -124,3 +129,22 @@ class Context:
         if self.claim.stable and isinstance(action.trigger, Received):
             return False
         return not answers_in(action, action.assumption).issubset(self.model.draws)
+
+    def why_waits(self, action: Action) -> str:
+        """Return in the words of the spec why a handler `may_wait`."""
+        handler = f"the handler in line {action.span.line}" if action.span else action.name
+        deciding = {name for taker in action.takers for name in answers_in(taker, taker.guard)}
+        if deciding:
+            return f"a condition of {handler} depends on {self._written(action, min(deciding))}"
+        if self.needs_answer(action):
+            name = min(answers_in(action, action.assumption) - set(self.model.draws))
+            return f"an `assume` of {handler} depends on {self._written(action, name)}"
+        if action.assumed:
+            return f"{handler} has an `assume`"
+        return f"{handler} needs a `fresh` value, and an `assume` of the spec may leave none"
+
+    def _written(self, action: Action, question: str) -> str:
+        if question not in self.model.draws:
+            return f"the answer to `ask {question}`"
+        choice = next(one for one in action.choices if one.name == question)
+        return f"the value of `fresh {choice.variables[0].sort}`"

@@ -11,6 +11,7 @@ from accordant.model import forms
 from accordant.model.answers import may_decline
 from accordant.model.liveness.calls import Calls
 from accordant.model.liveness.context import Context
+from accordant.model.liveness.fresh import always_met
 from accordant.model.liveness.inputs import Answers, Requests
 from accordant.model.liveness.kind import EventKind, InFlight
 from accordant.model.liveness.messages import Messages
@@ -98,7 +99,7 @@ class Events:
         if kind.needs_a_handler:
             found.append(self._can_take(event, takers))
         for number, action in enumerate(takers):
-            if action.assumption == TRUE:
+            if not self.context.has_assume(action):
                 continue
             rivals = takers[:number] if kind.goes_to_first_handler else []
             goes_elsewhere = self.accepts(event, rivals)
@@ -124,7 +125,9 @@ class Events:
             if may_decline(action):
                 continue
             # `Action.takers` leaves out of the guard whatever is marked as its assumption.
-            tested = replace(action, assumption=TRUE) if assuming else action
+            tested = action
+            if assuming:
+                tested = replace(action, assumption=always_met(self.context.model, action))
             for own, condition in self.taken_by(action).items():
                 if own.symbol != event.symbol:
                     continue

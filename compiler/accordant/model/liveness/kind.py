@@ -62,7 +62,7 @@ class EventKind(ABC):
         if self.can_be_held_up:
             for action in takers[symbol]:
                 if self.context.needs_answer(action):
-                    return f"{action.name} can wait for ever for an answer"
+                    return f"{self.context.why_waits(action)}, so the event can wait for ever"
         return ""
 
     def in_flight(self) -> Iterator[InFlight]:

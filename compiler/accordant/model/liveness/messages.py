@@ -142,7 +142,7 @@ class Messages(EventKind):
         for other in self.symbols:
             if self._order(other) == "fifo" and other.arguments[:2] == symbol.arguments[:2]:
                 for action in filter(self.context.may_wait, takers[other]):
-                    return f"{action.name} can wait for ever, and so block its fifo link"
+                    return f"{self.context.why_waits(action)}, so it can block its fifo link"
         return ""
 
     def in_flight(self) -> Iterator[InFlight]:

@@ -132,7 +132,9 @@ def _finite_set(proof: Proof, written: ProofStep) -> Rows:
     renamed = instantiate(written.formula, dict(zip(written.variables, row, strict=True)))
     formula = proof.closed(renamed)
     if unbounded := proof.finite_sets.unbounded(row, conjuncts(formula)):
-        variable = written.variables[row.index(unbounded[0])].name
+        owners = [name for name, columns in written.names for _ in range(columns)]
+        column = row.index(unbounded[0])
+        variable = owners[column] if owners else written.variables[column].name
         message = f"this set may have infinitely many values of `{variable}`"
         help_ = "add a bound with `and`, such as `u <= t`; an `int` needs one on each side"
         raise wrong_form(written, message, help_)
@@ -164,7 +166,10 @@ def every(proof: Proof, name: str, written: ProofStep) -> Proof:
     time = fairness.time
     endless = time.endless(fairness.tail, proof.ended) if proof.claim.stable else {}
     named = {written.name, *(site.call for site in proof.model.calls if site.task == written.name)}
-    if not any(endless.get(cause) for cause in named):
+    # A needless `every` is sound. It is accepted with `fresh`, where released versions needed it.
+    is_a_cause = any(time.cause_of(step.action) in named for step in proof.tail)
+    may_be_needless = proof.claim.stable and proof.model.draws and is_a_cause
+    if not may_be_needless and not any(endless.get(cause) for cause in named):
         help_ = "with `when stable`, name a message, timer or task that can lead to itself"
         raise wrong_form(written, f"`{written.name}` cannot keep time from passing", help_)
     steps = [step for step in proof.tail if time.cause_of(step.action) in endless]

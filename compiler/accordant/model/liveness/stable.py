@@ -141,7 +141,7 @@ class StableTime:
         events = self._events
         for symbol in (*events.messages.symbols, *events.timers.symbols):
             for action in filter(self._context.needs_answer, events.takers[symbol]):
-                return f"a handler of `{self.cause_of(action)}` can wait for ever"
+                return f"{self._context.why_waits(action)}, so its event can wait for ever"
             if symbol in events.messages.symbols and (reason := events.why_unfair(symbol)):
                 return reason
         return ""
@@ -152,11 +152,25 @@ class StableTime:
         try:
             TopologicalSorter(graph).prepare()
         except CycleError as error:
-            cause = error.args[1][0]
-            for site in self._context.model.calls:
-                if site.call == cause:
-                    return f"the call in line {site.span.line} can be repeated without a delay"
-            return (
-                f"`{cause}` can lead to another `{cause}` without a delay; bound that with `every`"
-            )
+            return self._cycle_in_words(error.args[1])
         return "Byzantine nodes can send without end" if self._context.model.byzantine else ""
+
+    def _cycle_in_words(self, cycle: Sequence[str]) -> str:
+        """Return why some causes can follow each other without a delay."""
+        events = self._events
+        model = self._context.model
+        for timer in model.timers:
+            has_delay = timer.delay[0] > 0
+            reason = events.timers.why_untimed(timer.armed, events.takers)
+            if timer.name in cycle and has_delay and reason:
+                return f"{reason}, so the proof cannot rely on the delay of that timer"
+        for site in model.calls:
+            if site.call in cycle:
+                return f"the call in line {site.span.line} can be repeated without a delay"
+        for action in self._context.actions:
+            sleep = self.cause_of(action)
+            if sleep in cycle and (task := model.resumes(action)):
+                repeats = f"the task in line {task.span.line} can repeat a `sleep` without a delay"
+                return f"{repeats}; bound that with `every {sleep}`"
+        cause = cycle[0]
+        return f"`{cause}` can lead to another `{cause}` without a delay; bound that with `every`"

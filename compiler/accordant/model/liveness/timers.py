@@ -54,12 +54,18 @@ class Timers(EventKind):
 
         One that need not fire when it is due keeps neither.
         """
-        timer = self._timers[symbol]
-        if timer.name in self.context.claim.without:
+        if self.why_untimed(symbol, takers):
             return 0, None
-        if any(map(self.context.may_wait, takers[symbol])):
-            return 0, None
-        return timer.delay
+        return self._timers[symbol].delay
+
+    def why_untimed(self, symbol: Symbol, takers: Takers) -> str:
+        """Return why a timer need not fire when it is due, if that is so."""
+        name = self._timers[symbol].name
+        if name in self.context.claim.without:
+            return f"the claim does without `{name}`"
+        for action in filter(self.context.may_wait, takers[symbol]):
+            return self.context.why_waits(action)
+        return ""
 
     def changed_by(self, action: Action) -> tuple[Update, ...]:
         """Return the updates of `armed` in an action. A crash disarms all timers of its node."""
