@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+import json
+
 import accordant
 import pytest
 from accordant.diagnostics import SpecError
-from accordant.model.liveness import context, events
-from accordant.model.term import TRUE
 
 from tests.compiling import model_of
 
@@ -111,9 +111,6 @@ def test_a_fresh_value_holds_no_event_up(case):
 NOT_PROVED = {
     "another assume": after_the_draw(DRAWS, "assume open"),
     "an assume that only a used value meets": after_the_draw(DRAWS, "assume last = some id"),
-    "a type with one value": edited(
-        DRAWS, "message", "assume alike: forall a, b: Id: a = b\nmessage"
-    ),
     "a false goal": edited(DRAWS, "        done := true\n", ""),
 }
 
@@ -130,9 +127,6 @@ REFUSED = {
     ),
     "a condition of the handler in line 11 depends on the value of `fresh Id`": after_the_draw(
         DRAWS, "require last != some id"
-    ),
-    "an `assume` of the spec may leave none": edited(
-        STABLE, "service", "assume alike: forall a, b: Id: a = b\nservice"
     ),
     "the call in line 10 can be repeated without a delay": edited(
         STABLE, "await Store.put(id) until answered", "while not done: await Store.put(id)"
@@ -171,19 +165,18 @@ def test_the_proof_checker_agrees(tmp_path):
     assert accordant.check_proof(tmp_path / "proof.json", spec=spec, jobs=1).status == "confirmed"
 
 
+def test_a_spec_cannot_bound_the_type_of_its_fresh_values():
+    with pytest.raises(SpecError, match="E402"):
+        model_of(edited(DRAWS, "message", "assume alike: forall a, b: Id: a = b\nmessage"))
+
+
 @pytest.mark.ci
-def test_a_certificate_for_the_rule_without_fresh_values_is_still_confirmed(tmp_path, monkeypatch):
+def test_hints_that_were_found_for_an_earlier_rule_are_renewed(tmp_path):
     spec = tmp_path / "spec.accord"
-    other = (
-        "    timer draw\n    on start: arm draw\n    on timeout draw:\n        let id = fresh Id\n"
-    )
-    text = edited(
-        WATCHDOG, "message", "opaque Id\nmessage", "eventually", "role Other:\neventually"
-    )
-    spec.write_text(edited(text, "role Other:\n", "role Other:\n" + other))
-    with monkeypatch.context() as earlier:
-        for module in (context, events):
-            earlier.setattr(module, "always_met", lambda *_: TRUE)
-        accordant.verify(spec, certificate=tmp_path / "proof.json", jobs=1)
-    assert "trusted" in (tmp_path / "proof.json").read_text()
-    assert accordant.check_proof(tmp_path / "proof.json", spec=spec, jobs=1).status == "confirmed"
+    file = tmp_path / "proof.json"
+    spec.write_text(DRAWS)
+    accordant.verify(spec, certificate=file, jobs=1)
+    data = json.loads(file.read_text())
+    data["eventualities"]["ends"].popitem()
+    file.write_text(json.dumps(data))
+    assert accordant.check_proof(file, spec=spec, jobs=1).status == "confirmed"

@@ -139,9 +139,7 @@ class Context:
         if self.needs_answer(action):
             name = min(answers_in(action, action.assumption) - set(self.model.draws))
             return f"an `assume` of {handler} depends on {self._written(action, name)}"
-        if action.assumed:
-            return f"{handler} has an `assume`"
-        return f"{handler} needs a `fresh` value, and an `assume` of the spec may leave none"
+        return f"{handler} has an `assume`"
 
     def _written(self, action: Action, question: str) -> str:
         if question not in self.model.draws:

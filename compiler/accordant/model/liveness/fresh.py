@@ -10,26 +10,21 @@ This adds no axiom. The steps keep the assumption in their guards, and the oblig
 proved for all structures, among them those of real executions. So nothing is proved from a
 contradiction, and other uses of `T` are not affected.
 
-The argument has two conditions, which `always_met` checks:
-
-- `T` may be infinite. An opaque type has no size, so only an `assume` of the whole spec can
-  exclude that, by quantifying over `T` or over collections.
-- No written `assume` depends on a drawn value. It could be true of used values only.
+No spec can make `T` finite: it is opaque, so it has no `total`; no constant can hold a `T`; and an
+`assume` about constants cannot quantify over it. But a handler's written `assume` may depend on a
+drawn value, and be true of used values only. Then the whole assumption counts, as any other does.
 """
 
 from __future__ import annotations
 
 from accordant.model.answers import answers_in
-from accordant.model.sorts import EnumSort, OpaqueSort, OrderedSort, RoleSort
-from accordant.model.substitute import bound_variables
 from accordant.model.system import Action, Model
-from accordant.model.term import BOOL, INT, TRUE, Sort, Term, conjunction, conjuncts
+from accordant.model.term import TRUE, Term, conjunction, conjuncts
 
 
 def always_met(model: Model, action: Action) -> Term:
     """Return the part of an action's assumption which only says that its fresh values are new."""
-    drawn = {v.sort for c in action.choices if c.name in model.draws for v in c.variables}
-    if not drawn or _may_be_bounded(model, drawn):
+    if not any(choice.name in model.draws for choice in action.choices):
         return TRUE
     written = conjuncts(conjunction(part for part, _ in action.conditions))
     if not set(written) <= set(conjuncts(action.guard)):
@@ -42,12 +37,3 @@ def always_met(model: Model, action: Action) -> Term:
     if any(part in written for part in about_draws):
         return TRUE
     return conjunction(about_draws)
-
-
-def _may_be_bounded(model: Model, drawn: set[Sort]) -> bool:
-    """Whether what a spec assumes of its constants could limit the size of one of these sorts."""
-    kinds = EnumSort | OpaqueSort | OrderedSort | RoleSort
-    scalars = {BOOL, INT, *(one.sort for one in model.sorts if isinstance(one, kinds))}
-    unrelated = scalars - drawn
-    assumed = (axiom.formula for axiom in model.axioms if axiom.origin == "assumption")
-    return any(v.sort not in unrelated for formula in assumed for v in bound_variables(formula))
