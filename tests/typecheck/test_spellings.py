@@ -116,7 +116,7 @@ def test_two_spellings_mean_the_same(short: str, long: str) -> None:
         ("s := s & t", "`{x in s where x in t}`", "s := {x in s where x in t}"),
         (
             "for x in xs:\n    if m[x] > 0: m[x + 1] -= 1",
-            "before the loop, with `let`",
+            "read it there with `let`",
             "let previous = m\nfor x in xs:\n    if previous[x] > 0: m[x + 1] -= 1",
         ),
         (

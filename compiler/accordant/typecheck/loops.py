@@ -26,6 +26,7 @@ from accordant.typecheck.types import INT, ListType, RecordType, TupleType
 class _Write:
     statement: checked.Assign
     own: bool  # to an entry of the round alone
+    repeated: bool  # in a loop over a list, where equal elements share that entry
 
     @property
     def removes(self) -> bool:
@@ -34,6 +35,16 @@ class _Write:
 
 DEEPEST = 20
 """Loops within each other; Python has no room for more."""
+
+_REPEATED_ELEMENTS = (
+    "equal elements of a list would share this entry. To count each of them, only add to the entry "
+    "with `+=`, or use `sum(… for y in xs where y = x)`; a loop over `set(xs)` takes them only once"
+)
+_ONE_CHOICE = "handle one element per step; ahead of the loop, all iterations would share one value"
+_OLD_VALUE = (
+    "iterations run in parallel, so none can see what another does. If each needs that, handle "
+    "one element per step; if the value from before the loop will do, read it there with `let`"
+)
 
 
 def check_loops(body: tuple[checked.Statement, ...], diagnostics: Diagnostics) -> None:
@@ -126,7 +137,8 @@ def _instead_of(statement: checked.Assign) -> str:
     if type_ == INT:
         return (
             f"`+=` and `-=` add up if the loop uses `{name}` in no other way and not in a "
-            f"procedure; to read it, write `let previous = {name}` ahead of the loop"
+            f"procedure; `let previous = {name}` ahead of the loop gives each iteration the old "
+            "value, not a running total"
         )
     return "assign the entry of a map whose key contains the loop variables, or add to a set"
 
@@ -147,7 +159,7 @@ def _too_deep(body: tuple[checked.Statement, ...], levels: int) -> checked.For |
 def _loop(loop: checked.For, diagnostics: Diagnostics) -> None:
     names = _names(loop)
     _forbid(loop.body, diagnostics)
-    writes = _writes(loop.body, names, diagnostics)
+    writes = _writes(loop.body, names, _is_over_list(loop), diagnostics)
     by_variable: dict[tuple[object, str], list[_Write]] = {}
     for write in writes:
         variable = write.statement.variable
@@ -163,12 +175,8 @@ def _loop(loop: checked.For, diagnostics: Diagnostics) -> None:
     shared = (loop_sums.change(write.statement) for write in writes if not write.own)
     targets = [change.left for change in shared if change is not None]
     reads = [(read, span) for read, span in reads if not any(read is one for one in targets)]
-    repeats = any(  # a list may have an element twice, and two iterations then share an entry
-        isinstance(statement, checked.For) and isinstance(statement.domain.type, ListType)
-        for statement in walk.all_statements((loop,))
-    )
     for read, span in reads:
-        _read_is_own(read, span, by_variable, repeats, diagnostics)
+        _read_is_own(read, span, by_variable, diagnostics)
     _reads_come_first(
         loop.body, [write.statement for write in writes if write.own], {}, diagnostics
     )
@@ -194,14 +202,14 @@ def _no_history(loop: checked.For, diagnostics: Diagnostics) -> None:
                         diagnostics,
                         f"the iterations of this loop send `{part.subject.name}` themselves",
                         part.span,
-                        "iterations run in parallel: read the history before the loop",
+                        _OLD_VALUE,
                     )
                 if isinstance(part, checked.Deadline) and part.timer in timers:
                     _report(
                         diagnostics,
                         f"the iterations of this loop change `{part.timer.name}` themselves",
                         part.span,
-                        "iterations run in parallel: read the deadline before the loop",
+                        _OLD_VALUE,
                     )
 
 
@@ -254,6 +262,10 @@ def _union(left: frozenset[int] | None, right: frozenset[int] | None) -> frozens
     return None if left is None or right is None else left | right
 
 
+def _for_all(keyword: str) -> str:
+    return f"state it of all elements ahead of the loop: `{keyword} forall x in s: …`"
+
+
 def _forbid(body: tuple[checked.Statement, ...], diagnostics: Diagnostics) -> None:
     for statement in walk.all_statements(body):
         what = None
@@ -266,15 +278,19 @@ def _forbid(body: tuple[checked.Statement, ...], diagnostics: Diagnostics) -> No
                 help_ = f"move it out: `clear {variable.name}[k] where k in s` is for a set of keys"
             case checked.Require():
                 what = "`require`"
+                help_ = _for_all("require")
             case checked.Assert():
                 what = f"`{statement.keyword}`"
+                help_ = _for_all(statement.keyword)
             case checked.Assume():
                 what = "`assume`"
+                help_ = _for_all("assume")
             case checked.Linearize():
                 what = "`linearize`"
                 help_ = "iterations run in parallel, and points need an order: mark one per step"
             case checked.PickFrom() | checked.PickAbove():
                 what = "`pick`"
+                help_ = _ONE_CHOICE
             case (
                 checked.Perform()
                 | checked.Assign()
@@ -296,19 +312,29 @@ def _forbid(body: tuple[checked.Statement, ...], diagnostics: Diagnostics) -> No
         for expression in walk.own_expressions(statement):
             for part in walk.everything(expression):
                 if isinstance(part, checked.AskValue):
-                    _report(diagnostics, "`ask` is not allowed in a loop", part.span, "move it out")
+                    _report(diagnostics, "`ask` is not allowed in a loop", part.span, _ONE_CHOICE)
+
+
+def _is_over_list(loop: checked.For) -> bool:
+    return isinstance(loop.domain.type, ListType)
 
 
 def _writes(
-    body: tuple[checked.Statement, ...], names: frozenset[int] | None, diagnostics: Diagnostics
+    body: tuple[checked.Statement, ...],
+    names: frozenset[int] | None,
+    repeated: bool,
+    diagnostics: Diagnostics,
 ) -> list[_Write]:
-    """Return the assignments in a loop's body; `names` are those of the loops around them."""
+    """Return the assignments in a loop's body.
+
+    `names` are those of the loops around them, and `repeated` says whether one is over a list.
+    """
     found: list[_Write] = []
     for statement in body:
         match statement:
             case checked.Assign(keys=keys):
                 own = names is not None and names <= _key_names(keys)
-                found.append(_Write(statement, own))
+                found.append(_Write(statement, own, repeated))
                 if statement.operator == "set" and not own:
                     _report(
                         diagnostics,
@@ -317,10 +343,12 @@ def _writes(
                         f"iterations run in parallel: {_instead_of(statement)}",
                     )
             case checked.For(body=inner):
-                found += _writes(inner, _union(names, _names(statement)), diagnostics)
+                all_names = _union(names, _names(statement))
+                in_list = repeated or _is_over_list(statement)
+                found += _writes(inner, all_names, in_list, diagnostics)
             case _:
                 for block in walk.inner_blocks(statement):
-                    found += _writes(block, names, diagnostics)
+                    found += _writes(block, names, repeated, diagnostics)
     return found
 
 
@@ -389,7 +417,6 @@ def _read_is_own(
     read: checked.Expression,
     span: Span,
     writes: dict[tuple[object, str], list[_Write]],
-    repeats: bool,
     diagnostics: Diagnostics,
 ) -> None:
     """Report a read of what another round writes."""
@@ -399,15 +426,13 @@ def _read_is_own(
     role, name, keys = entry
     for write in writes.get((role, name), ()):
         own = write.own and write.statement.keys == keys
-        if own and not repeats:
+        if own and not write.repeated:
             continue
         _report(
             diagnostics,
             f"an iteration of this loop would read `{name}` while another writes it",
             span,
-            "a list may repeat an element: iterate over `set(xs)`, and count with `sum`"
-            if own
-            else "iterations run in parallel: read it before the loop, with `let`",
+            _REPEATED_ELEMENTS if own else _OLD_VALUE,
             Label(write.statement.span, "written here"),
         )
         return
