@@ -31,6 +31,7 @@ from accordant.model.sorts import EnumSort, IntegerSort, ListSort, MapSort, Orde
 from accordant.model.system import (
     Action,
     CallSite,
+    Choice,
     Crashed,
     FieldParameters,
     Forged,
@@ -42,7 +43,7 @@ from accordant.model.system import (
     Ticked,
     TimedOut,
 )
-from accordant.model.term import Var, symbols_of
+from accordant.model.term import Var, free_variables, symbols_of
 from accordant.modelcheck.armed import disarmed_by_crashes
 from accordant.report.text.calls import call_arrow, call_node, call_text
 from accordant.report.text.sequence_diagram import Event, diagram, lasso_marks
@@ -212,7 +213,11 @@ def describe_steps(model: Model, trace: Trace, again: bool = False) -> list[Step
 
 
 def describe_step(painter: Painter, step: Step, before: Structure | None = None) -> StepText:
-    """Return a step in words. With the state `before` it, an operation has its result."""
+    """Return a step in words.
+
+    With the state `before` it, an operation has its result, and the choices in branches that the
+    step does not take are left out.
+    """
     action, arguments, naming = step.action, step.arguments, painter.naming
 
     def named(variable: Var) -> str:
@@ -268,6 +273,8 @@ def describe_step(painter: Painter, step: Step, before: Structure | None = None)
     ):
         choices.append("ignored")
     for choice in action.choices:
+        if before is not None and not _is_made(choice, step, before):
+            continue
         chosen = ", ".join(named(v) for v in choice.variables)
         if len(choice.variables) > 1:
             chosen = f"({chosen})"
@@ -276,6 +283,20 @@ def describe_step(painter: Painter, step: Step, before: Structure | None = None)
         elif before is None or _is_drawn(painter.model, step, before, choice.variables[0]):
             choices.append(f"fresh {choice.variables[0].sort.name} = {chosen}")
     return StepText(node, what, sender, tuple(choices), event=event, timeout=timeout)
+
+
+def _is_made(choice: Choice, step: Step, before: Structure) -> bool:
+    """Whether a step reaches a `pick` or an `ask`; true if its action does not tell."""
+    paths = [choice.path]
+    if choice.kind == "ask" and not choice.declined:
+        paths = [one.condition for one in step.action.questions if one.name == choice.name] or paths
+    known = {*before.relations, *before.functions}
+    for path in paths:
+        if not (free_variables(path) <= step.arguments.keys() and symbols_of(path) <= known):
+            return True
+        if evaluate(path, before, step.arguments):
+            return True
+    return False
 
 
 def _is_drawn(model: Model, step: Step, before: Structure, variable: Var) -> bool:

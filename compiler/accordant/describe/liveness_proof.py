@@ -134,4 +134,4 @@ def _lines(model: Model, claim: Eventuality, found: Counterexample) -> Iterator[
         for row in sorted(state.relations.get(symbol, ()), key=str):
             yield f"  {as_written(model, symbol, [*map(name, symbol.arguments, row)])}"
     if found.step is not None and found.step.action.role:
-        yield from ("step", f"  {describe_step(painter, found.step)}")
+        yield from ("step", f"  {describe_step(painter, found.step, state)}")

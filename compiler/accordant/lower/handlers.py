@@ -126,7 +126,7 @@ class HandlerScope(StepScope):
                 if statement.parts is not None:
                     self.bind_pattern(statement.parts, self.locals[binding.number])
                 elements = self.elements(domain)
-                self.choices[at] = Choice("pick", binding.name, variables, elements.list)
+                self.choices[at] = Choice("pick", binding.name, variables, elements.list, path=path)
                 there = implication(path, elements.contains(variables))
                 self.decide(there, statement.span)
                 if condition is not None:
@@ -162,7 +162,7 @@ class HandlerScope(StepScope):
     def _pick(self, binding: checked.Binding) -> tuple[Var, ...]:
         variables = self.bind_fresh((binding,))
         self.parameters.extend(variables)
-        self.choices.append(Choice("pick", binding.name, variables))
+        self.choices.append(Choice("pick", binding.name, variables, path=self._path))
         return variables
 
     def _branch(

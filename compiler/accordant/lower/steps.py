@@ -205,7 +205,7 @@ class StepScope(Scope):
             self.contents.append(Content(found.variables, found.formula))
         else:
             name = found.variables[0].name
-            self.choices.append(Choice("pick", name, found.variables, found.among))
+            self.choices.append(Choice("pick", name, found.variables, found.among, path=self._path))
         if commits(expression):
             self.need(f"non-empty set for {expression.kind}", found.defined)
         return found.value

@@ -215,6 +215,7 @@ class Choice(Struct, frozen=True):
     `among`: the list that is picked from, in whose order generated code tries the candidates.
     `shape`: that of an answer. `key`: what code knows it by. Within a step, handlers that have the
     same key get the same answer. `declined`: an earlier handler has asked, and left the event.
+    A step makes a `pick` only where `path` holds. That is for reports: the guard does not need it.
     """
 
     kind: Literal["pick", "ask"]
@@ -224,6 +225,7 @@ class Choice(Struct, frozen=True):
     shape: Flat | None = None
     key: str = ""
     declined: bool = False
+    path: Term = TRUE
 
 
 class Elements(Struct, frozen=True):
