@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from accordant.deadline import OutOfTime, limited
 from accordant.diagnostics import Diagnostic, Diagnostics, Source, SpecError
+from accordant.diagnostics.too_deep import too_deep
 from accordant.errors import InternalError, UsageError
 from accordant.lower.payloads import abstract
 from accordant.lower.protocol import lower
@@ -57,13 +58,16 @@ def compile_source(source: Source, imports: Sequence[Source] = ()) -> Compiled:
     tree = parse(source, diagnostics)
     diagnostics.raise_errors()
     assert tree is not None
-    protocol = check(tree, source, diagnostics, imports)
-    diagnostics.raise_errors()
-    assert protocol is not None
-    for binding in rebound(protocol):
-        raise InternalError(f"`{binding.name}` of line {binding.span.line} captures a variable")
-    model = lower(protocol)
-    flaws = validate(model)
+    try:
+        protocol = check(tree, source, diagnostics, imports)
+        diagnostics.raise_errors()
+        assert protocol is not None
+        for binding in rebound(protocol):
+            raise InternalError(f"`{binding.name}` of line {binding.span.line} captures a variable")
+        model = lower(protocol)
+        flaws = validate(model)
+    except RecursionError:  # the limits on nesting are meant to come first
+        raise too_deep(tree, "the spec is nested too deeply to compile") from None
     if flaws:
         raise InternalError("the model is not well formed: " + "; ".join(flaws))
     return Compiled(source, protocol, model, tuple(diagnostics.sorted()))

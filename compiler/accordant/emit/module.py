@@ -16,6 +16,7 @@ from accordant.emit.expressions import Expressions
 from accordant.emit.frame import Lines
 from accordant.emit.handlers import rendered
 from accordant.emit.identity import spec_hash
+from accordant.emit.limits import within_limits
 from accordant.emit.lint import compares_again, unconventional
 from accordant.emit.opaque import HELPER as OPAQUE_HELPER
 from accordant.emit.opaque import check_opaques
@@ -67,6 +68,7 @@ _WORD = re.compile(r'''"""[\s\S]*?"""|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|#.
 """A word of a module; strings and comments are found as well, without one."""
 
 
+@within_limits
 def emit(
     protocol: checked.Protocol,
     *,

@@ -37,7 +37,8 @@ from accordant.emit.text import WIDTH, width
 
 def wrap(statement: str, indent: int) -> list[str]:
     """Return the lines of `statement`, written on one line without its body, at `indent`."""
-    if indent + width(statement) <= WIDTH or statement.startswith(("#", '"')):
+    cannot_break = statement.startswith(("#", '"')) or statement in ("else:", "try:", "finally:")
+    if indent + width(statement) <= WIDTH or cannot_break:
         return [" " * indent + statement]
     return render(_Statement(statement, indent).document(), indent)
 

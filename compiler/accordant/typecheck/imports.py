@@ -32,6 +32,7 @@ _Importable: TypeAlias = (
     | tree.DefinitionDeclaration
     | tree.VariableDeclaration  # a shared constant
 )
+_LONGEST_CHAIN = 100
 _BUILT_IN = frozenset((*builtins.NAMES, "int"))
 
 
@@ -140,6 +141,14 @@ class _Loader:
                 f"import cycle: {' imports '.join(Path(file).name for file in circle)}",
                 one.span,
                 "move the declarations that they share into a file of their own",
+            )
+            return None
+        if len(chain) > _LONGEST_CHAIN:
+            self._diagnostics.error(
+                Code.BAD_IMPORT,
+                f"more than {_LONGEST_CHAIN} files import each other in a chain",
+                one.span,
+                "merge some of the files, or let the spec import them directly",
             )
             return None
         if real not in self._exports:

@@ -31,6 +31,7 @@ from accordant.typecheck.imports import resolve
 from accordant.typecheck.long_ranges import report_long_ranges
 from accordant.typecheck.mode import Mode
 from accordant.typecheck.neighbours import check_formula_counting, check_initial_counting
+from accordant.typecheck.nesting import check_nesting
 from accordant.typecheck.resolve import Types
 from accordant.typecheck.routines import Routines
 from accordant.typecheck.scenarios import scenario
@@ -86,6 +87,11 @@ def survey(
     unresolved = Diagnostics()
     resolved = resolve(protocol, source, unresolved, known)
     protocol = with_call_type(resolved.protocol)
+    too_deep = Diagnostics()
+    check_nesting(protocol, too_deep)
+    if too_deep.has_errors:  # the checker could not follow its declarations
+        unresolved.items += too_deep.items
+        protocol = replace(protocol, declarations=())
     final = _ProtocolCheck(protocol, source, None)
     result = final.run()
     if not final.diagnostics.has_errors:  # else nothing more would be found
