@@ -11,7 +11,7 @@ would store a value outside the instance's range ends in `left_range`, not in `s
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from msgspec.structs import replace
@@ -63,12 +63,18 @@ class Actions:
 
     `priority`: None if any handler that accepts an event may take it, as in proofs. `checked`: the
     numbers of the assertions to check, by name. `takers` are the functions that test whether an
-    earlier handler accepts an event.
+    earlier handler accepts an event. `first`: the symbols that a step updates even if another
+    update leaves the instance's ranges.
     """
 
     def __init__(
-        self, writer: Writer, priority: HandlerPriority | None, checked: Mapping[str, int]
+        self,
+        writer: Writer,
+        priority: HandlerPriority | None,
+        checked: Mapping[str, int],
+        first: Collection[Symbol] = (),
     ) -> None:
+        self._first = first
         self._writer = writer
         self._priority = priority
         self._checked = checked
@@ -97,7 +103,7 @@ class Actions:
         shared = _Shared(frozenset(action.parameters))
         updates = [
             replace(update, value=shared.name(update.value))
-            for update in action.updates
+            for update in sorted(action.updates, key=lambda u: u.symbol not in self._first)
             if update.symbol in writer.layout.cells
         ]
         claims = [

@@ -260,7 +260,9 @@ class Labels:
 def write_graph(layout: Layout, labels: Labels) -> Program:
     """Return the program that builds the labelled state graph of an instance."""
     writer = Writer(layout)
-    actions = Actions(writer, HandlerPriority(layout.model), {})
+    enabled = range(labels.first, labels.first + labels.events)
+    first = {symbol for symbol, cells in layout.cells.items() if cells.start in enabled}
+    actions = Actions(writer, HandlerPriority(layout.model), {}, first)
     functions = _functions(layout.model, actions)
     sizes = {"CLAIMS": 0, "SYMMETRIC": 0, "ELEMENTS": 0, "FEW": layout.words}
     sizes |= {"LABELS": labels.first, "EVENTS": labels.events, "ROWS": labels.rows}

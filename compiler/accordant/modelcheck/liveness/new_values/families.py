@@ -143,14 +143,14 @@ def _can_be_used_up(asked: Labelled, family: Family) -> bool:
     return False
 
 
-def can_be_renamed(model: Model, family: Family) -> bool:
-    """Whether a value has no attributes that a new one could lack: constants or quorums."""
+def has_attributes(model: Model, family: Family) -> bool:
+    """Whether constants or quorums depend on the values, so that a new one needs a meaning."""
     keyed = (
         family.has((symbol, column), sort) or is_inside(model, family, sort)
         for symbol in constants(model)
         for column, sort in enumerate(symbol.arguments)
     )
-    return not any(keyed) and all(quorum.of != family.sort for quorum in model.quorums)
+    return any(keyed) or any(quorum.of == family.sort for quorum in model.quorums)
 
 
 def _parts(model: Model, sort: Sort) -> Sequence[Sort]:

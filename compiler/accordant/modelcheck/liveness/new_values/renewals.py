@@ -22,7 +22,7 @@ from functools import cached_property
 from typing import Final
 
 from accordant.finite.evaluate import carrier
-from accordant.finite.integers import counter_literals
+from accordant.finite.integers import counter_literals, integer_range
 from accordant.finite.ranges import values_inside
 from accordant.finite.rigid import constants
 from accordant.finite.structure import OTHER, Value
@@ -31,18 +31,31 @@ from accordant.model.term import BOOL, INT, Symbol
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.livelock import period
 from accordant.modelcheck.liveness.new_values.families import Family, Renaming, is_inside
+from accordant.modelcheck.scope import Scope
 from accordant.native.build import TooLarge
 from accordant.native.layout import WORD, Cells
 from accordant.native.renewal import BLOCKED, Move, Renewal
 
-SPARE: Final = 2
-"""How many spare values an instance gets, for each owner: an old one, and the one that follows."""
+_SPARE: Final = 2
+"""How many spare values of an opaque type an instance gets: one in use, and the next."""
+
+_SPARE_ORDERED: Final = 3
+"""The same for an order, for each owner. One more lets a variable chase another."""
 
 _TABLE: Final = 1 << 16
 """The most lists, sets or maps of one type that are renamed."""
 
 
-def permanent_count(model: Model, claim: Eventuality, family: Family, owners: int) -> int:
+def size_for(model: Model, claim: Eventuality, family: Family, scope: Scope) -> int:
+    """Return the size in a scope with which a family has enough spare values."""
+    if family.sort == INT:
+        return 1 + _SPARE_ORDERED
+    owners = period(model, family.sort, lambda role: scope.size(role.name))
+    spare = _SPARE_ORDERED * owners if family.sort in model.orders else _SPARE
+    return _permanent_count(model, claim, family, owners) + spare
+
+
+def _permanent_count(model: Model, claim: Eventuality, family: Family, owners: int) -> int:
     """Return how many of the first values of an opaque or ordered type are permanent."""
     sort = family.sort
     named = sum(variable.sort == sort for variable in claim.variables)
@@ -57,7 +70,7 @@ def permanent_count(model: Model, claim: Eventuality, family: Family, owners: in
 
 
 def spare_values(
-    model: Model, claim: Eventuality, instance: Instance, family: Family
+    model: Model, claim: Eventuality, scope: Scope, instance: Instance, family: Family
 ) -> Sequence[Value]:
     """Return the spare values of a family in an instance. New ones come after the last."""
     sort, start = family.sort, instance.layout.start
@@ -72,10 +85,11 @@ def spare_values(
         if own == sort
     }
     if sort == INT:
-        first = len(values) - SPARE
+        literals = integer_range(model, dict(scope.parameters), radius=1)
+        first = 1 + max(values.index(value) for value in literals if value in values)
     else:
         owners = period(model, sort, instance.layout.size)
-        first = permanent_count(model, claim, family, owners)
+        first = _permanent_count(model, claim, family, owners)
     if sort == INT or sort in model.orders:
         return values[max((first, *(values.index(value) + 1 for value in fixed))) :]
     return [value for value in values[first:] if value not in fixed]
@@ -133,15 +147,13 @@ class Retirement:
 
     def leftovers(self, state: int) -> set[Symbol]:
         """Return the symbols in which the values that are retired have leftovers in a state."""
-        return {
-            cells.symbol
-            for cells in self._stored()
-            if self.edge({cells.symbol}, 0).applied(state, 0) is None
-            if self.edge((), 0).applied(state, 0) is not None
-        }
+        if self.edge().applied(state, 0) is None:
+            return set()
+        symbols = (cells.symbol for cells in self._stored())
+        return {symbol for symbol in symbols if self.edge({symbol}).applied(state, 0) is None}
 
-    def edge(self, pinned: Collection[Symbol], action: int) -> Renewal:
-        """Return the edge as operations on bits. Raises `TooLarge`."""
+    def edge(self, pinned: Collection[Symbol] = ()) -> Renewal:
+        """Return the edge as operations on bits, without a number. Raises `TooLarge`."""
         layout, labels = self.instance.layout, self.instance.labels
         whole = (1 << labels.first) - 1
         initial = layout.pack(layout.start) & whole
@@ -177,7 +189,7 @@ class Retirement:
             moves=tuple(_merged(moves)),
             took=changed & (labels.awaited | labels.finite),
             sent=changed & labels.finite,
-            action=action,
+            action=0,
         )
 
     def _places(self, symbol: Symbol, prune: bool) -> tuple[int, ...]:
@@ -204,14 +216,11 @@ def retirements(instance: Instance, family: Family, spare: Sequence[Value]) -> I
         yield Retirement(instance, family, spare[first : first + count], moved, spare[-count:])
 
 
-def distant_rows(instance: Instance, family: Family) -> int:
-    """Return the bits of the rows with an integer of a family, other than the last few.
-
-    Without them the search looks only at the spare integers and one permanent one.
-    """
+def distant_rows(instance: Instance, family: Family, spare: int) -> int:
+    """Return the bits of the rows with integers other than the `spare` ones and one more."""
     layout, found = instance.layout, 0
     values = sorted(carrier(layout.start, INT), reverse=family.falling)
-    near = {OTHER, *values[-SPARE - 1 :]}
+    near = {OTHER, *values[-spare - 1 :]}
     renaming = Renaming(layout.model, {family: lambda value: value if value in near else None})
     for symbol, cells in layout.cells.items():
         if cells.start < instance.labels.first and INT in symbol.arguments:

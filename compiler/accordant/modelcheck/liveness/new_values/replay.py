@@ -26,7 +26,7 @@ from accordant.finite.ranges import renewed
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
 from accordant.model.sorts import SetSort
-from accordant.model.system import Action
+from accordant.model.system import Action, Model
 from accordant.model.term import (
     BOOL,
     INT,
@@ -46,7 +46,12 @@ from accordant.model.term import (
 from accordant.modelcheck.liveness.fair_cycles import Step as Edge
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.livelock import grown
-from accordant.modelcheck.liveness.new_values.families import Family, Renaming, is_inside
+from accordant.modelcheck.liveness.new_values.families import (
+    Family,
+    Renaming,
+    has_attributes,
+    is_inside,
+)
 from accordant.modelcheck.liveness.new_values.renewals import Retirement
 from accordant.modelcheck.liveness.state_graph import EXPANSION
 from accordant.modelcheck.replay import chosen, take
@@ -130,13 +135,21 @@ class Replay:
             found[one.family] = found.get(one.family, 0) + len(one.new)
         return found
 
-    def run(self, row: Row) -> Execution | Failure:
-        """Return the execution if the cycle refutes a row of the claim. Raises `OutOfTime`."""
-        sets = self._model.sorts_of(SetSort)
-        if self._instance.layout.zones is not None or any(
-            is_inside(self._model, family, one.sort) for family in self._families for one in sets
-        ):
-            return Failure.DOUBTFUL  # the evaluator would need times, or all sets of new values
+    def _is_possible(self, plain: Model) -> bool:
+        """Whether the evaluator needs no times, and no constants or sets for the new values."""
+        sets = [declaration.sort for declaration in plain.sorts_of(SetSort)]
+        return self._instance.layout.zones is None and not any(
+            has_attributes(plain, family) or any(is_inside(plain, family, one) for one in sets)
+            for family in self._families
+        )
+
+    def run(self, plain: Model, row: Row) -> Execution | Failure:
+        """Return the execution if the cycle refutes a row of the claim. Raises `OutOfTime`.
+
+        `plain` is the model without labels.
+        """
+        if not self._is_possible(plain):
+            return Failure.DOUBTFUL
         depth = max((self._depth(action, term) for action, term in self._terms()), default=0)
         in_use = max(len(one.moved) + len(one.gone) for one in self._retirements.values())
         turns = in_use + 2 + 2 ** min(depth, _DEPTH)
@@ -157,7 +170,10 @@ class Replay:
             ends.append(state)
         if isinstance(state, Failure):
             return state
-        facts = [self._facts(start, cast(Structure, end)) for end in ends[-3:]]
+        end = self._cycle.stem[-1][1] if self._cycle.stem else 0
+        if not self._enables_no_more(state, self._instance.space.marks[end].can):
+            return Failure.SPURIOUS  # this is the only check of a loop without steps
+        facts = [self._facts(start, cast(Structure, one)) for one in ends[-3:]]
         if depth > _DEPTH or not self._is_periodic(facts) or self._can_count(facts[-1]):
             return Failure.DOUBTFUL
         shown = steps[: again + (len(steps) - again) // turns]

@@ -2,14 +2,15 @@
 
 A cycle that the evaluator confirms refutes the claim. If leftovers make it spurious, the symbols
 that have them are pinned, and the instance is searched again. Where a cycle stays doubtful, the
-verdict is unknown. Otherwise it names a bound: on the values that are in use at a time if the graph
-was complete and nothing had to be pinned, and else on all values.
+verdict is unknown. So it is if values can pile up without being retired, unless the graph has no
+cycle even when they are. Otherwise the verdict names a bound: on the values that are in use at a
+time if the graph was complete, and else on all values.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final, Protocol
 
 from accordant.deadline import Deadline, working_on
@@ -30,26 +31,26 @@ from accordant.model.term import (
     free_variables,
 )
 from accordant.modelcheck.liveness import left_out
+from accordant.modelcheck.liveness.fair_cycles import fair_part
 from accordant.modelcheck.liveness.fairness import Labelled
 from accordant.modelcheck.liveness.labelled import Instance
-from accordant.modelcheck.liveness.livelock import period
 from accordant.modelcheck.liveness.new_values.families import (
     Family,
     Renaming,
-    can_be_renamed,
     families,
+    has_attributes,
     is_inside,
 )
 from accordant.modelcheck.liveness.new_values.renewals import (
-    SPARE,
     Retirement,
     distant_rows,
-    permanent_count,
     retirements,
+    size_for,
     spare_values,
 )
 from accordant.modelcheck.liveness.new_values.replay import Cycle, Execution, Failure, Replay
 from accordant.modelcheck.liveness.reductions import Omission, Reduction
+from accordant.modelcheck.liveness.state_graph import NODE
 from accordant.modelcheck.scope import REQUESTS, Scope, size_option
 from accordant.native.build import TooLarge
 from accordant.native.renewal import Renewal, Renewals
@@ -174,8 +175,8 @@ class _Pass:
         self._claim = claim
         self._target = target
         others = (family for family in own if family != target and family.sort != INT)
-        renamed = (one for one in (target, *others) if can_be_renamed(network.model, one))
-        self._families = list(renamed)
+        plain = (family for family in others if not has_attributes(network.model, family))
+        self._families = [target, *plain]
         self._offered = network.offered([one.sort for one in self._families if one.given])
         self.scope = self._widened(scope)
         self.complete = False
@@ -189,11 +190,7 @@ class _Pass:
             wanted = family == self._target or not family.given
             if not wanted or name in network.sizes or network.adds_values(family.sort):
                 continue
-            if family.sort == INT:
-                size = SPARE + 1
-            else:
-                owners = period(model, family.sort, lambda sort, s=scope: s.size(sort.name))
-                size = permanent_count(model, self._claim, family, owners) + SPARE * owners
+            size = size_for(model, self._claim, family, scope)
             scope = scope.resized(name, max(size, dict(scope.sizes).get(name, 0)))
         return scope
 
@@ -201,7 +198,7 @@ class _Pass:
         """Return the verdict of a confirmed cycle, if there is one."""
         network = self._network
         working_on(f"new values with {self.scope.describe(network.model)}")
-        starts = network.initial_states(self.scope) if self._target in self._families else None
+        starts = network.initial_states(self.scope)
         left = max(1, network.states // _SHARE)
         self.complete = bool(starts)
         tested = False
@@ -223,7 +220,10 @@ class _Pass:
 
     def _spare(self, instance: Instance) -> dict[Family, Sequence[Value]]:
         model = self._network.model
-        return {one: spare_values(model, self._claim, instance, one) for one in self._families}
+        return {
+            family: spare_values(model, self._claim, self.scope, instance, family)
+            for family in self._families
+        }
 
     def _rows(self, instance: Instance) -> list[Row]:
         """Return the rows of the claim's variables that have only permanent values."""
@@ -247,35 +247,76 @@ class _Pass:
         network, spare = self._network, self._spare(instance)
         ways = (one for f, values in spare.items() for one in retirements(instance, f, values))
         numbered = dict(enumerate(ways, len(instance.asked.model.actions)))
-        if not any(one.family == self._target for one in numbered.values()):
+        first = next((one for one in numbered.values() if one.family == self._target), None)
+        if first is None:
             self.complete = False
             return None
-        frozen = distant_rows(instance, self._target) if self._target.sort == INT else 0
         pinned = set[Symbol]()
-        for _ in range(_REFINEMENTS + 1):
-            edges = [network.restricted(instance, r.edge(pinned, n)) for n, r in numbered.items()]
-            instance.renew(Renewals(edges, frozen))
-            found = self._first_cycle(instance, numbered, limit)
-            if found is None:
-                self.complete = self.complete and instance.space.complete
-                return None
+        refinements = 0
+        while found := self._first_cycle(instance, numbered, pinned, limit):
             row, cycle = found
             replay = Replay(instance, numbered, cycle, self._offered, network.deadline)
-            outcome = replay.run(row)
+            outcome = replay.run(network.model, row)
             if isinstance(outcome, Execution):
                 return network.refutation(instance, self.scope, row, outcome)
-            self.complete = False
             self.doubtful = self.doubtful or outcome is Failure.DOUBTFUL
             blamed = _blamed(instance, replay, cycle) - pinned
-            if not blamed or instance.layout.zones is not None:
-                break
+            if not blamed or refinements == _REFINEMENTS or instance.layout.zones is not None:
+                self.doubtful = True
+                return None
             pinned |= blamed
-        self.doubtful = True
+            refinements += 1
+        self.complete = self.complete and instance.space.complete
+        if pinned and self._lingers(instance, first, pinned, owed=False):
+            self.doubtful = True
+        timers = [timer.armed for timer in instance.asked.model.timers]
+        if not self.doubtful and self._lingers(instance, first, timers, owed=True):
+            found = self._first_cycle(instance, numbered, pinned, limit, waits=False)
+            self.doubtful = found is not None
+            self.complete = self.complete and instance.space.complete
         return None
 
+    def _lingers(
+        self, instance: Instance, retirement: Retirement, kept: Collection[Symbol], owed: bool
+    ) -> bool:
+        """Whether a value can stay in the `kept` symbols for ever, or be `owed` steps for ever.
+
+        Such values pile up, and the graph lacks the executions in which they do.
+        """
+        space, network = instance.space, self._network
+        network.deadline.check(NODE * len(space.marks))
+        loose = replace(network.restricted(instance, retirement.edge()), needed=0)
+        strict = replace(network.restricted(instance, retirement.edge(kept)), needed=0)
+        events = loose.blocking if owed else 0
+        if strict == loose and not events:
+            return False
+
+        def is_blocked(state: int) -> bool:
+            if space.marks[state].can & events:
+                return True
+            bits = space.states[state]
+            return strict.applied(bits, 0) is None and loose.applied(bits, 0) is not None
+
+        blocked = filter(is_blocked, range(len(space.marks)))
+        return fair_part(space.graph, blocked, space.graph.can) is not None
+
     def _first_cycle(
-        self, instance: Instance, numbered: Mapping[int, Retirement], limit: int
+        self,
+        instance: Instance,
+        numbered: Mapping[int, Retirement],
+        pinned: Collection[Symbol],
+        limit: int,
+        waits: bool = True,
     ) -> tuple[Row, Cycle] | None:
+        """Build the graph and search it. A renewal that `waits` drops no step that is owed."""
+        edges = []
+        for number, retirement in numbered.items():
+            edge = self._network.restricted(instance, retirement.edge(pinned))
+            edges.append(replace(edge, action=number, blocking=edge.blocking if waits else 0))
+        frozen = 0
+        if self._target.sort == INT:
+            frozen = distant_rows(instance, self._target, len(self._spare(instance)[self._target]))
+        instance.renew(Renewals(edges, frozen))
         rows = self._rows(instance)
         for _ in instance.stages(limit, _EVALUATED, self._network.deadline):
             for row in rows:
