@@ -159,6 +159,18 @@ role Worker single never crashes:
 eventually rests: Worker.busy leads to not Worker.busy
 """
 
+CHASE = """
+protocol Chase
+request Raise(n: int)
+role Node single never crashes:
+    target: int = 0
+    current: int = 0
+    on request Raise(n) when n > target: target := n
+    every 100:
+        if current < target: current += 1
+eventually level: Node.current < Node.target leads to Node.current = Node.target
+"""
+
 FALSE = {
     "a pick": POOL,
     "a map": POOL.replace("done: set Job", "done: map Job to bool")
@@ -184,6 +196,30 @@ FALSE = {
     .replace("int", "Version")
     .replace("request Raise(version: ", "ordered Version\nrequest Raise(version: "),
     "a copy that is always behind": REPLICA,
+    "a counter that chases a target": CHASE,
+    "a bounded backlog": POOL.replace("when job", "when size(open) < 2 and job"),
+    "a field of a record": POOL.replace("opaque Job", "opaque Id\nrecord Job(id: Id, big: bool)"),
+    "values with owners": POOL.replace("opaque Job", "ordered Job owned by Worker"),
+}
+
+NOT_CONFIRMED = {
+    "a list of all finished jobs": POOL.replace("done: set Job", "done: list Job")
+    .replace("done += job", "done := done + [job]")
+    .replace("when job", "when job not in open and job"),
+    "a constant for each job": POOL.replace("role", "const urgent: map Job to bool\nrole"),
+    "a timer that runs for ever for each job": POOL.replace(
+        "    every", "    timer tick(job: Job)\n    on timeout tick(job): arm tick(job)\n    every"
+    ).replace("done += job", "done += job\n        arm tick(job)"),
+    "a message for each finished job": POOL.replace(
+        "role", "message Done(job: Job)\nrole Log single:\n    on Done(_): pass\nrole"
+    ).replace("    every", "    every 500:\n        for j in done: send Done(j) to Log\n    every"),
+    "a set in a message": POOL.replace(
+        "role", "message Done(jobs: set Job)\nrole Log single:\n    on Done(_): pass\nrole"
+    ).replace("done += job", "done += job\n        send Done(done) to Log"),
+    "a clock": POOL.replace("opaque", "clocks drift 0\nopaque")
+    .replace("    open:", "    last: int = 0\n    open:")
+    .replace("        pick", "        require now >= last\n        pick")
+    .replace("done += job", "done += job\n        last := now + 50"),
 }
 
 TRUE = {
@@ -202,12 +238,12 @@ TRUE = {
 }
 
 
-def verdict(text, stable=False, sizes={}):
+def verdict(text, stable=False, sizes=None):
     if stable:
         head, claim = text.split("\neventually ")
         text = f"{head}\neventually {claim.replace(':', ' when stable:', 1)}"
     model = model_of(text)
-    return confirmed(model, decide(model, model.eventualities[0], 300, sizes=sizes).verdict)
+    return confirmed(model, decide(model, model.eventualities[0], 300, sizes=sizes or {}).verdict)
 
 
 @pytest.mark.default_cases("a pick-*", "a timer that each new key restarts-plain")
@@ -224,3 +260,70 @@ def test_new_values_starve_an_old_one(name, network):
 @pytest.mark.parametrize("name", TRUE)
 def test_a_fair_design_holds(name, network):
     assert isinstance(verdict(TRUE[name], stable=network == "stable"), Possible)
+
+
+@pytest.mark.default_cases("a constant for each job-plain", "a timer that*-plain")
+@pytest.mark.parametrize("network", ["plain", "stable"])
+@pytest.mark.parametrize("name", NOT_CONFIRMED)
+def test_starvation_that_cannot_be_replayed_does_not_pass(name, network):
+    found = verdict(NOT_CONFIRMED[name], stable=network == "stable")
+    assert isinstance(found, Unknown)
+    assert "ever new values of Job may postpone the goal" in found.reason
+
+
+def test_a_cycle_that_ends_after_some_turns_refutes_nothing():
+    limited = POOL.replace("when job", "when size(done) < 50 and job")
+    found = verdict(limited)
+    assert isinstance(found, Unknown)
+    assert found.options == ("--size", "requests=3")
+    assert verdict(limited, sizes={REQUESTS: 3}).budget.startswith("up to 3 requests")
+
+
+def test_the_verdict_names_the_values_that_were_in_use():
+    assert verdict(TRUE["all at once"]).budget == "up to 3 values of Job at a time"
+    assert (
+        verdict(TRUE["all at once"], sizes={"Job": 4}).budget == "up to 4 values of Job at a time"
+    )
+    assert verdict(POOL, sizes={"Job": 1}).budget == "up to 1 value of Job"
+    assert "integer inputs within 2" in verdict(TRUE["all integers at once"]).budget
+
+
+def test_a_step_that_exceeds_the_length_of_lists_is_no_deadlock():
+    found = verdict(NOT_CONFIRMED["a list of all finished jobs"], stable=True, sizes={"Job": 3})
+    assert not isinstance(found, Reachable) or found.endless.raised
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name", ["a stack", "the least integer", "the greatest ordered value"])
+def test_c_takes_the_renewals_that_python_does(name, monkeypatch):
+    compared = []
+    stages = labelled.Instance.stages
+
+    def comparing(instance, *limits):
+        instance.large = True
+        for _ in stages(instance, *limits):
+            space = instance.space
+            for state in range(min(len(space.marks), 150)):
+                edges = space.graph.steps(state)
+                found = {(space.states[to], space.graph.kinds[kind]) for to, kind in edges}
+                assert found == set(space.evaluate(space.states[state])[1])
+                compared.extend(kind for _, kind in found if kind.action)
+            yield
+
+    monkeypatch.setattr(labelled.Instance, "stages", comparing)
+    assert isinstance(verdict(FALSE[name]), Reachable)
+    assert compared
+
+
+@pytest.mark.default_cases("new_question_each_time-*")
+@pytest.mark.parametrize(
+    ("name", "ending"),
+    [
+        ("new_question_each_time", "each time with a greater Attempt"),
+        ("tutorial_starves", "each time with a new Job"),
+    ],
+)
+def test_verify_shows_the_execution(name, ending):
+    result = accordant.verify(SPECS / f"{name}.accord", jobs=1)
+    assert result.exit_code == 1
+    assert ending in str(result)
