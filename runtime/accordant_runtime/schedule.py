@@ -38,7 +38,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, assert_never
 
 from accordant_common.errors import AccordantError
@@ -74,12 +74,16 @@ class Stabilization:
     """A stable phase that checks the liveness `claim`, in at most so many `steps`.
 
     `seed` decides its choices. `loss` is the share of the undelivered messages that it loses.
+    `call_times` has the milliseconds that a call of a `Service.operation` takes, unless it takes
+    none. With `drift`, clocks drift as far as the spec allows.
     """
 
     claim: str
     seed: int
     steps: int
     loss: float
+    call_times: Mapping[str, int] = field(default_factory=dict, hash=False)
+    drift: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -142,11 +146,25 @@ def dumps(module: Module, schedule: Schedule) -> str:
     if schedule.clocks:
         header["clocks"] = dict(schedule.clocks)
     if schedule.stable is not None:
-        header["stable"] = asdict(schedule.stable)
+        header["stable"] = _encode_stabilization(schedule.stable)
     lines = [f"  {json.dumps(key)}: {json.dumps(value)}," for key, value in header.items()]
     steps = [f"    {json.dumps(encode_step(codec, step))}" for step in schedule.steps]
     body = "[]" if not steps else "[\n" + ",\n".join(steps) + "\n  ]"
     return "{\n" + "\n".join(lines) + f'\n  "steps": {body}\n' + "}\n"
+
+
+def _encode_stabilization(stable: Stabilization) -> dict[str, Json]:
+    data: dict[str, Json] = {
+        "claim": stable.claim,
+        "seed": stable.seed,
+        "steps": stable.steps,
+        "loss": stable.loss,
+    }
+    if stable.call_times:
+        data["call_times"] = dict(stable.call_times)
+    if stable.drift:
+        data["drift"] = True
+    return data
 
 
 def encode_step(codec: Codec, step: Entry) -> Json:
@@ -240,19 +258,31 @@ def loads(module: Module, text: str) -> Schedule:
     steps = tuple(_step(module, codec, roles, index, step) for index, step in enumerate(given))
     clocks = _clocks(module, roles, data["clocks"], "clocks") if "clocks" in data else {}
     sha256 = str(data.get("spec_sha256", ""))
-    stable = _stabilization(data["stable"]) if "stable" in data else None
+    stable = _stabilization(module, data["stable"]) if "stable" in data else None
     return Schedule(module.PROTOCOL, sha256, cluster, constants, steps, clocks, stable)
 
 
-def _stabilization(data: Json) -> Stabilization:
+def _stabilization(module: Module, data: Json) -> Stabilization:
     match data:
-        case {"claim": str(claim), "seed": int(seed), "steps": int(steps), "loss": loss}:
-            if steps > 0 and isinstance(loss, int | float) and 0 <= loss <= 1 and len(data) == 4:
-                return Stabilization(claim, seed, steps, loss)
+        case {"claim": str(claim), "seed": int(seed), "steps": int(steps), "loss": loss, **rest}:
+            times = _call_times(module, rest.pop("call_times", {}))
+            drift = rest.pop("drift", False)
+            is_share = isinstance(loss, int | float) and 0 <= loss <= 1
+            if steps > 0 and is_share and isinstance(drift, bool) and not rest:
+                return Stabilization(claim, seed, steps, loss, times, drift)
     raise ScheduleError(
         "`stable` needs exactly the name of a `claim`, an integer `seed`, a positive number of "
-        "`steps`, and a `loss` from 0 to 1"
+        "`steps`, and a `loss` from 0 to 1; it may have `call_times`, and `drift` as true or false"
     )
+
+
+def _call_times(module: Module, data: Json) -> dict[str, int]:
+    if not isinstance(data, dict) or not all(type(t) is int and t >= 0 for t in data.values()):
+        raise ScheduleError("`call_times` maps operations to milliseconds, 0 or more")
+    called = {f"{site.service}.{site.operation}" for site in Calls(module).sites.values()}
+    if unknown := sorted(data.keys() - called):
+        raise ScheduleError(f"`call_times`: the module calls no operation `{unknown[0]}`")
+    return data
 
 
 def _clocks(

@@ -235,6 +235,7 @@ def simulate(
     safety_only: bool = False,
     on_demand: bool = False,
     faults: Literal["all", "none"] = "all",
+    call_time: int | Mapping[str, int] | str | None = None,
     spec: PathLike | None = None,
     replay: PathLike | Schedule | None = None,
     save: bool | PathLike = False,

@@ -269,6 +269,11 @@ class SimulateSettings(Settings):
     faults: Literal["all", "none"] = option(
         one_of("all", "none"), "inject every kind of fault, or none", "all"
     )
+    call_time: int | Mapping[str, int] | str | None = option(
+        unchecked("[NAME=]MS,…"),
+        "milliseconds that a call takes in the stable phase; NAME is a service or "
+        "`Service.operation` (default 0)",
+    )
     spec: Path | None = _module_spec()
     previous: tuple[Path, ...] = _previous(
         "start the nodes in this version, and upgrade them during each run"
@@ -331,6 +336,14 @@ class SimulateSettings(Settings):
             raise UsageError(
                 "--on-demand cannot be combined with --from, --mode, --safety-only or --check off, "
                 "which leave out liveness"
+            )
+        if self.call_time is not None and self.replay is not None:
+            raise UsageError("--call-time cannot be combined with --replay: a schedule has its own")
+        without_liveness = self.previous or self.mode or self.safety_only or self.check == "off"
+        if self.call_time is not None and (without_liveness or self.maelstrom):
+            raise UsageError(
+                "--call-time cannot be combined with --from, --mode, --safety-only, --check off or "
+                "--maelstrom, which have no stable phase"
             )
 
 

@@ -31,6 +31,7 @@ from accordant.frontend import Compiled, compile_file, compile_spec_of, demandin
 from accordant.model.system import Model
 from accordant.options.kinds import path_of, sizes_of
 from accordant.options.settings import Mode, SimulateSettings
+from accordant.pipeline.call_times import call_times
 from accordant.pipeline.calls import Call, Extras, Warnings, processes, worker_pool
 from accordant.pipeline.constants import constants_of
 from accordant.pipeline.modules import emitted
@@ -127,7 +128,13 @@ def _simulate(path: Path, settings: SimulateSettings, call: Call, files: ExitSta
         check=check,
         jobs=processes(settings.jobs),
         invariants=not settings.safety_only,
+        call_times=call_times(code, settings.call_time),
     )
+    if plan.call_times and not plan.liveness(code):
+        raise UsageError(
+            "--call-time applies to the stable phase, which needs an `eventually` claim; "
+            "for one that is `on demand`, add --on-demand"
+        )
     stale = {}
     if one and path.suffix != ".accord" and plan.liveness(code) and has_other_timing(path, one):
         stale["liveness"] = f"the timers of {path} are not those of its spec; build it again"

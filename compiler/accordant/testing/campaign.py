@@ -64,7 +64,7 @@ class Plan:
     (invariants too, or safety alone); without one, or if `check` is `off`, nothing is. The share
     `repeat` of the seeds is run twice. If `stop_early`, seeds after one with a violation are not
     run; the smallest seed with a violation is found either way. A stuck run does not stop the
-    search for a safety violation, which is reported first.
+    search for a safety violation, which is reported first. `call_times` is as in `Stabilization`.
     """
 
     module: str
@@ -82,6 +82,7 @@ class Plan:
     repeat: float = 0.05
     jobs: int = 1
     stop_early: bool = True
+    call_times: Mapping[str, int] = field(default_factory=dict)
 
     def liveness(self, module: Module) -> list[str]:
         """Return the `eventually` claims that are checked, each in a stable phase of its own."""
@@ -456,7 +457,9 @@ def stable_runs(
     """Yield a run with a stable phase for each claim, up to the first with a violation."""
     for claim in claims:
         assert monitor is not None
-        phase = stabilized(module, monitor, faulty, claim, seed, plan.steps, plan.faults)
+        phase = stabilized(
+            module, monitor, faulty, claim, seed, plan.steps, plan.faults, plan.call_times
+        )
         yield phase
         if stable_violation(phase) is not None:
             return

@@ -10,6 +10,9 @@ each round, whatever the scale of the delays.
 Calls are like messages, and each is answered. Those that were delayed before the phase end as
 unknown at once, and never land. A long series of calls takes time, so that a task that polls
 without sleeping does not stop the clocks. A call to a silent service ends as unknown, after a time.
+
+A schedule can give calls a duration. Each operation then runs at the start, in the middle or at the
+end of it, the same throughout the phase. It can also let clocks drift; see `stable_time.py`.
 """
 
 from __future__ import annotations
@@ -30,6 +33,7 @@ from accordant_runtime.contract import (
     Module,
     NodeId,
     answer_keys,
+    clock_drift,
     if_idle,
     question_of,
     stopping,
@@ -41,6 +45,7 @@ from accordant_runtime.schedule import Schedule
 from accordant_runtime.simulation.byzantine import collect_values
 from accordant_runtime.simulation.open_calls import Awaited, Fresh
 from accordant_runtime.simulation.replay import Player, Unanswered
+from accordant_runtime.simulation.stable_time import StableTime
 from accordant_runtime.simulation.workload import RandomApplication
 from accordant_runtime.step import (
     PICKS,
@@ -76,13 +81,26 @@ _UNANSWERED: Final = 150
 
 @dataclass(slots=True)
 class Timer:
-    """A running timer. `due` is its time in the stable phase, and its rank among equal times."""
+    """A running timer.
+
+    `due` is its time in the stable phase, in nanoseconds of its node's clock, and its rank among
+    equal times.
+    """
 
     ticket: int
     name: str
     low: int
     high: int
     due: tuple[int, float] | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class _Timing:
+    """A call's `ticket`, and the real times at which it `runs` and `ends`, in nanoseconds."""
+
+    ticket: int
+    runs: int
+    ends: int
 
 
 class TrackingPlayer(Player):
@@ -211,7 +229,10 @@ class StablePhase:
         self._steady = self._random.random() < _STEADY
         self._halves = {name: self._random.randrange(2) for _, name in module.TIMERS}
         self.delays = Delays(biased=self._steady)
-        self.now = self.rounds = 0
+        self.rounds = 0
+        drift = clock_drift(module) if schedule.stable.drift else None
+        self._time = StableTime(player.clocks, drift or (0, 1), Random(f"{self._seed}:drift"))
+        self._call_times = schedule.stable.call_times
         self.blocked: set[int] = set()
         self._round_end = self._first_new = player.issued
         self._application = RandomApplication(module, schedule.cluster)
@@ -221,7 +242,7 @@ class StablePhase:
         self._requests: list[Request] = []
         self._offered_at = -1
         self._draws, self.fresh = draws(module), Fresh(schedule.steps)
-        self._calls: dict[Call, tuple[int, int]] = {}  # the ticket of each, and when it is due
+        self._calls: dict[Call, _Timing] = {}
         down = (node for node in player.nodes.values() if not node.up)
         self.stopped = [
             n.id for n in down if n.role in stopping(module) or n.id in fairness.unrecovered
@@ -230,6 +251,11 @@ class StablePhase:
         self.lost = self._lose(schedule.stable.loss)
         for step in schedule.steps:
             self._note(step)
+
+    @property
+    def now(self) -> int:
+        """The real time since the start of the phase, in milliseconds."""
+        return self._time.real // NANOSECONDS
 
     def _lose(self, share: float) -> list[Deliver]:
         """Lose older messages as far as their links allow. Nothing is owed from an absent node."""
@@ -252,9 +278,13 @@ class StablePhase:
 
     def wait(self, milliseconds: int) -> Tick:
         """Let time pass; return the tick, for a module with clocks."""
-        self.now += milliseconds
-        passed = milliseconds * NANOSECONDS
-        return Tick(tuple((node, old + passed) for node, old in self._player.clocks.items()))
+        return self._wait_until(self._time.real + milliseconds * NANOSECONDS)
+
+    def _wait_until(self, real: int) -> Tick:
+        time = self._time
+        starts = {node: old - time.local(node) for node, old in self._player.clocks.items()}
+        time.advance(real - time.real)
+        return Tick(tuple((node, start + time.local(node)) for node, start in starts.items()))
 
     def timers(self) -> dict[tuple[NodeId, Message], Timer]:
         """Return the running timers that have to fire."""
@@ -286,7 +316,7 @@ class StablePhase:
         for ticket in [t for t, one in player.undelivered.items() if one.node in self._absent]:
             del player.undelivered[ticket]
         tickets = (*player.undelivered, *(timer.ticket for timer in self.timers().values()))
-        tickets += tuple(self._calls[one.call][0] for one in self._awaited())
+        tickets += tuple(self._calls[one.call].ticket for one in self._awaited())
         open_ = any(t < self._round_end and t not in self.blocked for t in tickets)
         if not open_ and not self._requests:
             self.rounds, self._round_end = self.rounds + 1, player.issued
@@ -309,15 +339,31 @@ class StablePhase:
         found = [o for o in player.calls.awaited.values() if o.call.caller not in self._absent]
         for one in found:
             if one.call not in self._calls:
-                silent = player.calls.service(one.call) in self._absent
-                delay = _UNANSWERED if silent else one.streak // _STREAK
-                self._calls[one.call] = player.issued, self.now + delay
+                self._calls[one.call] = self._timing(one)
                 player.issued += 1
         return found
 
+    def _timing(self, one: Awaited) -> _Timing:
+        ticket, site = self._player.issued, one.call.site
+        if self._player.calls.service(one.call) in self._absent:
+            end = self._time.real + _UNANSWERED * NANOSECONDS
+            return _Timing(ticket, end, end)
+        start = self._time.real + one.streak // _STREAK * NANOSECONDS
+        operation = f"{site.service}.{site.operation}"
+        duration = self._call_times.get(operation, 0) * NANOSECONDS
+        if not duration:
+            return _Timing(ticket, start, start)
+        before = Random(f"{self._seed}:runs:{operation}").choice((0, duration // 2, duration))
+        return _Timing(ticket, start + before, start + duration)
+
+    def _next_time(self, one: Awaited) -> int:
+        """Return the real time of a call's next step."""
+        timing = self._calls[one.call]
+        return timing.runs if one.returned is None else timing.ends
+
     def _call(self) -> Handled | None:
         """Take the next step of one of the calls that are due."""
-        due = [one for one in self._awaited() if self._calls[one.call][1] <= self.now]
+        due = [one for one in self._awaited() if self._next_time(one) <= self._time.real]
         while due:
             one = due.pop(self._random.randrange(len(due)))
             usual = next(
@@ -327,7 +373,7 @@ class StablePhase:
                 usual = replace(usual, pick=self._random.randrange(PICKS))
             if step := self._allowed(usual):
                 return step
-            self.blocked.add(self._calls[one.call][0])
+            self.blocked.add(self._calls[one.call].ticket)
         return None
 
     def _request(self) -> Handled | None:
@@ -340,20 +386,26 @@ class StablePhase:
         timers = self.timers()
         for (node, content), timer in timers.items():
             timer.due = timer.due or self._due(node, content, timer)
-        calls = (self._calls[one.call][1] for one in self._awaited())
-        call = min((time for time in calls if time > self.now), default=None)
-        for (node, content), timer in sorted(timers.items(), key=lambda item: item[1].due or ()):
-            assert timer.due is not None
-            if call is not None and call < timer.due[0]:
+        calls = map(self._next_time, self._awaited())
+        call = min((time for time in calls if time > self._time.real), default=None)
+
+        def order(key: tuple[NodeId, Message]) -> tuple[int, float]:
+            due = timers[key].due
+            assert due is not None
+            return self._time.when(key[0], due[0]), due[1]
+
+        for node, content in sorted(timers, key=order):
+            real, _ = order((node, content))
+            if call is not None and call < real:
                 break
-            if timer.due[0] > self.now and (tick := self.wait(timer.due[0] - self.now)).clocks:
+            if real > self._time.real and (tick := self._wait_until(real)).clocks:
                 return tick
             if step := self._allowed(Timeout(node, content)):
                 return step
-            self.blocked.add(timer.ticket)
+            self.blocked.add(timers[node, content].ticket)
         if call is None:
             return None
-        return tick if (tick := self.wait(call - self.now)).clocks else self._call()
+        return tick if (tick := self._wait_until(call)).clocks else self._call()
 
     def _due(self, node: NodeId, content: Message, timer: Timer) -> tuple[int, float]:
         """Draw when a timer fires. An older one may have any part of its delay left."""
@@ -367,7 +419,7 @@ class StablePhase:
             delay *= 10
         if player.clocks:
             delay = max(delay, player.deadlines[node, content] - player.clocks[node] // NANOSECONDS)
-        return self.now + delay, share
+        return self._time.local(node) + delay * NANOSECONDS, share
 
     def _allowed(self, event: Handled) -> Handled | None:
         """Return an event with its `now` and answers to all questions, if it can happen."""

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from random import Random
 from typing import Final
 
-from accordant_runtime.contract import Module, stopping
+from accordant_runtime.contract import Module, clock_drift, stopping
 from accordant_runtime.membership import nodes
 from accordant_runtime.schedule import Schedule, Stabilization
 from accordant_runtime.simulation.faults import Faults
@@ -31,6 +31,7 @@ def stabilized(
     seed: int,
     steps: int,
     faults: Faults,
+    call_times: Mapping[str, int] = {},
 ) -> StableRun:
     """Take a part of a `faulty` run of at most `steps` steps, a last fault, and a stable phase.
 
@@ -39,7 +40,9 @@ def stabilized(
     """
     random, members = Random(f"{seed}:{claim}:cut"), nodes(module, faulty.cluster)
     loss = random.choice(_LOSSES) if faults.loss else 0
-    stable = Stabilization(claim, seed, _STEPS * steps * len(members), loss)
+    part, _ = clock_drift(module) or (0, 1)
+    most = _STEPS * steps * len(members)
+    stable = Stabilization(claim, seed, most, loss, dict(call_times), drift=part > 0)
     run = StableRun(module, monitor, replace(faulty, stable=stable))
     cut = int(len(faulty.steps) * min(1.0, 1.1 * random.random()) ** 2)
     until_open = random.random() < 0.5

@@ -9,7 +9,7 @@ from typing import Final
 
 from accordant_runtime.calls import Calls
 from accordant_runtime.contract import Message, Module
-from accordant_runtime.schedule import Schedule
+from accordant_runtime.schedule import Schedule, Stabilization
 from accordant_runtime.simulation.shrink import Shrunk, shrink
 from accordant_runtime.step import Deliver, Entry, Request, Timeout
 
@@ -58,9 +58,23 @@ def violation_of(run: StableRun) -> Violation:
 def explained(run: StableRun) -> Violation:
     """Return the violation of a stuck run that was probed, with its causes. It runs once more."""
     found = violation_of(run)
-    causes = [*_delays(run)] or [*_losses(run), *_ignored(run)]
+    causes = [*_timing(run)] or [*_delays(run)] or [*_losses(run), *_ignored(run)]
     causes += _absent(run)
     return replace(found, detail="; ".join((found.detail, *causes)))
+
+
+def _timing(run: StableRun) -> Iterator[str]:
+    """Name slow calls or drift, if the run recovers without them."""
+
+    def recovers(stable: Stabilization) -> bool:
+        schedule = replace(run.prefix, stable=stable)
+        return StableRun(run.module, run.monitor, schedule, _HASTY[1]).play().ending == "met"
+
+    if run.stable.call_times and recovers(replace(run.stable, call_times={})):
+        times = _listed(f"`{name}` takes {ms} ms" for name, ms in run.stable.call_times.items())
+        yield f"slow calls are the cause: {times}, and it recovers if calls take no time"
+    elif run.stable.drift and recovers(replace(run.stable, drift=False)):
+        yield "clock drift may be the cause: it recovers if all clocks keep real time"
 
 
 def _delays(run: StableRun) -> Iterator[str]:

@@ -68,7 +68,8 @@ def play_stable(
     """Continue a part of a seed's run with a stable phase."""
     monitor.random, module = Random(0), monitor.cast.module
     return _stable(
-        monitor, stabilized(module, monitor, faulty, claim, seed, plan.steps, plan.faults)
+        monitor,
+        stabilized(module, monitor, faulty, claim, seed, plan.steps, plan.faults, plan.call_times),
     )
 
 
