@@ -30,6 +30,7 @@ CLAIMS = {
         "README.md": "console",
         "docs/coming-from.md": "console",
         "docs/generated-code.md": "console",
+        "docs/isolation.md": "console",
         "docs/operating.md#moving-a-node-to-a-new-disk": "sh=2",
         "docs/running-services.md": "python=1 sh=1 toml=1",
         "docs/services.md": "console python=1 sh=2",
