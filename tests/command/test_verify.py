@@ -154,7 +154,8 @@ def test_a_verdict_says_on_what_it_rests() -> None:
     )
     run("build", SPECS / "ring.accord")
     module = Path("generated/ring.py").read_text()
-    assert "The proof takes it that what the spec assumes is so: see its line 29, 33, 37." in module
+    assumed = module.partition("Assumed, not proved:")[2]
+    assert all(f"\n- ring.accord:{line}: " in assumed for line in (29, 33, 37))
 
 
 @pytest.mark.ci

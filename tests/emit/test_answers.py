@@ -137,7 +137,8 @@ def test_a_simulated_run_conforms_and_replays(second):
 def test_the_report_lists_that_asking_has_no_effect(tmp_path):
     (tmp_path / "access.accord").write_text(ACCESS, "utf-8")
     shown = run("verify", "--jobs", "1", tmp_path / "access.accord").out
-    assert "assumed, not proved\n    line 4: asking `allowed` has no effect, and may be" in shown
+    assumed = shown.partition("assumed, not proved\n")[2]
+    assert "    line 4: asking `allowed` has no effect, and may be" in assumed
 
 
 @pytest.mark.ci

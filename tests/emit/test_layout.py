@@ -11,9 +11,11 @@ from random import Random
 
 import pytest
 from accordant.emit import emit
+from accordant.emit.proof_header import assumed_text
+from accordant.model.assumptions import statements
 from accordant.report.text.independent_checks import statement_in
 
-from tests.compiling import ROOT
+from tests.compiling import ROOT, compile_spec
 from tests.emit.building import SPECS, compiled_text, emitted
 
 STRETCHED = (
@@ -95,4 +97,8 @@ def test_the_same_bytes_for_every_hash_seed_and_directory(tmp_path: Path) -> Non
 @pytest.mark.parametrize("name", ["paxos", "two_phase_commit"])
 def test_committed_modules_are_what_the_specs_give(name: str) -> None:
     committed = (ROOT / "generated" / f"{name}.py").read_text(encoding="utf-8")
-    assert committed.replace(statement_in(committed), "") == emitted(f"specs/{name}.accord")
+    model = compile_spec(f"specs/{name}.accord").model
+    assumed = assumed_text(statements(model, model.eventualities))
+    assert assumed in committed
+    rest = committed.replace(statement_in(committed), "").replace(assumed, "")
+    assert rest == emitted(f"specs/{name}.accord")

@@ -14,6 +14,7 @@ from accordant.cache import Cache
 from accordant.certify import drafts
 from accordant.certify.evidence import Finder
 from accordant.frontend import Compiled
+from accordant.model.assumptions import statements
 from accordant.proofcheck import subjects
 from accordant.proofcheck.certificate import (
     FORMAT,
@@ -88,7 +89,9 @@ def certify(
     model = lru_cache(partial(subjects.model_of, new))
     own, proved = proof(SPEC, of_spec, report.abstracted), []
     old = [subjects.extended(pair[0], one) for pair, one in zip(previous, versions, strict=True)]
+    compositions = []
     for composed, found in upgrades:
+        compositions.append(composed.model)
         *earlier, mode = (step.mode for step in composed.steps)
         upgrade = Upgrade(
             mode, own, tuple(earlier), found.lemmas, found.declarations, found.lost, found.marks
@@ -102,10 +105,12 @@ def certify(
             problem = partial(of_liveness, name, result.proof)
             live[name] = proof(f"eventually {name}", problem, result.proof.abstracted).obligations
     number = LIVENESS_VERSION if live else VERSION
+    claims = (claim for claim in spec.model.eventualities if claim.name in live)
+    assumed = tuple(statements(spec.model, claims, upgrades=compositions))
     certificate = Certificate(
-        FORMAT, number, version, own, versions, tuple(proved), live, tuple(abstracted)
+        FORMAT, number, version, own, versions, tuple(proved), live, tuple(abstracted), assumed
     )
-    return certificate, Checked(*options.solver, parts)
+    return certificate, Checked(*options.solver, parts, assumed)
 
 
 def _version(spec: Compiled, report: Report) -> Version:

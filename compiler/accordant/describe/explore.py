@@ -9,6 +9,7 @@ from accordant.describe.verify import excluded_by, execution
 from accordant.document import runs as doc
 from accordant.finite.integers import intervals
 from accordant.frontend import Compiled
+from accordant.model.assumptions import statements
 from accordant.model.sorts import ListSort
 from accordant.model.system import Model
 from accordant.model.term import INT
@@ -32,6 +33,7 @@ def exploration(
         operations=operations,
         has_lists=bool(model.sorts_of(ListSort)),
         notes=list(_notes(model, found, operations)),
+        assumptions=statements(model),
         claims=common.claims(model),
         actions=common.actions(model),
         instances=[_instance(model, instance) for instance in found.visited],

@@ -1,4 +1,4 @@
-"""What an `eventually` assumes, and why nothing moves in a stall on a stable network."""
+"""The bounds of a check on a stable network, and why nothing moves in a stall there."""
 
 from __future__ import annotations
 
@@ -15,31 +15,13 @@ def _listed(names: Iterable[str]) -> str:
     return f"{', '.join(others)} and {last}" if others else last
 
 
-def assumed(model: Model, claim: Eventuality, *, proved: bool) -> Iterator[str]:
-    """Yield what a claim that holds assumes beyond ordinary fairness, and how it is bounded."""
-    requests = {request.name for request in model.requests}
-    for name in claim.fair:
-        if name in requests:
-            yield f"assumes that a node which keeps accepting `{name}` gets that request"
-        else:
-            yield f"assumes that `{name}` gets each answer if it is asked again and again"
-    if model.calls and not proved:
-        yield (
-            "assumes that on a stable network calls take no time, and none is unknown or lands late"
-            if claim.stable
-            else "assumes that an awaited call ends, and that one repeated for ever gets answers"
-        )
+def bounds(model: Model, claim: Eventuality) -> Iterator[str]:
+    """Yield how the model checker bounds the stable phase of a claim that holds."""
     if not claim.stable:
         return
     from accordant.modelcheck.liveness.stable.phases import echoing
     from accordant.modelcheck.scope import drawn_sorts
 
-    yield "assumes a stable network: faults end, messages precede timeouts, timers keep delays"
-    yield "a stable network hides livelocks in which two timers always fire together"
-    if proved:
-        return
-    if any(a.delay[1] < b.delay[0] < b.delay[1] for a in model.timers for b in model.timers):
-        yield "assumes that a slower timer with random delays does not win the same race for ever"
     fresh = (v.sort for action in model.actions for v in action.fresh)
     if raised := [sort.name for sort in fresh if sort != model.positions]:
         yield f"sizes bound {_listed(raised)} until it is stable; then steps take the next value"

@@ -11,13 +11,13 @@ from msgspec import convert, structs
 from accordant.describe import common
 from accordant.describe.calls import title
 from accordant.describe.common import place, range_of
-from accordant.describe.environment import environment
 from accordant.describe.failure import failure_of
 from accordant.describe.graph import proof_graph
 from accordant.describe.liveness_proof import liveness_proof
 from accordant.diagnostics import Diagnostic, Span
 from accordant.document import proofs as doc
-from accordant.document.common import Exclusion, Execution, Place, Witness
+from accordant.document.common import Exclusion, Execution, Witness
+from accordant.model.assumptions import Assumed, of_claim, of_model, written
 from accordant.model.layout import symbols_in
 from accordant.model.system import Axiom, Eventuality, Linearizability, Model, Possibility
 from accordant.model.term import Symbol, symbols_of
@@ -56,6 +56,7 @@ def verification(
     """Return everything that a report says."""
     model, used = report.model, _assumptions(report.model, report.rests_on)
     reasons = (r.verdict.reason for r in report.obligations if isinstance(r.verdict, Unknown))
+    assumed = of_model(model)
     profile = None
     if report.profile is not None:
         from accordant.describe.profile import profile_of
@@ -68,8 +69,13 @@ def verification(
         depends_on_assumptions=used,
         rests_on=used,
         seconds=round(report.seconds, 3),
-        assumptions=[*_assumptions(model, model.assumed), *_questions(model), *_services(model)],
-        environment=[doc.Environment(d.text, place(d.span), d.kind) for d in environment(model)],
+        assumptions=[_assumption(one) for one in assumed if one.provided is None],
+        environment=[
+            doc.Environment(one.text, place(one.span), one.provided)
+            for one in assumed
+            if one.provided is not None
+        ],
+        restricted_roles=_restricted_roles(assumed),
         inferred=list(report.inferred.names),
         inference_notes=list(report.inferred.notes),
         graph=_graph(report),
@@ -171,39 +177,19 @@ def assumptions(model: Model) -> list[doc.Assumption]:
 
 
 def _assumptions(model: Model, spans: Iterable[Span]) -> list[doc.Assumption]:
-    claims = {claim.span: claim for claim in reversed(model.linearizabilities)}
-    return [
-        doc.Assumption(s.text, range_of(s), claims[s].assumption if s in claims else None)
-        for s in spans
-    ]
+    return [_assumption(one) for one in written(model, spans)]
 
 
-def _questions(model: Model) -> Iterator[doc.Assumption]:
-    for name, span in model.questions:
-        meaning = f"asking `{name}` has no effect, and may be repeated"
-        if name not in model.draws:
-            yield doc.Assumption(span.text, range_of(span), meaning)
+def _assumption(one: Assumed) -> doc.Assumption:
+    return doc.Assumption(one.text, range_of(one.span), one.meaning)
 
 
-def _services(model: Model) -> Iterator[doc.Assumption]:
-    """Yield what is assumed of services, and of `fresh` where it first makes a value of a type."""
-    for name in model.services:
-        span = model.sort(name).span
-        assert span is not None
-        meanings = [
-            f"each operation of {name} is atomic and durable, and nobody else changes {name}"
-        ]
-        if any(site.lands for site in model.calls if site.service == name):
-            meanings += [
-                f"a call to {name} with an unknown outcome runs at most once, at any later time"
-            ]
-        heading = Place(
-            span.source.path, span.line, span.column, span.line, span.column + len("service")
-        )
-        yield from (doc.Assumption(f"service {name}", heading, one) for one in meanings)
-    drawn = {span.text: span for name, span in reversed(model.questions) if name in model.draws}
-    for text, span in reversed(drawn.items()):
-        yield doc.Assumption(text, range_of(span), f"`{text}` never gives a value that was used")
+def _restricted_roles(assumed: Iterable[Assumed]) -> dict[str, list[int]]:
+    lines: dict[str, list[int]] = {}
+    for one in assumed:
+        for role in one.counts:
+            lines.setdefault(role, []).append(one.span.line)
+    return lines
 
 
 def _declarations(model: Model) -> Iterator[doc.Declaration]:
@@ -424,16 +410,14 @@ def _checked(
 def _assumes(model: Model, result: Result) -> Iterator[str]:
     """Yield what a `possible` or an `eventually` that holds takes for granted."""
     if isinstance(result, EventualityResult) and result.status in ("holds", "proved"):
-        from accordant.describe.stalls import assumed
+        yield from of_claim(model, result.eventuality, proved=result.status == "proved")
+    if isinstance(result, EventualityResult) and result.status == "holds":
+        from accordant.describe.stalls import bounds
 
-        yield from assumed(model, result.eventuality, proved=result.status == "proved")
+        yield from bounds(model, result.eventuality)
     if not isinstance(result, PossibilityResult) or result.status != "holds":
         return
-    granted = ["any request can be made"] * bool(model.requests)
-    granted += ["any timer can fire, armed or not"] * bool(model.timers)
-    granted += ["every message that was sent can still arrive"] * bool(model.messages)
-    if granted:
-        yield f"assumes that {'; '.join(granted)}"
+    yield from of_claim(model, result.possibility, proved=False)
     match result.with_loss:
         case Possible(instances=instances):
             decided = plural(sum(not one.lacks for one in instances), "instance")

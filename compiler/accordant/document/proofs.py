@@ -179,7 +179,7 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     """The verdict on a `possible` or an `eventually`. `endless` is the same as `lasso`.
 
     `next` is a command that may decide it. `provisos`: the clauses after an `eventually`'s name.
-    `budget`: the bounds on the environment with which it holds, such as `up to 2 crashes`.
+    `budget`: the bounds with which it holds, on the environment or on values: `up to 2 crashes`.
     """
 
     name: str
@@ -483,8 +483,9 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
     """The result of `verify` on one spec.
 
     `selected` is `--only`, and `given` are the properties that it assumed. `inferred` names the
-    inferred invariants. A proof holds for any number of nodes of the `roles`. `cycles` take it out
-    of the decidable fragment, and are listed if the solver gave up. `rests_on` is the same as
+    inferred invariants. A proof holds for any number of nodes of the `roles`, except that the
+    assumptions in some lines may limit the `restricted_roles`. `cycles` take it out of the
+    decidable fragment, and are listed if the solver gave up. `rests_on` is the same as
     `depends_on_assumptions`. A run that was interrupted lists the claims that are `not_decided`.
     """
 
@@ -518,6 +519,7 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
     upgrade_skipped: bool = False
     check: Checks | None = None
     not_decided: list[str] | None = None
+    restricted_roles: dict[str, list[int]] = {}
 
     @property
     def liveness(self) -> list[ModelChecked]:
@@ -587,3 +589,4 @@ class ProofCheck(Document, frozen=True, kw_only=True, tag="check-proof"):
     upgrades: list[str]
     uncovered: list[str]
     smtlib: Scripts | None
+    assumptions: list[str] = []

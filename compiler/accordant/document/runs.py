@@ -58,6 +58,7 @@ class Exploration(Document, frozen=True, kw_only=True, tag="explore"):
     broken: str | None
     execution: Execution | None
     excluded_by: list[Exclusion]
+    assumptions: list[str] = []
     searched: str | None
 
 

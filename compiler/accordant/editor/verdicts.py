@@ -6,6 +6,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
+from accordant.report.text.assumptions import topics
+from accordant.report.text.instances import listed
 from accordant.syntax import tree
 
 Data: TypeAlias = Mapping[str, Any]
@@ -55,14 +57,20 @@ def whole(report: Data) -> str:
     errors = [f["message"] for f in report["findings"] if f["severity"] == "error"]
     if errors:
         return f"{title}: {errors[0]}"
-    title = f"{title}{_resting(report['rests_on'])}" if title == "proved" else str(title)
+    assumed = (*report["environment"], *report["assumptions"])
+    title = f"{title}{_resting(assumed)}" if title == "proved" else str(title)
     skipped = ", ".join(f["name"] for f in report["findings"] if f["kind"] == "on_demand")
     return f"{title}; not checked (on demand): {skipped}" if skipped else title
 
 
 def _title(result: Data) -> str:
     status = result["status"]
-    return f"{_STATUSES.get(status, status)}{_resting(result.get('rests_on', ()))}"
+    title = f"{_STATUSES.get(status, status)}{_resting(result.get('rests_on', ()))}"
+    if result.get("budget"):
+        title += f" with {result['budget']}"
+    if assumed := topics(result.get("assumes", ())):
+        title += f", assuming {listed(assumed)}"
+    return title
 
 
 def _resting(assumptions: Sequence[Data]) -> str:

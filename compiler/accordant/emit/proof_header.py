@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+import textwrap
+from collections.abc import Collection, Mapping, Sequence
 
+from accordant.emit.text import WIDTH
 from accordant.typecheck import checked
 from accordant.typecheck.walk import all_statements
 
@@ -43,12 +45,15 @@ def proof_text(
     return ".\n".join(lines)
 
 
-def assuming(protocol: checked.Protocol) -> list[int]:
-    """Return the lines that say what has to be seen to from outside."""
-    found = (s for s in _statements(protocol) if isinstance(s, checked.Assume) and not s.implied)
-    lines = {statement.condition.span.line for statement in found}
-    lines |= {claim.span.line for claim in protocol.linearizables if claim.by is not None}
-    return sorted(lines | {assumption.span.line for assumption in protocol.assumptions})
+def assumed_text(assumptions: Sequence[str]) -> str:
+    """Return the paragraph that lists what the verdicts assume; empty if there is nothing."""
+    items = [
+        textwrap.fill(
+            one, WIDTH, initial_indent="- ", subsequent_indent="  ", break_on_hyphens=False
+        )
+        for one in assumptions
+    ]
+    return "\n".join(["Assumed, not proved:", *items, "", ""]) if items else ""
 
 
 def _statements(protocol: checked.Protocol) -> list[checked.Statement]:

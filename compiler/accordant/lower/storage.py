@@ -453,7 +453,13 @@ def _role_layout(role: checked.Role, shapes: Shapes) -> RoleLayout:
         kind: SymbolKind = "phase" if value_sort == _PHASE_SORT else "variable"
         symbol = Symbol(f"{sort}.{name}", (sort,), value_sort, True, 0, kind, name, sort.name)
         variables.append(VariableLayout(name, "control", StoredLeaf(symbol)))
-    return RoleLayout(role.type.name, sort, role.single, tuple(variables))
+    return RoleLayout(role.type.name, sort, role.single, tuple(variables), _failure(role))
+
+
+def _failure(role: checked.Role) -> Literal["restarts", "stops", "never crashes"]:
+    if role.never_crashes:
+        return "never crashes"
+    return "stops" if role.stops else "restarts"
 
 
 def _field_layouts(fields: tuple[checked.Field, ...], shapes: Shapes) -> tuple[FieldLayout, ...]:

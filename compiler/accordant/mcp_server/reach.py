@@ -64,6 +64,7 @@ def _of_verification(document: proofs.Verification) -> Iterator[str]:
     assumed = [one.meaning or one.text for one in document.assumptions]
     assumed += (one.text for one in document.environment)
     assumed += (text for v in verdicts if isinstance(v, proofs.ModelChecked) for text in v.assumes)
+    assumed += () if document.upgrade is None else document.upgrade.assumptions
     yield from _listed("Assumed", assumed, "; ")
     open_ = (f for f in document.findings if f.severity == "error" or f.undecided)
     yield from _listed("The spec does not pass", (finding.message for finding in open_), "; ")
@@ -85,6 +86,7 @@ def _of_exploration(document: runs.Exploration) -> Iterator[str]:
     yield from _listed("All reachable states were checked with", instances[True], "; ")
     yield from _listed("Only some were checked with", instances[False], "; ")
     yield from _listed("Could not have failed in these", document.too_small_for)
+    yield from _listed("Assumed", document.assumptions, "; ")
     yield "Liveness and scenarios were not checked."
 
 

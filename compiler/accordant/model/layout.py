@@ -161,6 +161,7 @@ class RoleLayout(Struct, frozen=True):
     sort: Sort | None  # None for the protocol's own ghosts, which have no node column
     single: bool
     variables: tuple[VariableLayout, ...]
+    failure: Literal["restarts", "stops", "never crashes"] = "restarts"
 
 
 class FieldLayout(Struct, frozen=True):

@@ -23,6 +23,7 @@ from accordant.emit.scopes import renamed
 from accordant.emit.upgrades import Previous, summary
 from accordant.errors import InternalError
 from accordant.frontend import Compiled, compile_within
+from accordant.model.assumptions import statements
 from accordant.options.settings import BuildSettings, VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
 from accordant.pipeline.overwriting import MODULE, may_write
@@ -269,7 +270,22 @@ def _text(one: Compiled, target: Path, proof: _Proof, validation: str) -> str:
             for one in liveness
             if isinstance(one.verdict, Possible) and one.verdict.budget and one.status == "holds"
         },
+        assumed=_assumed(one, proof),
     )
+
+
+def _assumed(one: Compiled, proof: _Proof) -> list[str]:
+    """Return what the verdicts in a module's header assume."""
+    if (report := proof.report) is None:
+        return []
+    proved = [r.eventuality for r in report.eventualities if r.status == "proved"]
+    checked = (
+        *(r.possibility for r in report.possibilities if r.status == "holds"),
+        *(r.eventuality for r in report.eventualities if r.status == "holds"),
+    )
+    attempts = () if proof.upgrade is None else proof.upgrade.attempts.values()
+    upgrades = [attempt.composed.model for attempt in attempts if attempt.proved]
+    return statements(one.model, proved, checked, upgrades)
 
 
 def _unproved(plan: Plan | None) -> _Proof:

@@ -77,6 +77,7 @@ def check_proof(file: Path, settings: CheckProofSettings, call: Call) -> ProofCh
         rejected=found.rejected,
         upgrades=[label(upgrade) for upgrade in given.upgrades],
         uncovered=[c for c in _uncovered(one.model) if c not in checked.parts],
+        assumptions=list(checked.assumptions),
         smtlib=None if folder is None else _write_scripts(folder, checked),
     )
     extras = Extras(warnings=Warnings.of(one.warnings), objects={"obligations": verdicts})

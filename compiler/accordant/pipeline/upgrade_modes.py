@@ -21,6 +21,7 @@ from accordant.document.proofs import Upgrade, UpgradeMode, Verification, Versio
 from accordant.document.status import EXIT_CODES
 from accordant.frontend import Compiled, compile_source
 from accordant.interrupts import interruptible
+from accordant.model.assumptions import of_model
 from accordant.options.settings import Mode, VerifySettings
 from accordant.pipeline.calls import Call
 from accordant.pipeline.lemmas import verify_with_found
@@ -180,7 +181,11 @@ def upgrade_document(checked: Checked, declared: bool = False) -> Verification:
     notes = [note for one in best for note in (*one.notes, *limits(one))]
     notes += (bound for found in checked.attempts.values() for bound in found.bounds)
     notes += (note for one in best for note in checked.history.get(one.steps[-1].mode, ()))
-    assumed = (f"{s.source.path}:{s.line}: {s.text}" for one in best for s in one.model.assumed)
+    assumed = (
+        f"{entry.span.source.path}:{entry.span.line}: {entry.statement}"
+        for one in best
+        for entry in of_model(one.model)
+    )
     upgrade = Upgrade(
         status=checked.status,
         versions=list(map(Version, names, files, (*statuses[: len(plan.old)], own.status))),

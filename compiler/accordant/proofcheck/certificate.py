@@ -108,6 +108,7 @@ class Certificate(_Part, frozen=True):
 
     `eventualities` has the evidence for liveness proofs, by the names of their claims.
     The evidence of the `abstracted` parts, by their labels, is for the model with opaque payloads.
+    `assumptions` are for people who read the file; the checker derives its own list from the spec.
     """
 
     format: str
@@ -118,6 +119,7 @@ class Certificate(_Part, frozen=True):
     upgrades: tuple[Upgrade, ...] = ()
     eventualities: dict[str, dict[str, Evidence]] = {}
     abstracted: tuple[str, ...] = ()
+    assumptions: tuple[str, ...] = ()
 
     def text(self) -> str:
         """Return the content of its file."""

@@ -11,6 +11,7 @@ from typing import TypeAlias, get_args
 from msgspec.structs import replace
 
 from accordant.frontend import Compiled
+from accordant.model.assumptions import statements
 from accordant.model.system import Model
 from accordant.proofcheck import counting, subjects
 from accordant.proofcheck.certificate import VERSION, Certificate, Mode, Proof, Refused, Upgrade
@@ -27,11 +28,15 @@ _MODES: tuple[Mode, ...] = get_args(Mode)
 
 @dataclass(frozen=True)
 class Checked:
-    """The verdicts by `solver` on the obligations of each part: `SPEC`, an upgrade or a claim."""
+    """The verdicts by `solver` on the obligations of each part: `SPEC`, an upgrade or a claim.
+
+    `assumptions` are those of all parts.
+    """
 
     solver: str
     release: str
     parts: dict[str, tuple[Verdict, ...]]
+    assumptions: tuple[str, ...] = ()
 
     def having(self, status: Status) -> list[tuple[str, Verdict]]:
         """Return the verdicts of one status, each with its part."""
@@ -106,7 +111,9 @@ def check_certificate(
     if old and modes.isdisjoint(_MODES[_MODES.index(mode or "stop") :]):
         missing = Verdict("the upgrade", "undecided", "the certificate does not prove it")
         parts[mode or "upgrade"] = (missing,)
-    return Checked(*options.solver, parts)
+    live = (claim for claim in own.eventualities if claim.name in certificate.eventualities)
+    composed = (work[label(upgrade)][0].model for upgrade in certificate.upgrades)
+    return Checked(*options.solver, parts, tuple(statements(own, live, upgrades=composed)))
 
 
 def _covers(upgrade: Upgrade, declared: Sequence[Mode | None]) -> bool:

@@ -11,6 +11,7 @@ import pytest
 from accordant import VerifyResult
 from accordant.emit import emit
 from accordant.frontend import compile_file
+from accordant.model.assumptions import statements
 from accordant.modelcheck.enumeration import operation_scopes
 from accordant.modelcheck.linearizability.check import decide
 from accordant.verdict import Unknown
@@ -222,9 +223,10 @@ def test_a_module_says_what_is_proved(text: str, said: str, tmp_path: Path, proo
 
 
 def test_a_module_lists_the_assumption_about_identifiers() -> None:
-    protocol = compile_file(SPECS / "key_value.accord").protocol
-    (claim,) = protocol.linearizables
-    assert f"see its line {claim.span.line}." in emit(protocol, spec_path="kv.accord", proved=True)
+    one = compile_file(SPECS / "key_value.accord")
+    (claim,) = one.protocol.linearizables
+    module = emit(one.protocol, spec_path="kv.accord", proved=True, assumed=statements(one.model))
+    assert f"key_value.accord:{claim.span.line}: clients do not use one" in module
 
 
 @pytest.mark.ci

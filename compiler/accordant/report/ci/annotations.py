@@ -13,7 +13,7 @@ def annotate(outcomes: Iterable[Outcome], root: Path | None = None) -> str:
     """Return a line for each outcome that is to be read; files are named as seen from `root`."""
     lines = []
     for outcome in outcomes:
-        if outcome.result in ("passed", "skipped"):
+        if outcome.result in ("passed", "skipped", "assumed"):
             continue
         level = "error" if outcome.result in FAILING else "warning"
         level = "notice" if outcome.result in ("note", "unchecked") else level

@@ -12,7 +12,7 @@ RULES: Mapping[str, str] = {
     "safety": "A safety property holds in every reachable state.",
     "invariant": "An invariant holds initially, and every action preserves it.",
     "assertion": "An assertion holds whenever its handler reaches it.",
-    "fact": "A fact about quorums holds for every number of nodes.",
+    "fact": "A fact about quorums holds for every number of nodes that the spec allows.",
     "action": "An action preserves every property.",
     "possible": "A goal remains reachable from every reachable state.",
     "eventually": "A liveness property holds in every fair execution.",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from accordant.document.proofs import Checker, Checks, ProofCheck
+from accordant.report.ci.assumptions import of_assumptions
 from accordant.report.ci.outcome import Outcome, Result
 from accordant.report.text.independent_checks import count, interpreted, title
 
@@ -25,6 +26,7 @@ def of_checker(
 def of_proof_check(document: ProofCheck) -> Iterator[Outcome]:
     """Yield the outcomes of `check-proof`."""
     yield from of_checker(document, document.file)
+    yield from of_assumptions(document.file, document.assumptions)
     for claim in document.uncovered:
         message = f"{claim} is not covered by a certificate"
         yield Outcome(document.file, "proof_check", claim, "unchecked", message)

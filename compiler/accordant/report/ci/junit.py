@@ -14,6 +14,7 @@ _ELEMENTS: dict[Result, str] = {
     "skipped": "skipped",
     "unchecked": "skipped",
 }
+_REMARKS: tuple[Result, ...] = ("warning", "note", "assumed")
 
 
 def junit(outcomes: Iterable[Outcome]) -> str:
@@ -35,7 +36,7 @@ def _suite(root: ElementTree.Element, name: str, members: Sequence[Outcome]) -> 
     _count(suite, members)
     remarks = []
     for outcome in members:
-        if outcome.result in ("warning", "note"):
+        if outcome.result in _REMARKS:
             remarks.append(f"{outcome.result}: {_located(outcome)}")
             continue
         attributes = {
@@ -65,7 +66,7 @@ def _located(outcome: Outcome) -> str:
 
 
 def _count(element: ElementTree.Element, members: Sequence[Outcome]) -> None:
-    cases = [outcome for outcome in members if outcome.result not in ("warning", "note")]
+    cases = [outcome for outcome in members if outcome.result not in _REMARKS]
     found = [_ELEMENTS.get(outcome.result) for outcome in cases]
     element.set("tests", str(len(cases)))
     element.set("failures", str(found.count("failure")))

@@ -13,12 +13,21 @@ from typing import Literal, TypeAlias
 from accordant.document.common import Located, Place
 
 Result: TypeAlias = Literal[
-    "passed", "failed", "unknown", "input error", "warning", "note", "skipped", "unchecked"
+    "passed",
+    "failed",
+    "unknown",
+    "input error",
+    "warning",
+    "note",
+    "skipped",
+    "unchecked",
+    "assumed",
 ]
 """`failed`: a claim is not so. `unknown`: no answer, which is never a pass. `input error`: there
 are no verdicts. `warning` and `note`: to be read, and nothing fails by them.
 `skipped`: it was not looked at, since something else has ended the command. `unchecked`: a claim
-that the command leaves out, which is both a skipped test and a note."""
+that the command leaves out, which is both a skipped test and a note. `assumed`: an assumption of
+the verdicts, which is recorded with the run, but is neither a test nor an alert."""
 
 FAILING = frozenset[Result]({"failed", "unknown", "input error"})
 """Those with which no command passes."""

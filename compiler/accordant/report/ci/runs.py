@@ -16,6 +16,7 @@ from accordant.document.runs import (
     TraceCheck,
     Violation,
 )
+from accordant.report.ci.assumptions import of_assumptions
 from accordant.report.ci.outcome import Outcome, Result
 from accordant.report.ci.verify import of_diagnostics, of_findings, steps_of, violated
 from accordant.report.text.explore import ENDINGS, VACUOUS, complete
@@ -72,6 +73,7 @@ def of_exploration(run: Exploration) -> Iterator[Outcome]:
         return "passed", f"not violated in {whole}; not a proof for all sizes"
 
     yield from _undisturbed(run.file, run.claims, judge)
+    yield from of_assumptions(run.file, run.assumptions)
     if run.status != "holds":
         message = ending if run.ending == "done" else f"not every state was visited: {ending}"
         yield Outcome(run.file, "exploration", run.protocol, "unknown", message)

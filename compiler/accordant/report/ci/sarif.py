@@ -51,9 +51,10 @@ def sarif(
     of the rules are `rules`. GitHub rejects a result without a location, so an outcome without a
     place is put at the start of its file, or of `subject`, the command's input, if it has none.
     """
-    shown = [outcome for outcome in outcomes if outcome.result not in ("passed", "skipped")]
+    given = list(outcomes)
+    shown = [outcome for outcome in given if outcome.result not in ("passed", "skipped", "assumed")]
     used = list(dict.fromkeys(outcome.rule for outcome in shown))
-    run = {
+    run: dict[str, Any] = {
         "tool": {
             "driver": {
                 "name": "Accordant",
@@ -73,6 +74,11 @@ def sarif(
         "columnKind": "unicodeCodePoints",
         "results": [_result(outcome, used, root, subject) for outcome in shown],
     }
+    assumed: dict[str, list[str]] = {}
+    for outcome in (outcome for outcome in given if outcome.result == "assumed"):
+        assumed.setdefault(clean(outcome.suite), []).append(clean(outcome.message))
+    if assumed:
+        run["properties"] = {"assumptions": assumed}
     return json.dumps({"$schema": SCHEMA, "version": "2.1.0", "runs": [run]}, indent=2) + "\n"
 
 

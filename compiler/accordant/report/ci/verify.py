@@ -20,9 +20,11 @@ from accordant.document.proofs import (
     Scenario,
     Verification,
 )
+from accordant.report.ci.assumptions import of_assumptions
 from accordant.report.ci.independent_checks import of_check
 from accordant.report.ci.outcome import Outcome, Result
 from accordant.report.ci.upgrade import of_upgrade
+from accordant.report.text.assumptions import covered_sizes
 from accordant.report.text.infer import notes
 from accordant.report.text.instances import (
     event_text,
@@ -33,6 +35,7 @@ from accordant.report.text.instances import (
     skipped,
 )
 from accordant.report.text.plurals import plural
+from accordant.report.text.verify import assumption_lines
 
 _RESULTS: Final[Mapping[str, Result]] = {
     "proved": "passed",
@@ -108,12 +111,20 @@ def of_verification(document: Verification) -> Iterator[Outcome]:
     yield from (_liveness(document, "eventually", one) for one in document.eventualities)
     yield from (_scenario(document, one) for one in document.scenarios)
     yield from of_findings(path, document.findings)
+    yield from of_assumptions(path, _assumed(document))
     if document.status == "nothing claimed":
         yield Outcome(path, "claims", name, "unknown", f"{name} has no claims to check")
     if document.upgrade is not None:
         yield from of_upgrade(path, document.upgrade)
     if document.check is not None:
         yield from of_check(document.check, path)
+
+
+def _assumed(document: Verification) -> Iterator[str]:
+    yield from (one.text for one in document.environment)
+    yield from assumption_lines(document.assumptions)
+    yield from (f"`{one.name}` {text}" for one in document.liveness for text in one.assumes)
+    yield from () if document.upgrade is None else document.upgrade.assumptions
 
 
 def of_inference(document: Inference) -> Iterator[Outcome]:
@@ -244,7 +255,9 @@ def _liveness(document: Verification, rule: str, one: ModelChecked) -> Outcome:
             message = f"{name} is violated by a fair execution: {one.lasso.text}"
             details = details.removesuffix(f"\n\n{one.lasso.text}")
     elif one.status == "proved":
-        message, details = "proved for any number of nodes", ""
+        sizes = covered_sizes(document) if document.restricted_roles else "for any number of nodes"
+        message = f"proved {sizes}"
+        details = "\n".join(one.assumes)
     elif one.status == "holds":
         message = f"holds in these instances{one.within}; not a proof for every number of nodes"
         message += gaps([one])

@@ -77,6 +77,7 @@ def explore_part(run: Exploration, text: str) -> Part:
         tone="bad" if found else "good" if holds else "open",
         verdict="refuted" if found else "nothing violated" if holds else "unknown",
         summary=summary,
+        remarks=tuple(f"Assumed, not proved: {line}" for line in run.assumptions),
         figures={
             "states": f"{sum(instance.states for instance in run.instances):,}",
             "fully explored instances": str(complete(run)),

@@ -67,7 +67,7 @@ def verify_part(data: Verification, text: str, spec: Spec | None) -> Part:
             *(f"{f.name} is refuted: {f.explanation}" for f in data.facts if f.status == "refuted"),
             *_advice(data),
             *(f"Assumed, and provided by the runtime: {d.text}" for d in data.environment),
-            *(f"Assumed, not proved: {one.meaning}" for one in data.assumptions if one.meaning),
+            *(f"Assumed, not proved: {one.meaning or one.text}" for one in data.assumptions),
             *(
                 f"{one.severity}: {one.message}"
                 for one in data.findings

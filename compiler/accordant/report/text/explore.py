@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from accordant.document.runs import Exploration, Instance
+from accordant.report.text.assumptions import section
 from accordant.report.text.instances import execution_lines
 from accordant.report.text.plurals import plural
 
@@ -36,7 +37,9 @@ def exploration_lines(document: Exploration) -> Iterator[str]:
     if names := ", ".join(document.unsure):
         why = "violated only because a finite instance lacks further values, or at no real times"
         yield f"  {names} undecided: {why}"
-    if document.execution is not None:
+    if document.execution is None:
+        yield from section(document.assumptions)
+    else:
         yield f"\n{document.violated} is violated by this execution ({document.searched}):"
         yield from execution_lines(document.execution, document.excluded_by)
     if document.reason is not None:

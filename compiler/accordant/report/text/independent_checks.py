@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from accordant.document.proofs import Checker, Checks, Interpreter, ProofCheck, Unconfirmed
+from accordant.report.text.assumptions import section
 from accordant.report.text.plurals import plural
 
 _NAMED: Final = 2
@@ -37,6 +38,7 @@ def proof_lines(data: ProofCheck) -> Iterator[str]:
     yield f"  {count(data)}"
     yield from entries(data, "rejected", cut=False)
     yield from entries(data, "undecided", cut=False)
+    yield from section(data.assumptions)
     if data.uncovered:
         text = f"not covered by a certificate: {', '.join(data.uncovered)}"
         yield textwrap.fill(text, 100, initial_indent="  ", subsequent_indent="    ")

@@ -16,7 +16,8 @@ def inference_text(document: Inference) -> str:
 
 def _proof_text(proof: InferredProof) -> str:
     if proof.status == "proved":
-        return f"\n# {proof.name} is proved for any size. Its proof ends the claim:\n\n{proof.text}"
+        verdict = f"{proof.name} is proved for any size that the spec allows"
+        return f"\n# {verdict}. Its proof ends the claim:\n\n{proof.text}"
     if proof.status == "refuted":
         return f"\n# {proof.name} is refuted: {proof.reason}. `accordant verify` shows it.\n"
     return f"\n# {proof.name} has no inferred proof: {proof.reason}.\n"

@@ -30,7 +30,7 @@ def _lines(data: Verification, upgrade: Upgrade, details: bool) -> Iterator[str]
     for mode, title in TITLES.items():
         yield f"    {title:<42} {verdict_text(upgrade.modes[mode])}"
     for heading, lines in (
-        ("assumed, not proved", upgrade.assumptions),
+        ("assumed, not proved", _assumptions(data, upgrade)),
         ("between the versions", upgrade.notes),
     ):
         yield from [f"  {heading}"] if lines else []
@@ -51,6 +51,16 @@ def _lines(data: Verification, upgrade: Upgrade, details: bool) -> Iterator[str]
     yield ""
     yield from _advice(data, upgrade)
     yield f"{data.status}: {conclusion(data, upgrade)} ({data.seconds:.1f} s)"
+
+
+def _assumptions(data: Verification, upgrade: Upgrade) -> list[str]:
+    """Return the assumptions, without those that the report on the spec itself has just listed."""
+    if not upgrade.declared:
+        return upgrade.assumptions
+    own = [one.meaning or one.text for one in data.assumptions]
+    own += (one.text for one in data.environment)
+    listed = tuple(f": {' '.join(text.split())}" for text in own)
+    return [line for line in upgrade.assumptions if not line.endswith(listed)]
 
 
 def verdict_text(mode: UpgradeMode) -> str:

@@ -21,6 +21,7 @@ from accordant.document.proofs import (
     Verification,
 )
 from accordant.report.text import independent_checks
+from accordant.report.text.assumptions import claim_lines, covered_sizes
 from accordant.report.text.counterexample import HINT, short_lines
 from accordant.report.text.failure import WIDTH, Block, addition_lines, failure_lines
 from accordant.report.text.instances import (
@@ -150,7 +151,7 @@ def _entry(document: Verification, one: _Verdict, details: bool) -> tuple[str, s
         case ModelChecked():
             section = "possible" if one in document.possibilities else "eventually"
             section = "linearizable" if isinstance(one, Linearizability) else section
-            return section, "", _model_checked(one, details)
+            return section, "", _model_checked(document, one, details)
         case Scenario():
             return "scenarios", "happen" * (one.status == "happens"), _scenario(one)
 
@@ -184,7 +185,7 @@ def _instances(one: ModelChecked, details: bool) -> Iterator[str]:
     yield from [f"skipped {len(more)} more instances"] * bool(more)
 
 
-def _model_checked(one: ModelChecked, details: bool) -> Iterator[str]:
+def _model_checked(document: Verification, one: ModelChecked, details: bool) -> Iterator[str]:
     if isinstance(one, Linearizability):
         name, words = f"{one.name}: {one.object}", linearizability_text(one) + under(one.rests_on)
         remarks = one.remarks
@@ -200,7 +201,7 @@ def _model_checked(one: ModelChecked, details: bool) -> Iterator[str]:
             remarks.append(f"its proof {one.proof.outcome}: {one.proof.failure}")
             remarks += (f"  {line}" for line in (one.proof.counterexample or "").splitlines())
     yield f"{name:<42} {words}"
-    yield from (f"  {line}" for line in (*remarks, *one.assumes))
+    yield from (f"  {line}" for line in (*remarks, *claim_lines(document, one, details)))
     if one.warning is not None:
         yield f"  warning: {one.warning.text}"
     if one.next is not None:
@@ -414,5 +415,5 @@ def _verdict(document: Verification, status: str) -> str:
             f"{verdict}: only {selected}{' and its dependencies' * (status == 'proved')} in {name}"
         )
     if status == "proved" and document.roles:
-        return f"{verdict}: {name}, for any number of {listed(document.roles)} nodes"
+        return f"{verdict}: {name}, {covered_sizes(document)}"
     return f"{verdict}: {name}"
