@@ -165,7 +165,7 @@ HARMLESS = {
         Action.arming
         Action.restarts Action.effects Action.branches Action.questions Action.raises Choice.kind
         Choice.kind=pick Choice.name Choice.variables Choice.among Choice.shape Choice.key
-        Choice.declined EnumSort.pick_order TimerLayout.armed
+        Choice.path Choice.declined EnumSort.pick_order TimerLayout.armed
     """,
     "it is true of all values that generated code can have": """
         ordered owned counter
