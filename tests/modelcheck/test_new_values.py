@@ -190,6 +190,7 @@ FALSE = {
     "a counter": from_source(ordered(POOL, "counter"), NUMBERED),
     "an answer": from_source(POOL, ASKED).replace("role", "ask next_job(): Job\nrole"),
     "a timer that each new key restarts": DEBOUNCED,
+    "a backlog that is counted": DEBOUNCED.replace("flush:", "flush when size(dirty) > 0:"),
     "a timer that each greater integer restarts": RAISED,
     "a timer that each smaller integer restarts": RAISED.replace("version >", "version <"),
     "a timer that each greater value restarts": RAISED.replace("int = 0", "Version")
@@ -271,8 +272,9 @@ def test_starvation_that_cannot_be_replayed_does_not_pass(name, network):
     assert "ever new values of Job may postpone the goal" in found.reason
 
 
-def test_a_cycle_that_ends_after_some_turns_refutes_nothing():
-    limited = POOL.replace("when job", "when size(done) < 50 and job")
+@pytest.mark.parametrize("limit", [15, 50])
+def test_a_cycle_that_ends_after_some_turns_refutes_nothing(limit):
+    limited = POOL.replace("when job", f"when size(done) < {limit} and job")
     found = verdict(limited)
     assert isinstance(found, Unknown)
     assert found.options == ("--size", "requests=3")

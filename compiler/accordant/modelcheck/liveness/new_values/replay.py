@@ -8,8 +8,9 @@ repetition before it, but with the next values.
 as they are. Guards, updates and the claim are first-order formulas. With d nested quantifiers such
 a formula cannot tell apart two states that each have more than 2^d equal blocks of leftovers, even
 if the blocks are ordered or linked (the Ehrenfeucht-Fraisse theorem for chains). So the cycle is
-repeated more often than that. Sums can count leftovers, and arithmetic can tell how far an integer
-has come; with these the cycle stays `DOUBTFUL`.
+repeated more often than that. A count that is only compared with a literal adds as many repetitions
+as the literal says. Other sums can count leftovers without limit, and arithmetic can tell how far
+an integer has come; with these the cycle stays `DOUBTFUL`.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from functools import cache
 from typing import Final, TypeAlias, cast
 
 from accordant.deadline import Deadline
-from accordant.finite.integer_classes import leaves, result_of
+from accordant.finite.integer_classes import alternatives, leaves, result_of
 from accordant.finite.ranges import renewed
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
@@ -32,6 +33,8 @@ from accordant.model.term import (
     INT,
     Apply,
     Arithmetic,
+    AtMost,
+    Equal,
     Join,
     Number,
     Quantified,
@@ -59,6 +62,9 @@ from accordant.verdict import Step
 
 _DEPTH: Final = 4
 """The most nested quantifiers over a family with which a cycle is confirmed."""
+
+_COUNT: Final = 20
+"""The greatest literal with which a count of leftovers can be compared in such a cycle."""
 
 _Fact: TypeAlias = tuple[Symbol, Row, Value]
 
@@ -152,7 +158,9 @@ class Replay:
             return Failure.DOUBTFUL
         depth = max((self._depth(action, term) for action, term in self._terms()), default=0)
         in_use = max(len(one.moved) + len(one.gone) for one in self._retirements.values())
-        turns = in_use + 2 + 2 ** min(depth, _DEPTH)
+        parts = (part for _, term in self._terms() for part in subterms(term))
+        counted = max((limit for part in parts if (limit := _count_limit(part))), default=0)
+        turns = in_use + 2 + counted + 2 ** min(depth, _DEPTH)
         start = self._start(turns)
         for family in self._families:
             self._created[family] = 0
@@ -356,10 +364,13 @@ class Replay:
         renaming = Renaming(self._model, live)
         left = {symbol for symbol, row, _ in facts if renaming.row(symbol, row) is None}
         for action, term in self._terms():
+            if isinstance(term, Sum | Join) and self._sums_over(action, term, left):
+                return True
             for part in subterms(term):
-                if isinstance(part, Sum | Join) and self._sums_over(action, part, left):
-                    return True
                 if isinstance(part, Arithmetic) and self._measures(action, part):
+                    return True
+                totals = (child for child in children(part) if isinstance(child, Sum | Join))
+                if not _count_limit(part) and any(self._sums_over(action, t, left) for t in totals):
                     return True
         return False
 
@@ -378,3 +389,15 @@ class Replay:
         others = any(not isinstance(leaf, Var | Apply | Number) for leaf in leaves(term))
         integers = [family for family in self._in_loop if family.sort == INT]
         return any(others or family.has(slot, INT) for family in integers for slot in slots)
+
+
+def _count_limit(term: Term) -> int:
+    """Return from which count on a comparison with a small literal is decided; else 0."""
+    if not isinstance(term, AtMost | Equal):
+        return 0
+    for total, literal in ((term.left, term.right), (term.right, term.left)):
+        if isinstance(total, Sum) and isinstance(literal, Number) and abs(literal.value) <= _COUNT:
+            summands = alternatives(total.body)
+            if all(isinstance(one, Number) and one.value >= 0 for one in summands):
+                return abs(literal.value) + 1
+    return 0
