@@ -38,7 +38,7 @@ from tests.compiling import model_of
         ("carried", {}, Reachable),  # a message with a set renews the lease for ever
         ("scaled", {}, Possible),  # the clock passes multiples and quotients of a reading
         ("outrun", {}, Reachable),  # the first poll comes too late, and so do all others
-        ("cancelling", {}, Unknown),  # false: huge offsets add up to a lease that is renewed
+        ("cancelling", {}, Reachable),  # huge offsets add up to a lease that is renewed
         ("long_option", {}, Reachable),  # an option still equals the huge literal that it was given
         ("computed_option", {}, Reachable),  # so it does a value computed from a reading
     ],
@@ -62,12 +62,12 @@ def test_a_message_that_waits_for_an_answer(clause, expected):
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize(("reading", "stated"), [("now", True), ("1", False)])
-def test_a_pass_states_that_new_readings_count_as_repeats(reading, stated):
+@pytest.mark.parametrize(("reading", "expected"), [("now", Reachable), ("1", Possible)])
+def test_messages_with_ever_new_readings_may_all_be_lost(reading, expected):
     text = (Path(__file__).with_name("abstractions") / "new_readings.accord").read_text()
     model = model_of(text.replace("Ask(now)", f"Ask({reading})"))
-    (instance,) = decide(model, model.eventualities[0], 120).verdict.instances
-    assert ("ignore readings" in instance.sizes) is stated
+    verdict = decide(model, model.eventualities[0], 120).verdict
+    assert isinstance(confirmed(model, verdict), expected)
 
 
 @pytest.mark.ci

@@ -120,8 +120,8 @@ def cycle(found):
 
 @pytest.mark.ci
 def test_work_must_end_within_its_lease():
-    assert isinstance(verdict(LOCK), Possible)
-    assert isinstance(verdict(LOCK.replace("400 to 400", "499 to 499")), Possible)
+    # With drift and rounding, the server measures less than (488 + 1) * 101 / 99 + 1 = 499.9 ms.
+    assert isinstance(verdict(LOCK.replace("400 to 400", "488 to 488")), Possible)
     steps = dict(cycle(verdict(LOCK.replace("400 to 400", "500 to 500"))))
     assert (steps["on_timeout_work"] - steps["on_granted"]) % max(steps.values()) in (0, 500)
 

@@ -34,6 +34,7 @@ from accordant.model.term import (
     Truth,
     Var,
     subterms,
+    symbols_of,
 )
 
 Slot: TypeAlias = tuple[Hashable, Hashable]
@@ -49,7 +50,8 @@ class IntegerClasses:
     `bindings`: the equations that give a variable its value, each with that variable. `tests`: the
     other comparisons. `operands`: terms that are computed with, other than by arithmetic.
     `unguarded`: variables that need not have a stored or named value, such as those of a `range`.
-    `counted`: the variables of sums. `timed`: the classes that may hold readings of clocks.
+    `counted`: the variables of sums. `timed`: the classes that may hold readings of clocks, or
+    the arbitrary values that a liveness check treats like them.
     """
 
     def __init__(self, model: Model) -> None:
@@ -64,6 +66,10 @@ class IntegerClasses:
             self._read(f"initial {update.symbol}", (update,), ())
         for axiom in (axiom for axiom in model.axioms if axiom.origin == "assumption"):
             self._read(f"assumed {axiom.name}", (), (axiom.formula,))
+        marks = [symbol for symbol in model.symbols if symbol.kind == "arbitrary"]
+        for axiom in model.axioms if marks else ():
+            if not symbols_of(axiom.formula).isdisjoint(marks):
+                self._read(axiom.name, (), (axiom.formula,))
         for claim in model.properties:
             self._read(claim.name, (), (claim.formula,))
         for action in model.actions:
@@ -74,7 +80,7 @@ class IntegerClasses:
             )
             self._bind(action.name, picked, action.guard)
             self._read(action.name, action.updates, _formulas(action))
-        self.timed: set[Slot] = set()
+        self.timed: set[Slot] = {self.find((mark, 0)) for mark in marks}
         while new := {c for c, at, term in self.sources if self.is_timed(at, term)} - self.timed:
             self.timed |= new
 

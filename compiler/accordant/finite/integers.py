@@ -29,7 +29,7 @@ from accordant.finite.ranges import (
 )
 from accordant.finite.structure import OTHER as OTHER
 from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.timed import timed_symbols
+from accordant.finite.timed import arbitrary_inputs, timed_symbols
 from accordant.model.sorts import OrderedSort
 from accordant.model.system import Action, Forged, Model, Requested, Ticked, TimedOut
 from accordant.model.term import (
@@ -185,11 +185,15 @@ def sources(
 
 
 def inputs(action: Action, sorts: Container[Sort] = (INT,)) -> tuple[Var, ...]:
-    """Return the parameters of an action, of some sorts, that the environment chooses."""
+    """Return the parameters of an action, of some sorts, that the environment chooses.
+
+    Those that are read from the state, or that take any value, do not count: they need no range.
+    """
     found = [v for choice in action.choices if choice.kind == "ask" for v in choice.variables]
     if isinstance(action.trigger, Requested | Forged | TimedOut):
         found += [v for field in action.trigger.fields for v in field.variables]
-    return tuple(v for v in found if v.sort in sorts and v in action.parameters)
+    others = arbitrary_inputs(action).union(*(content.variables for content in action.contents))
+    return tuple(v for v in found if v.sort in sorts and v in action.parameters and v not in others)
 
 
 # --- the range of an instance ------------------------------------------------------------------

@@ -6,7 +6,20 @@ from collections.abc import Set
 
 from accordant.finite.ranges import sorts_inside
 from accordant.model.system import Action, Model
-from accordant.model.term import INT, Apply, AtMost, Ite, Sum, Symbol, Term, Var, children, subterms
+from accordant.model.term import (
+    INT,
+    Apply,
+    AtMost,
+    Ite,
+    Sum,
+    Symbol,
+    Term,
+    Var,
+    children,
+    conjuncts,
+    subterms,
+    symbols_of,
+)
 
 
 def has_ticks(model: Model) -> bool:
@@ -14,11 +27,27 @@ def has_ticks(model: Model) -> bool:
     return model.clocks is not None and bool(model.clocks.clocks)
 
 
+def arbitrary_inputs(action: Action) -> set[Var]:
+    """Return the inputs that take any value; see `modelcheck.liveness.timed_inputs`."""
+    marks = (
+        p for p in conjuncts(action.guard) if type(p) is Apply and p.symbol.kind == "arbitrary"
+    )
+    return {v for mark in marks for v in mark.arguments if isinstance(v, Var)}
+
+
+def arbitrary_symbols(model: Model) -> set[Symbol]:
+    """Return the functions that have any values at first; likewise."""
+    mentioned = (symbols_of(axiom.formula) for axiom in model.axioms if axiom.origin == "clock")
+    marked = (some for some in mentioned if any(symbol.kind == "arbitrary" for symbol in some))
+    return {symbol for some in marked for symbol in some if symbol.kind != "arbitrary"}
+
+
 def timed_symbols(model: Model) -> frozenset[Symbol]:
     """Return the symbols that may store readings of clocks. No range of integers limits them."""
     if model.clocks is None:
         return frozenset()
-    found = {s for s in model.symbols if s.kind in ("clock", "start", "deadline")}
+    found = {s for s in model.symbols if s.kind in ("clock", "start", "deadline", "arbitrary")}
+    found |= arbitrary_symbols(model)
     numeric = {s for s in model.symbols if INT in sorts_inside(model, *s.arguments, s.result)}
     count = 0
     while count != len(found):

@@ -1,18 +1,19 @@
-"""Zones for liveness, in which what a zone cannot hold becomes vague (see zones.h).
+"""Zones for liveness, which have all executions: what they cannot hold becomes vague.
 
-They have each execution in which every clock keeps the least or the greatest rate, and no
-comparison depends on rounding. Only options and messages may have readings as columns.
+See liveness_zones.h. A row is looked up by the form of its readings, so the model must compare
+readings explicitly wherever two of them may be equal.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 from itertools import product
-from typing import Final, cast
+from typing import Final
 
 from accordant.finite.integer_classes import Place
 from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Structure
+from accordant.finite.timed import arbitrary_symbols
 from accordant.model.clocks import (
     is_any_value,
 )
@@ -21,16 +22,18 @@ from accordant.model.system import (
     Model,
 )
 from accordant.model.term import (
-    BOOL,
     INT,
     Apply,
     Arithmetic,
+    Element,
     Number,
+    Symbol,
     Term,
     Var,
+    equal,
     free_variables,
 )
-from accordant.native.zone_translation import FAR, Form, Translation, table_name
+from accordant.native.zone_translation import FAR, Form, Translation
 from accordant.native.zone_values import (
     LONG,
     SEVERAL,
@@ -41,15 +44,18 @@ from accordant.native.zone_values import (
     Plain,
     Vague,
 )
-from accordant.native.zones import TIME, Zones
+from accordant.native.zones import Zones
 
 _AGES: Final = range(3)
 """The ages of a vague value."""
 
 
-def liveness_zones(model: Model, start: Structure, instants: int) -> Zones:
-    """Return the instance of `start`, whose zones keep so many `instants`. Raises `TooLarge`."""
-    return _Liveness(model, start, instants).zones()
+def liveness_zones(model: Model, start: Structure, instants: int, aligned: bool) -> Zones:
+    """Return the instance of `start`, whose zones keep so many `instants`. Raises `TooLarge`.
+
+    Clocks that are `aligned` have no drift and no rounding.
+    """
+    return _Liveness(model, start, instants, aligned).zones()
 
 
 def _long(values: Iterable[Held]) -> set[Held]:
@@ -60,8 +66,6 @@ def _long(values: Iterable[Held]) -> set[Held]:
 class _VagueValues(HeldValues):
     """The values of the classes, among which those that are too long are unknown."""
 
-    has_long = False
-
     def is_offset(self, place: Place, term: Arithmetic, amount: Var | None) -> bool:
         """See `HeldValues`. Two values that are too long must not cancel."""
         sides = (self.of_term(place, side, amount) for side in (term.left, term.right))
@@ -71,21 +75,26 @@ class _VagueValues(HeldValues):
         """See `HeldValues`."""
         return set(SEVERAL) if is_any_value(term) else super().of_term(place, term, amount)
 
+    def _add_inputs(self, model: Model) -> None:
+        super()._add_inputs(model)
+        for marker in (symbol for symbol in model.symbols if symbol.kind == "arbitrary"):
+            self._add((marker, 0), SEVERAL)
+
     def _storable(self, values: set[Held]) -> set[Held]:
         if long := _long(values):
-            self.has_long = True
             return values - long | SEVERAL
         return values
 
 
 class _Liveness(Translation):
+    header = "liveness_zones.h"
     leads = True
 
-    def __init__(self, model: Model, start: Structure, instants: int) -> None:
+    def __init__(self, model: Model, start: Structure, instants: int, aligned: bool) -> None:
         super().__init__(model, start, (), instants)
         self._keys: dict[tuple[Place, bool, Form], int] = {}
-        if cast(_VagueValues, self._held).has_long:
-            self._uneven.add("initial")
+        self._aligned = aligned
+        self._unknown_at_first = arbitrary_symbols(model)
 
     def _held_values(self) -> HeldValues:
         return _VagueValues(self._model, self._start, self._classes)
@@ -100,40 +109,32 @@ class _Liveness(Translation):
         unknown = (Vague(None, age) for age in _AGES)
         return [*self._exact_codes(held), *(Vague(*one) for one in sorted(old)), *unknown]
 
-    def _initial(self, value: int) -> Code:
-        return UNKNOWN if abs(value) >= LONG else Plain(value)
+    def _initial(self, symbol: Symbol, value: int) -> Code:
+        return UNKNOWN if abs(value) >= LONG or symbol in self._unknown_at_first else Plain(value)
 
     def _missing(self, codes: Sequence[Code]) -> str:
         return f"return {codes.index(UNKNOWN)};"
 
     def _value(self, place: Place, term: Term, whole: bool = False) -> Term:
         if is_any_value(term) or _long(self._values(place, term)):
-            return self._unknown(place)
+            return self._unknown()
         return super()._value(place, term, whole)
 
     def _computed(self, place: Place, term: Term) -> Term:
         match term:
             case Arithmetic(operator="//", left=left, right=Number(value=by)) if by > 0:
-                self._uneven.add(place)
                 return self._call(f"divided({{0}},{by}ll)", INT, self._value(place, left))
             case _:
-                return self._unknown(place)
+                return self._unknown()
 
-    def _unknown(self, place: Place) -> Term:
-        self._uneven.add(place)
+    def _unknown(self) -> Term:
         return self._call(f"({UNKNOWN})", INT)
 
-    def _found(self, place: Place, atom: Apply, sought: Term, value: Term) -> Iterable[Term]:
-        """Return that a reading which was found in an option is the one that was looked for.
-
-        Different readings can have one vague value, so that is a guess.
-        """
-        only_names = isinstance(sought, Var) and (place, sought) not in self._sought
-        if only_names or atom.symbol.kind not in ("variable", "output", "requested"):
-            return ()
-        key, named = self._key(place, True, ((1, atom),), 2)
-        text = f"(tag_of({table_name(value.sort)}[{{1}}])<VAGUE_TAGS||guessed(w->cases,{key}))"
-        return (self._call(text, BOOL, Apply(TIME, ()), value, *named),)
+    def _applied(self, place: Place, term: Apply) -> Term:
+        if term.symbol.kind != "arbitrary":
+            return super()._applied(place, term)
+        value = self._term(place, term.arguments[0])
+        return equal(value, Element(str(UNKNOWN), value.sort))
 
     def _key(self, place: Place, same: bool, form: Form, first: int) -> tuple[str, list[Var]]:
         """See `Translation`. A bound variable may stand for readings that have one vague value."""
@@ -153,6 +154,14 @@ class _Liveness(Translation):
         return key, named
 
     def _own_sizes(self) -> dict[str, int]:
-        period = self._period()
-        cap = self._cap * period // self._layout.rates[0]
-        return {"LOOSE": 1, "PERIOD": period, "CAP": min(cap, FAR - 1)}  # any cap is sound
+        slow, fast = self._layout.rates
+        cap = self._cap
+        if self._clocks > 1 and not self._aligned:  # see `kept_instants`
+            cap = (cap + 2) * fast // slow + 2
+        cap = min(cap, FAR - 1)  # any cap keeps all executions
+        return {
+            "MATRICES": self._clocks,
+            "ORIGINS": 1,
+            "ALIGNED": int(self._aligned),
+            "CAP": cap,
+        }

@@ -14,6 +14,7 @@ A step that needs a value which its class lacks is left out, and the instance re
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from math import lcm
 
 from accordant.finite.integer_classes import Place
 from accordant.finite.integers import inputs
@@ -24,6 +25,7 @@ from accordant.model.system import (
 )
 from accordant.model.term import (
     Arithmetic,
+    Symbol,
     Term,
     Var,
 )
@@ -46,6 +48,7 @@ def safety_zones(
 
 
 class _Safety(Translation):
+    header = "safety_zones.h"
     leads = False
 
     def _refuse_other_uses(self) -> None:
@@ -61,7 +64,7 @@ class _Safety(Translation):
     def _codes(self, held: Collection[Held]) -> list[Code]:
         return self._exact_codes(held)
 
-    def _initial(self, value: int) -> Code:
+    def _initial(self, symbol: Symbol, value: int) -> Code:
         return Plain(value)
 
     def _missing(self, codes: Sequence[Code]) -> str:
@@ -80,8 +83,15 @@ class _Safety(Translation):
         return "0", []
 
     def _own_sizes(self) -> dict[str, int]:
-        period = self._period()
-        cap = self._cap * period // self._layout.rates[0]
-        if cap >= FAR:
+        slow, fast = self._layout.rates
+        period = lcm(slow, fast, 1 if self._layout.real is None else (slow + fast) // 2)
+        period *= -(-1000 * fast // period)  # a unit is at most a microsecond
+        cap = self._cap * period // slow
+        if cap >= FAR or period >= FAR:
             raise TooLarge("the drift has too many digits for zones with such durations")
-        return {"LOOSE": 0, "PERIOD": period, "CAP": cap}
+        return {
+            "MATRICES": 1,
+            "ORIGINS": self._clocks,
+            "PERIOD": period,
+            "CAP": cap,
+        }

@@ -290,7 +290,11 @@ def _common(writer: Writer, takers: Sequence[str] = ()) -> str:
     """Return what the functions that `writer` has written need."""
     zones = writer.layout.zones
     text = (_text("values.h") if writer.uses_pool else "") + writer.tables
-    return text + (_text("zones.h") + zones.text if zones else "") + "\n".join(takers)
+    return (
+        text
+        + (_text("zones.h") + _text(zones.header) + zones.text if zones else "")
+        + "\n".join(takers)
+    )
 
 
 def _files(

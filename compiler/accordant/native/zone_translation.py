@@ -6,12 +6,13 @@ from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import reduce
 from itertools import product
-from math import gcd, lcm
+from math import gcd
 from typing import Final, TypeAlias, cast
 
 from msgspec.structs import replace
 
 from accordant.finite.integer_classes import IntegerClasses, Place, Slot, result_of
+from accordant.finite.priority import event_inputs
 from accordant.finite.structure import Row, Structure
 from accordant.finite.timed import timed_symbols
 from accordant.model.clocks import (
@@ -51,14 +52,12 @@ from accordant.model.term import (
     Term,
     Var,
     arithmetic,
-    children,
     conjunction,
     conjuncts,
     equal,
     exists,
     free_variables,
     ite,
-    subterms,
     symbols_of,
 )
 from accordant.native.build import TooLarge
@@ -129,19 +128,16 @@ class Translation(ABC):
         self._cap = 0
         self._by_form: set[Sort] = set()
         self._uses: dict[tuple[Place, Var], Term] = {}
-        self._sought: set[tuple[Place, Var]] = set()
         # The invariants that the bounds add only get easier without a row; the spec's own may not.
         own = (p.formula for p in model.properties if p.span != self._layout.span)
         latest = {stamp_symbol(h, False) for message in model.messages for h in message.histories}
         self._expiring = latest.difference(*map(symbols_of, own))
         self._amount: Var | None = None  # of the tick that is being translated
         self._formals: tuple[Var, ...] = ()  # of the update that is being translated
-        self._uneven = set[str]()
-        self._scaled = dict[str, set[Symbol]]()
-        self._weight = 1
 
     # --- what the abstractions differ in --------------------------------------------------------
 
+    header: str
     leads: bool
     """See `Zones`."""
 
@@ -154,8 +150,8 @@ class Translation(ABC):
         """Return the elements of the sort of a class with these values, zero first."""
 
     @abstractmethod
-    def _initial(self, value: int) -> Code:
-        """Return the element for a number in the initial state."""
+    def _initial(self, symbol: Symbol, value: int) -> Code:
+        """Return the element for a number that a symbol has in the initial state."""
 
     @abstractmethod
     def _missing(self, codes: Sequence[Code]) -> str:
@@ -245,7 +241,6 @@ class Translation(ABC):
                 return self._compare(place, isinstance(term, Equal), form, (), branches)
             case Quantified() | Sum() | Join():
                 variables = self._variables(place, term.variables)
-                self._noting_sought(place, term.variables, term.body)
                 self._by_form.update(v.sort for v in variables if isinstance(term, Sum))
                 return replace(term, variables=variables, body=self._term(place, term.body))
             case Apply():
@@ -272,8 +267,6 @@ class Translation(ABC):
             if sort == one.sort or isinstance(one, Var) or len(offsets) < 2:
                 row.append(self._as(sort, place, one))
                 self._note_use(place, row[-1], term)
-                if sort != one.sort:
-                    tests += self._found(place, term, one, row[-1])
                 continue
             stored = Var(f"stored {len(self._calls)} {column}", INT)
             self._classes.join((term.symbol, column), (place, stored))
@@ -282,24 +275,6 @@ class Translation(ABC):
             tests.append(self._compare(place, True, ((1, stored), (-1, one)), (), [_BRANCHES]))
         atom = Apply(symbol, tuple(row))
         return exists(variables, conjunction((atom, *tests))) if tests else atom
-
-    def _found(self, place: Place, atom: Apply, sought: Term, value: Term) -> Iterable[Term]:
-        """Return what else must hold if a row has the `value` that stands for a `sought` term."""
-        return ()
-
-    def _noting_sought(self, place: Place, variables: Iterable[Var], *terms: Term) -> None:
-        """Note the variables that do not just name the reading of one row, but are compared."""
-        parts = {part for term in terms for part in subterms(term)}
-        for variable in (v for v in variables if v.sort == INT):
-            uses = sum(
-                variable in part.arguments
-                if isinstance(part, Apply)
-                else self._classes.bindings.get((place, part)) == variable
-                and ZERO not in children(part)
-                for part in parts
-            )
-            if uses > 1:
-                self._sought.add((place, variable))
 
     def _as(self, sort: Sort, place: Place, term: Term) -> Term:
         """Translate a term that flows into a slot of a sort."""
@@ -390,8 +365,6 @@ class Translation(ABC):
             high += max(offsets)
         common = gcd(literal, *(factor for factor, _ in (*timed, *plain))) or 1
         factors = [factor // common for factor, _ in timed]
-        if factors[2:] or (factors[1:] and sum(factors)):
-            self._note_scaled(place, form, factors)
         if any(abs(factor) > _FACTOR for factor in factors):
             raise TooLarge("a reading is multiplied by too large a number for zones")
         least = min((abs(factor) for factor, _ in timed if factor), default=common)
@@ -408,17 +381,6 @@ class Translation(ABC):
         key, named = self._key(place, same, form, len(timed) + 2)
         text = f"compare(w,{key},{int(same)},{len(timed)},{','.join(arrays)},{{1}})"
         return self._call(text, BOOL, Apply(TIME, ()), rest, *(term for _, term in timed), *named)
-
-    def _note_scaled(self, place: Place, form: Form, factors: list[int]) -> None:
-        """Note a comparison whose result may change if all its readings are later by one amount."""
-        terms = [term for _, term in form if self._classes.is_timed(place, term)]
-        others = [term for term in terms if self._clock(term) is None]
-        stored = [t.symbol for t in others if isinstance(t, Apply) and t.symbol.kind == "variable"]
-        if len(stored) == len(others) == len(terms) - 1 and all(factors):
-            self._scaled.setdefault(place, set()).update(stored)
-            self._weight = max(self._weight, -(-sum(map(abs, factors)) // min(map(abs, factors))))
-        else:
-            self._uneven.add(place)
 
     # --- the whole ------------------------------------------------------------------------------
 
@@ -461,8 +423,6 @@ class Translation(ABC):
             updates = (*(self._update(place, u) for u in others), _unchanged(TIME), *moved)
             self._amount = None
             return replace(action, parameters=(action.node,), guard=guard, updates=updates)
-        read = (*(c.formula for c in action.contents), *(u.value for u in action.updates))
-        self._noting_sought(place, action.parameters, action.guard, *read)
         if isinstance(trigger, Received | Requested | TimedOut | Forged):
             fields = (
                 replace(f, variables=self._variables(place, f.variables)) for f in trigger.fields
@@ -492,7 +452,8 @@ class Translation(ABC):
     def zones(self) -> Zones:
         """Return the translation."""
         model = self._model
-        originals = {self._symbol(s): s for s in model.symbols if s.kind not in ("clock", "start")}
+        own = (s for s in model.symbols if s.kind not in ("clock", "start", "arbitrary"))
+        originals = {self._symbol(symbol): symbol for symbol in own}
         stored = [old for new, old in originals.items() if new != old]
         codes = {sort: self._codes(self._held.of_class(slot)) for slot, sort in self._sorts.items()}
         names = {sort: tuple(map(str, values)) for sort, values in codes.items()}
@@ -509,6 +470,7 @@ class Translation(ABC):
             clocks=None,
         )
         offsets = [0, *(one.offset for slot in self._sorts for one in self._held.of_class(slot))]
+        sizes = self._sizes()
         return Zones(
             model=new,
             start=self._first_state(originals, names),
@@ -518,36 +480,37 @@ class Translation(ABC):
                 sort: (f"{table_name(sort)}[{{0}}]", f"{table_name(sort)}_place(w,{{0}})")
                 for sort in codes
             },
-            words=1 + (self._instants + self._clocks) ** 2,
-            sizes=self._sizes(),
+            words=1 + sizes["MATRICES"] * (self._instants + sizes["ORIGINS"]) ** 2,
+            sizes=sizes,
+            header=self.header,
             text="".join(self._tables(sort, values) for sort, values in codes.items()),
             by_form=self._compares_by_form(),
             leads=self.leads,
-            uneven=self._uneven,
             reach=self._cap + max(offsets) - min(offsets),
-            scaled=self._scaled,
-            weight=self._weight,
         )
 
     def _first_state(
         self, originals: Mapping[Symbol, Symbol], names: Mapping[Sort, tuple[str, ...]]
     ) -> Structure:
-        def row(sorts: Iterable[Sort], values: Row) -> Row:
+        def row(symbol: Symbol, sorts: Iterable[Sort], values: Row) -> Row:
             return tuple(
-                str(self._initial(cast(int, value))) if sort in names else value
+                str(self._initial(symbol, cast(int, value))) if sort in names else value
                 for sort, value in zip(sorts, values, strict=True)
             )
 
         start = self._start
         relations = {
-            s: frozenset(row(s.arguments, r) for r in start.relations[old])
+            s: frozenset(row(old, s.arguments, r) for r in start.relations[old])
             if s != old
             else start.relations[old]
             for s, old in originals.items()
             if s.result == BOOL
         }
         functions = {
-            s: {key: row((s.result,), (value,))[0] for key, value in start.functions[old].items()}
+            s: {
+                key: row(old, (s.result,), (value,))[0]
+                for key, value in start.functions[old].items()
+            }
             for s, old in originals.items()
             if s.result != BOOL
         }
@@ -572,15 +535,6 @@ class Translation(ABC):
             **self._own_sizes(),
         }
 
-    def _period(self) -> int:
-        """Return the units of real time in which a clock gains its rate in milliseconds."""
-        slow, fast = self._layout.rates
-        period = lcm(slow, fast, 1 if self._layout.real is None else (slow + fast) // 2)
-        period *= -(-1000 * fast // period)  # a unit is at most a microsecond
-        if period >= FAR:
-            raise TooLarge("the drift has too many digits for zones with such durations")
-        return period
-
     def _tables(self, sort: Sort, codes: Sequence[Code]) -> str:
         """Return C for the value at each place of a sort, and for the place of each value."""
         name = table_name(sort)
@@ -602,7 +556,8 @@ def _inlined(action: Action, timed: Collection[Symbol], claims: Collection[str] 
     values: dict[Var, Term] = {}
     for variable, value in action.definitions.items():
         value = instantiate(value, values)
-        if variable.sort == INT and not symbols_of(value).isdisjoint(timed):
+        is_timed = variable.sort == INT and not symbols_of(value).isdisjoint(timed)
+        if is_timed and variable not in event_inputs(action):
             values[variable] = value
 
     def put(term: Term) -> Term:

@@ -11,7 +11,7 @@ that are not real, so a violation counts only once it has real times.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from accordant.finite.structure import Structure
@@ -46,14 +46,10 @@ class Zones:
 
     `originals`: of its symbols. `calls`: C for the symbols that no structure interprets, with
     numbered fields for the arguments. `readings`: of each new sort, C for the value at a place and
-    for the place of a value. `text` follows zones.h, and `sizes` precede it. `by_form`: whether
-    some readings that may be equal are compared only by their clocks, instants and offsets.
-    `leads`: whether the zone comes first in a state.
-
-    `uneven`: the actions that may act otherwise if all recent readings are later by one amount.
-    `reach`: a distance beyond which other actions compare two stored values by their order alone.
-    `scaled`: of other actions, the variables that they compare with a clock, with factors. If
-    these are at most N in magnitude, the result is final past the time `weight` * (N + `reach`).
+    for the place of a value. The C has `sizes`, then zones.h and the file `header`, then `text`.
+    `by_form`: whether some readings that may be equal are compared only by their clocks, instants
+    and offsets. `leads`: whether the zone comes first in a state. `reach`: a distance beyond which
+    two stored readings are compared by their order alone.
     """
 
     model: Model
@@ -63,13 +59,11 @@ class Zones:
     readings: Mapping[Sort, tuple[str, str]]
     words: int
     sizes: Mapping[str, int]
+    header: str
     text: str
     by_form: bool
     leads: bool
-    uneven: Collection[str]
     reach: int
-    scaled: Mapping[str, set[Symbol]]
-    weight: int
 
 
 def any_value(name: str, row: Sequence[Term]) -> Term:

@@ -22,6 +22,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from itertools import islice
 
 from msgspec import structs
@@ -47,6 +48,7 @@ from accordant.modelcheck.liveness.livelock import find_livelock, raised_sorts, 
 from accordant.modelcheck.liveness.reductions import Omission, concluded
 from accordant.modelcheck.liveness.stable.check import StableNetwork
 from accordant.modelcheck.liveness.state_graph import VISIT
+from accordant.modelcheck.liveness.zone_graphs import with_zones
 from accordant.modelcheck.replay import ReplayError
 from accordant.modelcheck.scope import BUDGETS, Scope, size_option
 from accordant.modelcheck.untimed import retimed, untimed
@@ -62,10 +64,6 @@ from accordant.verdict import (
     Unknown,
 )
 
-_FORCED = Omission(
-    "it holds, but perhaps only since a delay, `timers late` or `messages within` restricts a step "
-    "that `without` excuses"
-)
 _ALL_RECOVER = Omission(
     "it holds in instances if all nodes recover; `without recover` needs a proof"
 )
@@ -94,40 +92,16 @@ def decide(
     """
     deadline = allowance(work)
 
-    def survey(own: Model, claim: Eventuality, exact: Model | None, most: int) -> Survey:
+    def survey(most: int, own: Model, claim: Eventuality, exact: Model | None) -> Survey:
         kind = StableNetwork if claim.stable else _LeadsTo
-        return kind(own, claim, deadline, most, sizes, exact)
-
-    def with_zones(source: Model, most: int) -> Verdict:
-        """Try ever finer graphs, each of which has all executions."""
-        exact, claim = timed.prepared(source, eventuality)
-        vague = timed.without_collections(source, eventuality)
-        fine = exact if vague is source else timed.prepared(vague, eventuality)[0]
-        coarse = timed.without_deadlines(fine)
-        graphs = [(coarse, 0), (coarse, timed.INSTANTS), (fine, timed.INSTANTS)]
-        graphs = graphs[claim.stable : 2 + (coarse is not fine)]  # `stable` needs times
-
-        def graph(own: Model, instants: int) -> Survey:
-            one = survey(own, claim, exact, most)
-            one.instants = instants
-            if own is not fine or not instants:
-                one.finest = lambda: graph(*graphs[-1])
-            return one
-
-        for own, instants in graphs:
-            one = graph(own, instants)
-            if isinstance(verdict := one.cached(cache, claim), Possible):
-                early = claim.stable and any(t.name in claim.without for t in model.timers)
-                forced = early or (claim.without and model.clocks and model.clocks.bounded)
-                return concluded(verdict, [_FORCED] if own is fine and forced else [])
-            if isinstance(verdict, Reachable) or (instants and verdict is not timed.SPURIOUS):
-                break
-        return verdict
+        found = kind(own, claim, deadline, most, sizes, exact)
+        found.rates = None if model.clocks is None else model.clocks.rates
+        return found
 
     def check(own: Model, most: int) -> Verdict:
         if plain is None:
-            return with_zones(own, most)
-        return survey(own, eventuality, None, most).cached(cache, eventuality)
+            return with_zones(own, eventuality, sizes, partial(survey, most), cache)
+        return survey(most, own, eventuality, None).cached(cache, eventuality)
 
     def with_collapsing(source: Model) -> Verdict:
         if isinstance(found := check(with_draws(compacted(source)), states), Reachable):
@@ -148,16 +122,17 @@ def decide(
     plain = untimed(model, (eventuality.before, eventuality.after), armed=False)
     try:
         verdict = with_collapsing(plain or model)
+        if plain is not None and verdict is timed.SPURIOUS:  # drift may change the order of timers
+            plain = None
+            verdict = with_collapsing(model)
     except Unsupported as error:
         verdict = Unknown(f"{timed.UNSUPPORTED}: {error}")
     except NoCompiler as error:
         verdict = Unknown(f"it depends on clocks, and zones need a C compiler: {error}")
     if model.lacks_recovery(eventuality) and isinstance(verdict, Possible):
         verdict = concluded(verdict, [_ALL_RECOVER])
-    if isinstance(verdict, Possible) and timed.ignores_readings(
-        model, eventuality, _has_budget(verdict)
-    ):
-        verdict = _stating(verdict, "fairness and bounds that ignore readings")
+    if isinstance(verdict, Possible) and timed.merges_messages(model, _has_budget(verdict)):
+        verdict = _stating(verdict, "bounds that ignore readings")
     return EventualityResult(eventuality, verdict)
 
 

@@ -43,7 +43,13 @@ from accordant.modelcheck.liveness.new_values.renewals import Retirement
 from accordant.modelcheck.liveness.new_values.replay import Cycle, Execution
 from accordant.modelcheck.liveness.reductions import Reduction, concluded, leaves_out_executions
 from accordant.modelcheck.liveness.state_graph import VISIT
-from accordant.modelcheck.liveness.timed import ONCE, SPURIOUS, UNSUPPORTED, coverage
+from accordant.modelcheck.liveness.timed import (
+    ONCE,
+    SPURIOUS,
+    UNSUPPORTED,
+    Precision,
+    delayed_calls,
+)
 from accordant.modelcheck.scope import (
     BUDGETS,
     REQUESTS,
@@ -115,7 +121,8 @@ class Survey:
     _joins: bool = True
     _budgeted: bool = False  # whether an instance has needed a budget, and fitted with one
     _within: dict[object, Labelled] = field(default_factory=dict)
-    instants = 0  # see `Instance`
+    precision = Precision()  # see `Instance`
+    rates: tuple[int, int] | None = None  # of the spec's clocks, which an untimed model lacks
     none = "no instance meets the assumptions"
     factor = 6  # of the states of one stage to those of the last
 
@@ -185,7 +192,10 @@ class Survey:
             return self.verdict()
         model = replace(self.model.without_instances, properties=())
         plan = tuple((n, s.sizes, s.parameters, s.integers(self.model)) for n, s in self.plan())
-        question += (self.exact and replace(self.exact.without_instances, properties=()),)
+        question += (
+            self.rates,
+            self.exact and replace(self.exact.without_instances, properties=()),
+        )
         key = key_of(model, question, plan, tuple(sorted(self.sizes)), self.states, compiler())
         if (known := cache.get(key, Possible)) is not None:
             return known
@@ -285,6 +295,7 @@ class Survey:
         """Yield what the instances that were checked leave out, apart from further values."""
         yield from left_out.budgets(self.model, self.explored)
         yield from left_out.ranges(self.asked, self.deciding)
+        yield from delayed_calls(self.model, self.deciding)
 
     def lacks(self) -> dict[str, Scope]:
         """Return what the best instance for some number of nodes lacks, with that instance."""
@@ -404,7 +415,7 @@ class Survey:
         start = self.prepared(start)
         rows = {s: frozenset((x,) for x in start.carriers[s.arguments[0]]) for s in offered}
         start = changed(start, relations={**start.relations, **rows})
-        return Instance(self.asked_in(scope), start, self._large, self.instants)
+        return Instance(self.asked_in(scope), start, self._large, self.precision)
 
     # --- what `new_values.Network` asks for, on a plain network ----------------------------------
 
@@ -500,7 +511,7 @@ class Survey:
             return Skipped(sizes, _CUT_LISTS if model.sorts_of(ListSort) else _CUT, count)
         if model.positions is not None:
             lacks = {FULL_LINK if name == model.positions.name else name for name in lacks}
-        return Explored(sizes + coverage(self.asked.model), count, tuple(sorted(lacks)))
+        return Explored(sizes, count, tuple(sorted(lacks)))
 
 
 def _is_cut(found: _Found) -> bool:

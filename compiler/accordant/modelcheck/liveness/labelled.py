@@ -23,7 +23,7 @@ from accordant.modelcheck.liveness.draws import renewed
 from accordant.modelcheck.liveness.fair_cycles import Kind, Step
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled, has_ranges, in_range
 from accordant.modelcheck.liveness.state_graph import CompiledGraph, StateGraph
-from accordant.modelcheck.liveness.timed import zoned
+from accordant.modelcheck.liveness.timed import Precision, zoned
 from accordant.modelcheck.replay import ReplayError, replay, with_positions
 from accordant.native.build import NoCompiler
 from accordant.native.layout import Layout
@@ -35,6 +35,8 @@ from accordant.verdict import Trace
 
 _FEW = 100
 """The states that the evaluator expands before the instance is compiled."""
+
+_NO_INSTANTS = Precision()
 
 STAGE = 16_000
 """The number of states in the first stage of a search."""
@@ -48,11 +50,15 @@ class Instance:
     """An instance and the part of its state graph, `space`, that is known so far.
 
     `large`: whether it has enough states to be worth compiling, as a smaller instance may show.
-    `instants`: the most that a zone keeps, if the model has clocks.
+    `precision`: that of its zones, if the model has clocks.
     """
 
     def __init__(
-        self, asked: Labelled, start: Structure, large: bool = False, instants: int = 0
+        self,
+        asked: Labelled,
+        start: Structure,
+        large: bool = False,
+        precision: Precision = _NO_INSTANTS,
     ) -> None:
         """Raise `TooLarge` if its states are."""
         self.asked, self.large = asked, large
@@ -65,7 +71,7 @@ class Instance:
                 relations[in_range(sort)] = frozenset((value,) for value in start.carriers[sort])
         self.start, zones = replace(start, relations=relations), None
         if has_ticks(asked.model):
-            asked, zones = zoned(asked, self.start, instants)
+            asked, zones = zoned(asked, self.start, precision)
             self.asked, self.start, self.large = asked, zones.start, True
         self.layout = Layout(asked.model, self.start, asked.kept, zones=zones)
         check_size(self.layout)

@@ -1,11 +1,9 @@
 """Real times for a lasso that was found with zones, with which it repeats for ever.
 
 Z3 looks for an execution of the exact model with the lasso's actions, events and states, apart from
-readings. Time may pass before each step, in whole milliseconds, and all clocks run slow. The last
-turn of the cycle must end as it began, but later: each stored reading has gained as much as the
-clocks, or is *fixed*. Fixed ones are below a threshold, and the others above it by more than any
-comparison reaches. So each comparison has the same result in the next turn, and in all later ones.
-A comparison such as `now >= 2 * until` may only read fixed values, which the clocks far outweigh.
+readings and the inputs that meet them. Time may pass before each step: at first in whole
+milliseconds of clocks that all run slow, and then with rounding and drift (see `coarse_clocks`).
+The last turn of the cycle must end as it began, but later, and repeat (see `repetition`).
 
 Histories only grow. The last turn therefore starts without some earlier messages, and must send
 the later counterparts of the others.
@@ -13,39 +11,35 @@ the later counterparts of the others.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace as changed
-from functools import cache, partial
+from functools import cache, partial, reduce
 from itertools import chain, product
+from operator import or_
 from typing import Final, TypeAlias, cast
 
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime, allowance
 from accordant.finite.evaluate import carrier
+from accordant.finite.integer_classes import IntegerClasses
 from accordant.finite.naming import element_names
 from accordant.finite.priority import HandlerPriority, refused
 from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import initial_structure
-from accordant.model.clocks import REAL_TIME
-from accordant.model.forms import rebuild
-from accordant.model.sorts import OpaqueSort, OrderedSort, SetSort
-from accordant.model.system import Action, Model, Ticked, Update
+from accordant.model.sorts import IntegerSort, OpaqueSort, OrderedSort, SetSort
+from accordant.model.system import Action, Model, Requested, Ticked, Update
 from accordant.model.term import (
     BOOL,
-    INT,
-    ONE,
+    TRUE,
     ZERO,
     Apply,
-    Arithmetic,
-    Ite,
     Number,
     Sort,
     Symbol,
     Term,
-    Var,
     arithmetic,
     at_most,
     conjunction,
@@ -53,22 +47,33 @@ from accordant.model.term import (
     equal,
     exists,
     forall,
-    free_variables,
     implication,
     ite,
     negation,
-    subterms,
 )
 from accordant.modelcheck.bmc.sat import TRUE_LITERAL, Literal
 from accordant.modelcheck.bmc.symbolic import SymbolicGrounder, plain
 from accordant.modelcheck.bmc.symbolic_unrolling import Layer, SymbolicUnrolling
 from accordant.modelcheck.liveness import fair_cycles
+from accordant.modelcheck.liveness.calls import call_step
+from accordant.modelcheck.liveness.coarse_clocks import CoarseClocks
 from accordant.modelcheck.liveness.fairness import Labelled
 from accordant.modelcheck.liveness.instances import Survey
 from accordant.modelcheck.liveness.labelled import Instance, Names, Path
 from accordant.modelcheck.liveness.lasso import refutation
+from accordant.modelcheck.liveness.new_readings import excused, repeating
+from accordant.modelcheck.liveness.repetition import (
+    KEPT,
+    REAL_GAIN,
+    REAL_LOW,
+    UNKNOWNS,
+    Bands,
+    Irregular,
+    Repetition,
+)
 from accordant.modelcheck.liveness.stable.phases import SUFFIX
-from accordant.modelcheck.liveness.timed import FLAG, SPURIOUS, projected, rewritten
+from accordant.modelcheck.liveness.timed import FLAG, SPURIOUS, projected
+from accordant.modelcheck.liveness.timed_inputs import free_parameters, without_marks
 from accordant.modelcheck.scope import Scope
 from accordant.modelcheck.untimed import formals
 from accordant.verdict import Endless, Reachable, Step, Unknown
@@ -79,18 +84,10 @@ _TURNS: Final = ((0, 1), (2, 2), (12, 1))
 _WORK, _SHORTENING = 30.0, 2.0
 """The most work for one attempt, and for making its pauses few and short."""
 
+_PARTS: Final = 4
+"""The parts of a millisecond that clocks count in the attempts with rounding and drift."""
+
 _Solution: TypeAlias = tuple[Structure, list[list[Step]]]
-
-_LOW, _KEPT, _GAIN, _REAL_LOW, _REAL_GAIN = _UNKNOWNS = tuple(
-    Apply(Symbol(f"lasso's {name}", (), INT, mutable=False), ())
-    for name in ("threshold", "first message", "gain", "real threshold", "real gain")
-)
-"""Unknowns of the solver.
-
-`_LOW` is the threshold of fixed readings, and `_GAIN` what the clocks gain in one period.
-`_REAL_LOW` and `_REAL_GAIN` are the same for stamps of real time. Messages with readings below
-`_KEPT` are dropped before the last turn.
-"""
 
 
 def with_times(
@@ -106,120 +103,163 @@ def with_times(
 
     `path` returns it with a number of turns.
     """
-    model, claim, again = survey.exact, survey.claim, endless.again
-    assert model is not None
+    claim = survey.claim
+    assert survey.exact is not None
     assert claim is not None
-    times, cycle = _Times(asked, instance, model), [edge for edge, _ in path(1)[1][again:]]
+    model = without_marks(survey.exact)
+    cycle = [edge for edge, _ in path(1)[1][endless.again :]]
     has_deadlines = survey.model.clocks == model.clocks
-    if not times.can_repeat(cycle, endless, has_deadlines):
-        return SPURIOUS
-    for before, period in _TURNS if has_deadlines else _TURNS[:-1]:
-        found, last = None, again + before * len(cycle)
+    turns = _TURNS if has_deadlines else _TURNS[:-1]
+    attempts = [(1, *one) for one in turns]
+    assert instance.layout.zones is not None
+    if instance.layout.zones.sizes["CLOCKS"] > 1 and not survey.precision.aligned:
+        attempts[2:2] = [(_PARTS, *one) for one in turns[:2]]
+    for parts, before, period in attempts:
+        times = _Times(asked, instance, parts, free_parameters(survey.exact))
+        if not times.can_repeat(cycle, endless, has_deadlines):
+            return SPURIOUS
+        found = None
+        last = endless.again + before * len(cycle)
         with suppress(OutOfTime):
             deadline = survey.deadline.after_work(_WORK)
             found = times.solve(scope, path(before + period), last, deadline)
         survey.deadline.check()
         if found:
-            since, again = (sum(map(len, found[1][:n])) for n in (endless.since, last))
-            endless, steps = replace(endless, since=since, again=again), [*chain(*found[1])]
+            first, groups = found
+            since, again = (sum(map(len, groups[:n])) for n in (endless.since, last))
             names = times.set_names(path(1)[0])
             row = tuple(
                 names.get((v.sort, x), x) for v, x in zip(claim.variables, row, strict=True)
             )
-            return refutation(model, claim, instance, scope, row, steps, endless, found[0])
+            endless = replace(endless, since=since, again=again)
+            scope = _with_parameters(model, scope, first)
+            return refutation(model, claim, instance, scope, row, [*chain(*groups)], endless, first)
     return SPURIOUS
 
 
+def _with_parameters(model: Model, scope: Scope, first: Structure) -> Scope:
+    """Return the scope with the values that the solver has given to parameters."""
+    values = dict(scope.parameters)
+    for symbol in (s for d in model.sorts_of(IntegerSort) for s in d.parameters):
+        values[symbol.declared] = cast(int, first.functions[symbol][()])
+    return Scope(scope.sizes, tuple((a.parameter, values[a.parameter]) for a in model.assumptions))
+
+
 class _Times:
-    def __init__(self, asked: Labelled, instance: Instance, exact: Model) -> None:
-        assert exact.clocks is not None
+    """One attempt, with clocks of so many `parts`. The solver chooses the `free` parameters."""
+
+    def __init__(
+        self, asked: Labelled, instance: Instance, parts: int, free: Collection[str]
+    ) -> None:
+        assert asked.model.clocks is not None
         assert instance.layout.zones is not None
-        self._instance, self._zones = instance, instance.layout.zones
+        self._instance = instance
+        self._clocks = asked.model.clocks
+        self._free = free
+        self._whole = asked
         self._asked, self._readings = projected(asked)
-        model, self._clocks = self._asked.model, exact.clocks
-        self._amounts = {a.trigger.amount for a in model.actions if isinstance(a.trigger, Ticked)}
+        marked = self._asked.model
+        self._actions = {action.name: action for action in marked.actions}
+        self._earlier = HandlerPriority(marked).earlier
+        self._coarse = CoarseClocks(marked, parts)
+        model = without_marks(marked)
         self._model = replace(
             model,
-            symbols=(*model.symbols, *(unknown.symbol for unknown in _UNKNOWNS)),
-            initial=tuple(replace(u, value=self._whole(u.value, u.symbol)) for u in model.initial),
+            symbols=(*model.symbols, *(unknown.symbol for unknown in UNKNOWNS)),
+            initial=tuple(map(self._coarse.update, model.initial)),
         )
-        self._actions = {action.name: action for action in model.actions}
-        self._earlier = HandlerPriority(model).earlier
-        self._own = {old: new for new, old in self._zones.originals.items()}
+        zones = instance.layout.zones
+        late = (timer.delay[1] + (self._clocks.late or 0) for timer in model.timers)
+        self._bands = Bands(max(zones.reach, *late, 0), self._coarse.drift)
+        self._own = {old: new for new, old in zones.originals.items()}
         stored = {sort for s in instance.layout.cells for sort in (*s.arguments, s.result)}
-        self._scaled = set[Symbol]()  # those that the cycle compares, once `can_repeat` has seen it
         self._sets = [d for d in model.sorts_of(SetSort) if d.sort in stored]
+        self._repeating = dict[str, list[Term]]()  # what `can_repeat` requires of the last turn
 
-    def _whole(self, term: Term, into: Symbol | None = None) -> Term:
-        """Return a term in which the clocks of nodes, and ticks, count milliseconds."""
-        clocks = self._clocks
-        rounds = isinstance(term, Arithmetic) and term.operator == "//"
-        exact = term.left if isinstance(term, Arithmetic) and rounds else term
-        clock, amounts = exact, list[Var]()
-        if isinstance(exact, Arithmetic) and exact.operator == "+":
-            clock, amounts = exact.left, [*self._amounts & free_variables(exact.right)]
-        is_clock = isinstance(clock, Apply) and clock.symbol in (*clocks.clocks, *clocks.starts)
-        if amounts and isinstance(clock, Apply) and clock.symbol == clocks.real:
-            most = -(-clocks.units // clocks.rates[0]) * clocks.drift[1]
-            return arithmetic("+", clock, arithmetic("*", amounts[0], Number(most)))
-        if not is_clock or not (amounts or clock is exact):
-            return rebuild(term, self._whole)
-        reading = arithmetic("+", clock, amounts[0]) if amounts else clock
-        units = 1 if rounds or into in clocks.clocks else clocks.units
-        return arithmetic("*", reading, Number(units))
+    def _taking(self, name: str) -> Action:
+        """Return an action from which no earlier handler takes the event."""
+        action = self._actions[name]
+        if isinstance(action.trigger, Ticked):
+            return action
+        return refused(self._earlier[name], action, asking=False)
 
-    def _action(self, name: str) -> Action:
-        """Return an action in milliseconds, which no earlier handler takes the event from."""
-        action = refused(self._earlier[name], self._actions[name], asking=False)
-        slow = (
-            forall(u.formals, negation(part.condition))
-            for u in action.updates
-            for part in subterms(u.value)
-            if u.symbol.kind == "clock" and isinstance(part, Ite)
-        )
-        whole = rewritten(action, self._whole)
-        updates = tuple(replace(u, value=self._whole(u.value, u.symbol)) for u in action.updates)
-        return replace(whole, guard=conjunction((whole.guard, *slow)), updates=updates)
+    def _action(self, name: str, repeats: bool) -> Action:
+        """Return an action for the solver; one that `repeats` is in the last turn."""
+        action = self._taking(name)
+        conditions = self._repeating.get(name, ()) if repeats else ()
+        action = replace(action, guard=conjunction((action.guard, *conditions)))
+        (action,) = without_marks(replace(self._asked.model, actions=(action,))).actions
+        return self._coarse.action(action)
 
     def _exactly(self, first: Structure, steps: list[list[Step]]) -> _Solution:
-        """Return an execution in milliseconds as one of the model."""
-        clocks, behind = self._clocks, 0
-        for own in steps:
-            for number, step in enumerate(own):
-                action, arguments = self._actions[step.action.name], dict(step.arguments)
-                for amount in self._amounts.intersection(arguments):
-                    behind += cast(int, arguments[amount]) * clocks.units
-                    arguments[amount] = nanoseconds = -(-behind // clocks.rates[0])
-                    behind -= nanoseconds * clocks.rates[0]
-                name = action.name.removesuffix(SUFFIX)
-                own[number] = Step(replace(action, name=name), arguments)
-        starts: dict[Symbol, Mapping[Row, Value]] = {
-            start: {row: cast(int, n) * clocks.units for row, n in first.functions[start].items()}
-            for start in clocks.starts
-        }
-        functions = {s: own for s, own in first.functions.items() if Apply(s, ()) not in _UNKNOWNS}
-        first = changed(first, functions=functions | starts)
-        return initial_structure(self._asked.model, first), steps
+        """Return an execution with coarse clocks as one of the model."""
+
+        def own(step: Step) -> Step:
+            action = self._actions[step.action.name]
+            arguments = {v: x for v, x in step.arguments.items() if v in action.parameters}
+            return Step(replace(action, name=action.name.removesuffix(SUFFIX)), arguments)
+
+        functions = {s: own for s, own in first.functions.items() if Apply(s, ()) not in UNKNOWNS}
+        for start in self._clocks.starts:
+            values = first.functions[start].items()
+            functions[start] = {row: self._coarse.start(cast(int, n)) for row, n in values}
+        first = initial_structure(self._asked.model, changed(first, functions=functions))
+        return first, [list(map(own, group)) for group in self._coarse.exactly(steps)]
 
     def can_repeat(self, cycle: Sequence[fair_cycles.Step], endless: Endless, exact: bool) -> bool:
         """Whether a cycle is fair, and repeats, if `solve` finds times for it."""
-        instance, took, sent, written = self._instance, 0, 0, set[Symbol]()
-        for kind in (instance.space.graph.kinds[number] for _, _, number in cycle):
-            name = instance.asked.model.actions[kind.action].name
-            for one in (name, *(one.name for one in self._earlier[name])):
-                if one in self._zones.uneven:
-                    return False
-                self._scaled.update(self._zones.scaled.get(one, ()))
-            written |= self._actions[name].changed
-            took, sent = took | kind.took, sent | kind.sent
-        if written & self._scaled:
-            return False
+        instance = self._instance
+        kinds = [instance.space.graph.kinds[number] for _, _, number in cycle]
+        names = {instance.asked.model.actions[kind.action].name for kind in kinds}
+        took = reduce(or_, (kind.took for kind in kinds), 0)
+        sent = reduce(or_, (kind.sent for kind in kinds), 0)
         if exact and self._clocks.stamps and sent & ~took & instance.labels.finite:
             return False  # the message may only have expired, each time
-        members, computed = [d.member for d in self._sets], computed_sorts(self._model)
+        if any(self._is_owed_for_each_value(name) for name in names):
+            return False
+        names.update(name for name, a in self._actions.items() if isinstance(a.trigger, Ticked))
+        try:
+            self._repeating = self._conditions(names)
+        except Irregular:
+            return False
+        members = [d.member for d in self._sets]
+        computed = computed_sorts(self._model)
         return all(computed.isdisjoint(member.arguments) for member in members) and not any(
             sort.name in endless.raised for s in (*self._readings, *members) for sort in s.arguments
         )
+
+    def _is_owed_for_each_value(self, name: str) -> bool:
+        """Whether an action is a fair request with a time; a cycle has only few of its values."""
+        action = self._actions[name]
+        if not isinstance(action.trigger, Requested) or call_step(self._model, action):
+            return False
+        pairs = zip(self._whole.events, self._asked.events, strict=True)
+        merged = (new for old, new in pairs if old != new and new.awaited and new.history is None)
+        return any(event.symbol("took") in action.changed for event in merged)
+
+    def _conditions(self, names: Collection[str]) -> dict[str, list[Term]]:
+        """Return what the steps of some actions must satisfy to repeat. Raises `Irregular`."""
+        model = self._asked.model
+        steps = {name: replace(self._taking(name), name=f"last {name}") for name in sorted(names)}
+        classes = IntegerClasses(replace(model, actions=(*model.actions, *steps.values())))
+        found = {
+            name: list(Repetition(self._clocks, classes, self._bands, action).conditions())
+            for name, action in steps.items()
+        }
+        classes = IntegerClasses(self._whole.model)
+        for event, excusing in excused(self._whole, classes).items():
+            label = repeating(event)
+            columns = [
+                n for n in range(len(event.columns)) if classes.find((label, n)) in classes.timed
+            ]
+            owing = (a for a in self._whole.model.actions if a.name in names)
+            for action in () if excusing.isdisjoint(names) else owing:
+                for update in (u for u in action.updates if u.symbol == label):
+                    is_new = disjunction(self._bands.moves(update.formals[n]) for n in columns)
+                    found[action.name].append(
+                        forall(update.formals, implication(update.value, is_new))
+                    )
+        return found
 
     def set_names(self, start: Structure) -> dict[tuple[Sort, Value], Value]:
         """Return the solver's names for the sets that states can hold."""
@@ -239,7 +279,8 @@ class _Times:
             *self._sets,
         ):
             sizes[d.sort.name] = len(start.carriers[d.sort])
-        scope = Scope(tuple(sizes.items()), scope.parameters)
+        given = tuple(pair for pair in scope.parameters if pair[0] not in self._free)
+        scope = Scope(tuple(sizes.items()), given)
         unrolling = SymbolicUnrolling(model, scope, True, deadline)
         state = begin = unrolling.first
         own_action, circuit = cache(self._action), unrolling.circuit
@@ -248,7 +289,7 @@ class _Times:
         sets = self.set_names(start)
         kept = [*self._agreeing(state, [*fixed, *(d.member for d in self._sets)], start, sets)]
         kept += self._agreeing(state, flags, instance.start, sets)
-        ticks = [own_action(a.name) for a in model.actions if isinstance(a.trigger, Ticked)]
+        ticking = [a.name for a in model.actions if isinstance(a.trigger, Ticked)]
         layers, waits = list[list[Layer]](), False
         enabled = {event.symbol("can") for event in self._asked.events}
         for number, ((source, target, kind), ordered) in enumerate(edges):
@@ -256,7 +297,8 @@ class _Times:
             if number == again:
                 state = begin = state.updated((TRUE_LITERAL, one) for one in self._forgetting())
             did = instance.space.graph.kinds[kind]
-            action = own_action(instance.asked.model.actions[did.action].name)
+            ticks = [own_action(name, number >= again) for name in ticking]
+            action = own_action(instance.asked.model.actions[did.action].name, number >= again)
             first, width = instance.labels.first, instance.labels.events
             labels = (did.took << width | did.sent << 2 * width) << first
             before, after = (
@@ -315,52 +357,64 @@ class _Times:
     def _forgetting(self) -> Iterator[Update]:
         for symbol in (symbol for symbol in self._readings if symbol.kind == "sent"):
             row = formals(symbol.arguments)
-            recent = (at_most(_KEPT, row[n]) for n in self._readings[symbol])
+            recent = (at_most(KEPT, row[n]) for n in self._readings[symbol])
             yield Update(symbol, row, conjunction((Apply(symbol, row), *recent)))
 
     def _later(self, begin: SymbolicGrounder, end: SymbolicGrounder, least: int) -> list[Literal]:
         """Return that one state is another, at `least` so many milliseconds later."""
-        clocks, both = self._clocks, end.alike()
-        late = (timer.delay[1] + (clocks.late or 0) for timer in self._model.timers)
-        high = arithmetic("+", _LOW, Number(max(self._zones.reach, *late, 0)))
-        high = arithmetic("*", high, Number(self._zones.weight if self._scaled else 1))
-        parts = [at_most(ZERO, _LOW), at_most(Number(least), _GAIN)]
+        both = end.alike()
+        parts = [self._bands.ordered(least)]
         for symbol in (s for s in self._model.symbols if s in self._readings or s.kind == "clock"):
             if symbol.kind != "clock" and symbol not in self._asked.kept:
                 continue
-            copy, row = replace(symbol, name=f"earlier {symbol.name}"), formals(symbol.arguments)
+            copy = replace(symbol, name=f"earlier {symbol.name}")
             both.set_table(copy, partial(begin.cell, symbol))
             both.keys[copy] = begin.keys[symbol]
-            old, new = Apply(copy, row), Apply(symbol, row)
+            row = formals(symbol.arguments)
+            old = Apply(copy, row)
+            new = Apply(symbol, row)
             if symbol.kind == "clock":
-                low, gain = arithmetic("+", high, ONE), _GAIN
-                if symbol.arguments == (REAL_TIME,):
-                    expiry = Number((clocks.within or 0) * clocks.units + 1)
-                    low, gain = arithmetic("+", _REAL_LOW, expiry), _REAL_GAIN
-                later = conjunction((at_most(low, old), equal(new, arithmetic("+", old, gain))))
-                parts.append(forall(row, later))
-                continue
-            if symbol in self._scaled:
-                small = at_most(old, _LOW), at_most(ZERO, arithmetic("+", old, _LOW))
-                parts.append(forall(row, conjunction(small)))
-            values: list[Term] = [*row, old]
-            forth, back, apart, both_ways = list(values), list(values), list[Term](), list[Term]()
-            for n in self._readings[symbol]:
-                stamp = symbol in clocks.stamps and n == len(row) - 1
-                low, gain = (_REAL_LOW, _REAL_GAIN) if stamp else (_LOW, _GAIN)
-                is_fixed = at_most(values[n], low)
-                forth[n] = ite(is_fixed, values[n], arithmetic("+", values[n], gain))
-                back[n] = ite(is_fixed, values[n], arithmetic("-", values[n], gain))
-                is_recent = negation(at_most(values[n], low if stamp else high))
-                stays = symbol.result != BOOL or symbol.unique  # a message must not wait for ever
-                apart.append(disjunction((is_fixed, is_recent)) if stays else is_recent)
-                both_ways.append(disjunction((is_fixed, negation(at_most(back[n], low)))))
-            if symbol.result != BOOL:
-                parts.append(forall(row, conjunction((*apart, equal(new, forth[-1])))))
-                continue
-            there = conjunction((*apart, Apply(symbol, tuple(forth[:-1]))))
-            parts.append(forall(row, implication(old, there)))
-            if symbol.kind != "sent":
-                was = conjunction((*both_ways, Apply(copy, tuple(back[:-1]))))
-                parts.append(forall(row, implication(new, was)))
+                parts.append(forall(row, self._later_clock(old, new)))
+            elif symbol.result != BOOL:
+                later = equal(new, arithmetic("+", old, self._bands.gain(old)))
+                parts.append(forall(row, conjunction((self._bands.is_banded(old), later))))
+            else:
+                parts += (forall(row, part) for part in self._later_rows(old, new))
         return [both.closed(part) for part in parts]
+
+    def _later_clock(self, old: Term, new: Apply) -> Term:
+        clocks = self._clocks
+        if new.symbol == clocks.real:
+            low = arithmetic("+", REAL_LOW, Number((clocks.within or 0) * clocks.units + 1))
+            return conjunction((at_most(low, old), equal(new, arithmetic("+", old, REAL_GAIN))))
+        reading = self._coarse.reading(old)
+        gain = arithmetic("*", self._bands.gain(reading), Number(self._coarse.parts))
+        return conjunction((self._bands.moves(reading), equal(new, arithmetic("+", old, gain))))
+
+    def _later_rows(self, old: Apply, new: Apply) -> Iterator[Term]:
+        """Yield that each old row has a later one, and unless it is a history, the reverse."""
+        symbol = new.symbol
+        forth = list(new.arguments)
+        back = list(new.arguments)
+        apart = list[Term]()
+        returns = list[Term]()
+        for n in self._readings[symbol]:
+            value = new.arguments[n]
+            gain = self._bands.gain
+            moves = self._bands.moves(value)
+            banded = self._bands.is_banded(value)
+            if symbol in self._clocks.stamps and n == len(forth) - 1:
+                gain = _real_gain
+                moves = negation(at_most(value, REAL_LOW))
+                banded = TRUE
+            forth[n] = arithmetic("+", value, gain(value))
+            back[n] = arithmetic("-", value, gain(value))
+            apart.append(banded if symbol.unique else moves)  # a message must not wait for ever
+            returns.append(equal(gain(back[n]), gain(value)))
+        yield implication(old, conjunction((*apart, Apply(symbol, tuple(forth)))))
+        if symbol.kind != "sent":
+            yield implication(new, conjunction((*returns, Apply(old.symbol, tuple(back)))))
+
+
+def _real_gain(value: Term) -> Term:
+    return ite(at_most(value, REAL_LOW), ZERO, REAL_GAIN)

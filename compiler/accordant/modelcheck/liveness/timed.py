@@ -11,30 +11,36 @@ because whether an event is enabled does not depend on the times within a zone:
   some time of the zone; if it stays armed, it becomes due at all of them.
 
 Ticks renumber instants, so an event stands for all that differ only in readings. That asks less of
-an execution, except that what is sent or asked with ever new readings counts as repeated, which the
-verdict states. The graph also has paths that are not real; see `lasso_times`.
+an execution, except for what is sent or asked with ever new readings; see `new_readings`. The graph
+also has paths that are not real; see `lasso_times`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import replace as changed
+from itertools import zip_longest
 from math import prod
-from typing import Final, cast
+from typing import Final, NamedTuple, cast
 
 from msgspec.structs import replace
 
 from accordant.finite.evaluate import carrier
 from accordant.finite.integer_classes import IntegerClasses, Place, leaves, result_of
-from accordant.finite.links import compacted
 from accordant.finite.ranges import computed_sorts
 from accordant.finite.structure import Row, Structure
-from accordant.finite.timed import has_ticks, timed_parameters, timed_symbols
+from accordant.finite.timed import (
+    arbitrary_inputs,
+    arbitrary_symbols,
+    timed_parameters,
+    timed_symbols,
+)
 from accordant.model import forms
 from accordant.model.slicing import relevant
-from accordant.model.system import Action, Elements, Eventuality, Model, Requested, Update
+from accordant.model.system import Action, Elements, Eventuality, Model, Requested, Ticked, Update
 from accordant.model.term import (
     BOOL,
+    FALSE,
     INT,
     ZERO,
     Apply,
@@ -56,7 +62,11 @@ from accordant.model.term import (
 )
 from accordant.modelcheck.liveness import links
 from accordant.modelcheck.liveness.calls import call_step
-from accordant.modelcheck.liveness.fairness import GROUPS, Labelled, labelled
+from accordant.modelcheck.liveness.equal_readings import with_explicit_comparisons
+from accordant.modelcheck.liveness.fairness import GROUPS, Labelled
+from accordant.modelcheck.liveness.new_readings import excused, excusing
+from accordant.modelcheck.liveness.reductions import Bound, keeps_all_executions
+from accordant.modelcheck.scope import Scope
 from accordant.modelcheck.untimed import formals, retimed
 from accordant.native.liveness_zones import liveness_zones
 from accordant.native.zones import TIME, Unsupported, Zones, any_value
@@ -77,26 +87,39 @@ INSTANTS: Final = 6
 """The most instants that a zone keeps; earlier readings are vague."""
 
 
-def coverage(model: Model) -> str:
-    """Return what a verdict on an instance of a labelled model has to say of its clocks."""
-    if model.clocks is None or not model.clocks.clocks:
-        return ""
-    options = any(s.unique and s.kind == "variable" for s in timed_symbols(model))
-    rates = "at steady rates" if model.clocks.drift[0] else "without drift"
-    return f", unrounded clocks {rates}" + ", no readings that happen to be equal" * options
+class Precision(NamedTuple):
+    """What zones keep: how many `instants`, and two restrictions for finding counterexamples.
+
+    Clocks that are `aligned` have no drift or rounding. If the network is stable `at_once`, no time
+    passes before it is.
+    """
+
+    instants: int = 0
+    aligned: bool = False
+    at_once: bool = False
 
 
-def ignores_readings(model: Model, claim: Eventuality, budget: str) -> bool:
-    """Whether fairness, a capacity or a budget counts what has new readings as repeated."""
-    if not has_ticks(model):
-        return False
-    asked = labelled(compacted(model), claim)
-    timed = timed_symbols(asked.model)
+def merges_messages(model: Model, has_budget: bool) -> bool:
+    """Whether a capacity or a budget counts messages that differ only in readings as equal."""
     once = any(link.order == "at most once" for link in model.links)
-    if (budget or once) and any(map(_is_message, timed)):
-        return True
-    repeated = (e for e in asked.events if e.finite and not (claim.stable and e.history))
-    return any(event.symbol("took") in timed for event in repeated)
+    return (has_budget or once) and any(map(_is_message, timed_symbols(model)))
+
+
+def delayed_calls(model: Model, scopes: Collection[Scope]) -> Iterator[Bound]:
+    """Yield the bound on delayed calls with readings, of which a tick can make two equal."""
+    if model.call_sort is not None and _late(model) & timed_symbols(model):
+        count = min(scope.size(model.call_sort.name) for scope in scopes)
+        calls = "1 delayed call" if count == 1 else f"{count} delayed calls"
+        yield Bound(f"up to {calls} with the same arguments apart from times", model.call_sort.name)
+
+
+def _late(model: Model) -> set[Symbol]:
+    """Return the relations of the delayed calls."""
+    return {
+        s
+        for s in model.symbols
+        if s.mutable and model.call_sort in s.arguments and s.kind == "variable"
+    }
 
 
 def after(updates: Iterable[Update], formula: Term) -> Term:
@@ -123,6 +146,7 @@ def _is_message(symbol: Symbol) -> bool:
     return symbol.kind in ("sent", "pending")
 
 
+@keeps_all_executions("its callers drop only what no step and no claim reads")
 def _without_updates(model: Model, gone: Collection[Symbol]) -> Model:
     actions = (
         replace(a, updates=tuple(u for u in a.updates if u.symbol not in gone), assertions=())
@@ -137,6 +161,7 @@ def _without(action: Action, gone: Collection[Symbol | None]) -> Action:
     return replace(action, guard=guard)
 
 
+@keeps_all_executions("it only weakens guards")
 def without_deadlines(model: Model) -> Model:
     """Return the model whose timers and messages take any time. It has all executions, and more."""
     assert model.clocks is not None
@@ -147,6 +172,7 @@ def without_deadlines(model: Model) -> Model:
     return _without_updates(model, gone)
 
 
+@keeps_all_executions("any value includes the computed one")
 def without_collections(model: Model, claim: Eventuality) -> Model:
     """Return the model that stores any value for one computed from a list or set of readings.
 
@@ -202,6 +228,7 @@ def without_collections(model: Model, claim: Eventuality) -> Model:
     return new
 
 
+@keeps_all_executions("flags only record comparisons, and it only adds steps")
 def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
     """Return a model and a claim with flags, and with ignoring steps. Raises `Unsupported`."""
     assert model.clocks is not None
@@ -224,12 +251,18 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
         symbol = Symbol(f"{FLAG}{len(flags)}", tuple(v.sort for v in row), BOOL, mutable=True)
         return Apply(flags.setdefault(value, Update(symbol, own, value)).symbol, tuple(row))
 
+    def is_mark(term: Term) -> bool:
+        return isinstance(term, Apply) and term.symbol.kind == "arbitrary"
+
     def waiting(action: Action) -> Action:
         request = action.trigger.request if isinstance(action.trigger, Requested) else None
         owed = request in claim.fair or call_step(model, action)
         waits = action.guard if owed else action.assumption if request is None else None
         new, readings = dict[Term, Term](), timed_parameters(action, timed)
         for part in () if waits is None else conjuncts(waits):
+            given = free_variables(part) & arbitrary_inputs(action)
+            if given and (not owed or is_mark(part)):
+                continue  # there is such a value, or nothing is owed: no such answer is fair
             whole = part
             for variable, value in reversed(action.definitions_in(part).items()):
                 whole = forms.instantiate(whole, {variable: value})
@@ -243,7 +276,10 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
         return replace(action, guard=guard, assumption=assumption, above=above, sets=sets)
 
     def setting(action: Action) -> Action:
-        read = (flag for flag in flags.values() if symbols_of(flag.value) & action.changed)
+        new = set(action.changed)
+        if isinstance(action.trigger, Ticked):  # the first state has no real values for these
+            new |= arbitrary_symbols(model)
+        read = (flag for flag in flags.values() if symbols_of(flag.value) & new)
         updates = (replace(flag, value=after(action.updates, flag.value)) for flag in read)
         return replace(action, updates=(*action.updates, *updates))
 
@@ -267,12 +303,16 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
             raise Unsupported(_INEXACT)
     unread = {s for s in timed - kept if not _is_message(s) and s.kind != "clock"}
     model = _without_updates(model, unread)
-    model = model if stamps else _with_blank_messages(model)
+    reliable = {link.message for link in model.links if link.reliable}
+    lossy = (s for s in timed if _is_message(s) and s.declared not in reliable)
+    if not stamps and (claim.stable or not any(lossy)):
+        model = _with_blank_messages(model)
     timed = timed_symbols(model)
     ignored = (step for own in links.channels(model).values() for step in ignoring(own))
     return replace(model, actions=(*model.actions, *(() if claim.stable else ignored))), claim
 
 
+@keeps_all_executions("no step reads what it removes, and no message is owed for being repeated")
 def _with_blank_messages(model: Model) -> Model:
     """Return the model with zeros for the readings in messages, if nothing depends on them."""
     classes = IntegerClasses(model)
@@ -328,6 +368,7 @@ def restored(model: Model, found: Reachable) -> Reachable:
     return retimed(model, replace(found, trace=trace))
 
 
+@keeps_all_executions("it asks less of a fair execution")
 def projected(asked: Labelled) -> tuple[Labelled, dict[Symbol, list[int]]]:
     """Return a labelled model whose events have no readings, and the columns that have some."""
     unread = {s for s in asked.model.symbols if s not in asked.kept and s.kind != "clock"}
@@ -335,6 +376,7 @@ def projected(asked: Labelled) -> tuple[Labelled, dict[Symbol, list[int]]]:
     classes = IntegerClasses(model)
     timed = {slot for whole in classes.timed for slot in classes.slots(whole)}
     columns = {s: sorted(cast(int, n) for owner, n in timed if owner == s) for s in model.symbols}
+    excuses = excused(changed(asked, model=model), classes)
     events, new = [], dict[Symbol, tuple[Symbol, set[int]]]()
     for event in asked.events:
         gone = {n for group in GROUPS for n in columns.pop(event.symbol(group))}
@@ -349,42 +391,57 @@ def projected(asked: Labelled) -> tuple[Labelled, dict[Symbol, list[int]]]:
         row = tuple(v for n, v in enumerate(update.formals) if n not in gone)
         return Update(symbol, row, exists([update.formals[n] for n in sorted(gone)], update.value))
 
+    def labelling(action: Action) -> Action:
+        pairs = zip(asked.events, events, strict=True)
+        own = (event for old, event in pairs if action.name in excuses.get(old, ()))
+        return excusing(replace(action, updates=tuple(map(label, action.updates))), own)
+
     symbols = tuple(new[s][0] if s in new else s for s in model.symbols)
     model = replace(
         model,
         symbols=symbols,
         initial=tuple(map(label, model.initial)),
-        actions=tuple(replace(a, updates=tuple(map(label, a.updates))) for a in model.actions),
+        actions=tuple(map(labelling, model.actions)),
     )
     kept = asked.kept.union(symbol for symbol, _ in new.values())
-    readings = {symbol: own for symbol, own in columns.items() if own}
+    readings = {s: own for s, own in columns.items() if own and s.kind != "arbitrary"}
     return changed(asked, model=model, events=tuple(events), kept=kept), readings
 
 
-def zoned(asked: Labelled, start: Structure, most: int) -> tuple[Labelled, Zones]:
+@keeps_all_executions(
+    "see liveness_zones.h; no claim holds in a graph with a restricted `Precision`"
+)
+def zoned(asked: Labelled, start: Structure, precision: Precision) -> tuple[Labelled, Zones]:
     """Return an instance of a labelled model with zones in place of clocks. Raises `TooLarge`."""
     asked, readings = projected(asked)
     relations = dict.fromkeys(asked.labels, frozenset[Row]()) | {**start.relations}
     start = changed(start, relations=relations)
-    cells = [s for s in readings if s.result != BOOL or s.unique]
-    messages = len(cells) < len(readings)  # these get one instant more
+    written = {symbol for action in asked.model.actions for symbol in action.changed}
+    cells = [s for s in readings if s in written and (s.result != BOOL or s.unique)]
+    messages = any(
+        s.result == BOOL and not s.unique for s in readings
+    )  # these get one instant more
     sizes = (
         [len(carrier(start, sort)) for n, sort in enumerate(s.arguments) if n not in readings[s]]
         for s in cells
     )
     count = messages + sum(map(prod, sizes))
+    armed = [timer.armed for timer in asked.model.timers]
+    rows = {s for s in readings if s.result == BOOL and not _is_message(s)} - _late(asked.model)
     try:
-        zones = liveness_zones(asked.model, start, min(count, most))
-        vague = messages or count > most or zones.uneven  # such readings may seem equal
-        armed = [timer.armed for timer in asked.model.timers]
-        own = (s for s in readings if s.holder or s in armed or s.kind in _STORING)
-        for s in (s for s in own if s.result == BOOL and not _is_message(s)):
-            if (
-                not s.unique
-                or readings[s][1:]
-                or (s.kind != "deadline" and zones.by_form and vague)
-            ):
-                raise Unsupported("a reading is looked up in a set, an option or a timer's fields")
+        for s in (s for s in rows if s.holder or s in armed or s.kind in _STORING):
+            if not s.unique or (s.kind == "deadline" and readings[s][1:]):
+                raise Unsupported("a reading is in a set or in a timer's fields")
+        stores = {s for s in rows if s.kind in (*_STORING, "output", "requested")}
+        model = with_explicit_comparisons(asked.model, stores)
+        if precision.at_once:
+            steps = zip_longest(model.actions, asked.lasts)
+            actions = (
+                a if lasts or not isinstance(a.trigger, Ticked) else replace(a, guard=FALSE)
+                for a, lasts in steps
+            )
+            model = replace(model, actions=tuple(actions))
+        zones = liveness_zones(model, start, min(count, precision.instants), precision.aligned)
     except Unsupported as error:
         raise Unsupported(f"{UNSUPPORTED}: {error},") from None
     names = zones.originals.items()

@@ -20,6 +20,7 @@ from accordant.deadline import Deadline
 from accordant.finite.links import new_positions
 from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure
+from accordant.model.clocks import TimerLayout
 from accordant.model.system import Eventuality, Model, TimedOut
 from accordant.model.term import Sort, Symbol
 from accordant.modelcheck.liveness.bounds import lacking_at_first
@@ -39,12 +40,13 @@ from accordant.modelcheck.liveness.livelock import (
 from accordant.modelcheck.liveness.new_values.renewals import Retirement
 from accordant.modelcheck.liveness.new_values.replay import Cycle, Execution
 from accordant.modelcheck.liveness.reductions import leaves_out_executions
+from accordant.modelcheck.liveness.stable import zones
 from accordant.modelcheck.liveness.stable.gaps import Gaps, reach
 from accordant.modelcheck.liveness.stable.phases import (
-    _ENTRY,
-    _STABLE,
     CROWDED,
     ENTRY,
+    IS_NEW,
+    IS_STABLE,
     QUIET,
     RISING,
     SUFFIX,
@@ -56,12 +58,13 @@ from accordant.modelcheck.liveness.stable.phases import (
     timer_event,
 )
 from accordant.modelcheck.liveness.stable.search import Move, Search, Stall
+from accordant.modelcheck.liveness.stable.zones import Delay
 from accordant.modelcheck.liveness.timed import SPURIOUS
 from accordant.modelcheck.replay import ReplayError, take
 from accordant.modelcheck.scope import Scope, size_option
 from accordant.native.build import TooLarge
 from accordant.native.renewal import Renewal
-from accordant.verdict import Endless, Explored, Faster, Reachable, Skipped, Step, Unknown
+from accordant.verdict import Endless, Explored, Faster, Possible, Reachable, Skipped, Step, Unknown
 
 _FURTHER = (3, 7)
 """Periods of further values beside a window: at first, and if they were not enough."""
@@ -109,10 +112,14 @@ class StableNetwork(Survey):
         self._further = _FURTHER[0]
         self._due, self._stable, self._comes = set[Scope](), set[Scope](), False
         self._blocked, self._down = False, set[Scope]()
+        self._may_drift = False  # whether only drifted delays allow some cycle with new values
 
     def verdict(self) -> Verdict:
         """See `Survey`."""
-        return _LOST if self._phases.hides_loss else super().verdict()
+        if self._phases.hides_loss:
+            return _LOST
+        verdict = super().verdict()
+        return SPURIOUS if self._may_drift and isinstance(verdict, Possible) else verdict
 
     @leaves_out_executions("see `left_out.budgets`")
     def within(self, budget: Budget) -> Labelled:
@@ -182,6 +189,7 @@ class StableNetwork(Survey):
         gaps, lacks, kinds = Gaps(instance, self._reaches), set[str](), set(marks)
         self._stable |= {scope} if entries else set()
         rows = list(instance.rows())
+        drifted = self._drifted(instance)
         share = _PARTIAL if not instance.space.complete else _OPTIONAL
         limit = self.states if needed else self.states // share // len(rows) + 1
         for row in rows:
@@ -189,15 +197,15 @@ class StableNetwork(Survey):
             search = Search(instance, entries, number, gaps, self._timers, limit, self.deadline)
             if stall := self._stall(search):
                 return self._refuted(instance, scope, row, stall, _faster(search, stall))
-            if search.doubtful:
+            if (drifted and search.livelock(drifted)) or search.doubtful:
                 return SPURIOUS
             self._blocked |= search.is_blocked()
             goals = {mark.after >> number & 1 for mark in kinds if mark.before >> number & 1}
             self._due |= {scope} if goals else set()
             self.tested |= {scope} if entries and 0 in goals else set()
             self._comes |= search.comes if search.roots else 1 in goals
-            if instance.space.complete and (missing := search.lacking(optional=True)) is not None:
-                required = search.lacking(optional=False) if self._shifts else missing
+            if instance.space.complete and (missing := search.lacking(True, drifted)) is not None:
+                required = search.lacking(False, drifted) if self._shifts else missing
                 if required is not None:
                     self.open.add(scope)
                 lacks |= self._lacks(instance, missing if required is None else required)
@@ -212,6 +220,14 @@ class StableNetwork(Survey):
     def _stall(self, search: Search) -> Stall | None:
         stall = search.standstill() or (search.exchange() if echoing(self.model) else None)
         return stall or search.livelock()
+
+    def _drifted(self, instance: Instance) -> dict[TimerLayout, Delay]:
+        """Return the real delays of the timers, if more than one clock may measure them."""
+        roles = {timer.role for timer in self._timers.values()}
+        clocks = sum(len(instance.start.carriers[role]) for role in roles)
+        if self.rates is None or self.precision.aligned or clocks < 2:
+            return {}
+        return {timer: zones.drifted(timer.delay, self.rates) for timer in self._timers.values()}
 
     def _lacks(self, instance: Instance, missing: int) -> set[str]:
         if missing & instance.rows_of(CROWDED.symbol("can")):
@@ -268,7 +284,7 @@ class StableNetwork(Survey):
     def restricted(self, instance: Instance, renewal: Renewal) -> Renewal:
         """See `new_values.Network`."""
         cells = instance.layout.cells
-        stable, entry = (1 << cells[flag.symbol].start for flag in (_STABLE, _ENTRY))
+        stable, entry = (1 << cells[flag.symbol].start for flag in (IS_STABLE, IS_NEW))
         return changed(
             renewal,
             tested=renewal.tested | stable | entry,
@@ -293,6 +309,8 @@ class StableNetwork(Survey):
             {number: retirement.events for number, retirement in retirements.items()},
         )
         if (stall := self._stall(search)) is None:
+            drifted = self._drifted(instance)
+            self._may_drift |= bool(drifted and search.livelock(drifted))
             return None
         first = instance.space.path_to(stall.entry)
         stem = [*first, *(move.step for move in stall.stem)]

@@ -112,7 +112,7 @@ ENTRY, QUIET, CROWDED = (Event(name, (), awaited=False) for name in ("entry", "q
 RISING: Final = "coming up:"
 """Begins the names of the events in which a node starts or recovers, if that may lack a value."""
 
-_STABLE, _ENTRY, _CROWDED = (
+IS_STABLE, IS_NEW, _CROWDED = (
     Apply(Symbol(f"network is {name}", (), BOOL, mutable=True), ())
     for name in ("stable", "new", "crowded")
 )
@@ -217,7 +217,7 @@ class Phases:
             for action in later.actions
         ]
         symbols = (
-            *(flag.symbol for flag in (_STABLE, _ENTRY, _CROWDED)),
+            *(flag.symbol for flag in (IS_STABLE, IS_NEW, _CROWDED)),
             self._waiting,
             *self._halted.values(),
             *(symbol for levels in self._flights.values() for symbol in levels),
@@ -229,8 +229,6 @@ class Phases:
             *later_actions,
         )
         whole = links.with_relations(first, symbols, actions)
-        if whole.clocks is not None:  # drift is neglected
-            whole = replace(whole, clocks=replace(whole.clocks, drift=(0, whole.clocks.drift[1])))
         whole = replace(whole, symbols=(*whole.symbols, *map(early, self._raised)))
         taken = {action.name: tuple(self._events(action)) for action in later_actions}
         needy = [action for action in rising(model) if unblocked(model, action).fresh]
@@ -238,7 +236,7 @@ class Phases:
             name = f"{RISING} {action.role} {type(action.trigger).__name__}"
             event = Event(name, (action.node.sort,), awaited=False)
             taken[action.name] = (Taking(event, (action.node,), TRUE),)
-        flags = {ENTRY: _ENTRY, QUIET: self._quiet(), CROWDED: _CROWDED}
+        flags = {ENTRY: IS_NEW, QUIET: self._quiet(), CROWDED: _CROWDED}
         asked = with_labels(whole, replace(claim, before=self._due), taken, taken, flags)
         asked = changed(asked, monotone=frozenset((*cleared, self._waiting)))
         return with_recycling(model, claim, asked)
@@ -316,7 +314,7 @@ class Phases:
         guard = (new.get(part, part) for part in conjuncts(action.guard))
         return replace(
             action,
-            guard=conjunction((negation(_STABLE), *guard, *limits, *self._inputs(action))),
+            guard=conjunction((negation(IS_STABLE), *guard, *limits, *self._inputs(action))),
             above=conjunction((*new.values(), *limits)),
             updates=(*action.updates, self._noting()),
         )
@@ -330,7 +328,7 @@ class Phases:
         return self._are_early(given)
 
     def _stabilizing(self, first: Model, cleared: Sequence[Symbol]) -> Iterator[Action]:
-        model, guard = self._model, [negation(_STABLE)]
+        model, guard = self._model, [negation(IS_STABLE)]
         for role, _ in model.role_sorts():
             node = Var("node", role)
             settled = (
@@ -339,7 +337,7 @@ class Phases:
                 links.is_faulty(model, node),
             )
             guard += [forall((node,), disjunction(settled))] * (role not in self._halted)
-        common = [Update(flag.symbol, (), TRUE) for flag in (_STABLE, _ENTRY)]
+        common = [Update(flag.symbol, (), TRUE) for flag in (IS_STABLE, IS_NEW)]
         common += (self._noting(), *(Update(s, formals(s.arguments), FALSE) for s in cleared))
         echoes = echoing(model)
 
@@ -383,7 +381,7 @@ class Phases:
             others = [negation(equal(v, node)) for v in (row[0], row[receiver]) if v.sort == role]
             if others and symbol not in self._seen:
                 updates.append(Update(symbol, row, conjunction((Apply(symbol, row), *others))))
-        return _hidden(f"halt {role}", (node,), conjunction((_ENTRY, self._runs(node))), updates)
+        return _hidden(f"halt {role}", (node,), conjunction((IS_NEW, self._runs(node))), updates)
 
     # --- the second phase ------------------------------------------------------------------------
 
@@ -397,7 +395,7 @@ class Phases:
         own += refused_requests(model, claim.fair)
         pending = exists(claim.variables, conjunction((self._due, self._open)))
         unfinished = exists(claim.variables, conjunction((self._rows, self._open)))
-        goes_on = (_STABLE, negation(_CROWDED), disjunction((negation(_ENTRY), pending)))
+        goes_on = (IS_STABLE, negation(_CROWDED), disjunction((negation(IS_NEW), pending)))
         for action in own:
             if isinstance(action.trigger, Received):
                 may = self._is_owed(action.trigger.sender, action.node)
@@ -418,7 +416,7 @@ class Phases:
                 updates=(
                     *map(self._dropping, action.updates),
                     *self._counting(action),
-                    Update(_ENTRY.symbol, (), FALSE),
+                    Update(IS_NEW.symbol, (), FALSE),
                     Update(self._waiting, claim.variables, FALSE),
                 ),
             )

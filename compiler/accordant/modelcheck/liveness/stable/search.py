@@ -357,6 +357,11 @@ class Search:
                     if len(numbers) > len(timed):
                         timed.append((one.target, later))
 
+        def faster(node: int, timer: int) -> list[int]:
+            """Return the timers that are faster than one whose own delay is random."""
+            low, high = self._delays(node, {})[timer - 1] if timer else (0, 0)
+            return zones.faster(delays[node], timer) if low < high else []
+
         def graph_with(races: Mapping[tuple[int, int], int]) -> Graph:
             """Return the graph in which races, given by a node and a fast timer, are events.
 
@@ -370,7 +375,7 @@ class Search:
             def marked(node: int, fired: int, kind: Kind, is_renewal: bool) -> Kind:
                 if is_renewal:
                     return kind
-                lost = sum(races.get((node, n), 0) for n in zones.faster(delays[node], fired))
+                lost = sum(races.get((node, n), 0) for n in faster(node, fired))
                 if fired or kind.took & self._tick:
                     return Kind(kind.took | lost, kind.sent | races.get((node, fired), 0))
                 interrupted = (
@@ -395,7 +400,7 @@ class Search:
             (place[node], fast)
             for node, zone in map(timed.__getitem__, recurring)
             for slow in range(len(zone))
-            for fast in zones.faster(delays[node], slow)
+            for fast in faster(node, slow)
             if zones.can_win(zone, fast, delays[node])
         )
         if races:
@@ -412,11 +417,11 @@ class Search:
 
     # --- the bounds of the instance --------------------------------------------------------------
 
-    def lacking(self, optional: bool) -> int | None:
+    def lacking(self, optional: bool, changed: Mapping[TimerLayout, Delay]) -> int | None:
         """Return the events that the instance lacks where a stable execution first needs one.
 
         None if there is no such execution, and 0 if it enters a window. Without `optional`, it
-        takes only steps that fairness requires.
+        takes only steps that fairness requires. Some timers may have `changed` delays.
         """
         entering = any(move.target == _BOUND for moves in self._moves for move in moves)
         if not entering and not any(self._missing):
@@ -428,7 +433,7 @@ class Search:
         busy, waiting = dict.fromkeys(range(self.roots)), list[tuple[int, Zone]]()
         for node in (order := list(busy)):  # the deliveries before the first quiet node
             if self._can[node] & self._is_quiet:
-                waiting.append((node, zones.anytime(self._delays(node, {}))))
+                waiting.append((node, zones.anytime(self._delays(node, changed))))
                 continue
             if self._missing[node] or any(move.target == _BOUND for move in self._moves[node]):
                 return self._missing[node]
@@ -440,7 +445,7 @@ class Search:
             if any(zones.includes(other, zone) for other in known.setdefault(node, [])):
                 continue
             known[node].append(zone)
-            own = zip(self._armed(node), self._delays(node, {}), zone[1:], strict=True)
+            own = zip(self._armed(node), self._delays(node, changed), zone[1:], strict=True)
             possible = allowed & ~sum(bit for bit, (low, _), row in own if row[0] < low)
             if self._missing[node] & possible:
                 return self._missing[node]
@@ -448,7 +453,9 @@ class Search:
                 if one.target == _BOUND:
                     last = one.moves[-1].target
                     return 0 if last == _BOUND else self._missing[last]
-                low = self._delays(node, {})[one.fired - 1][0] if one.fired else 0
-                later = zones.after(zone, one.fired, low, one.kept, self._delays(one.target, {}))
+                low = self._delays(node, changed)[one.fired - 1][0] if one.fired else 0
+                later = zones.after(
+                    zone, one.fired, low, one.kept, self._delays(one.target, changed)
+                )
                 waiting += [(one.target, later)] if later else []
         return None

@@ -17,6 +17,16 @@ Delay: TypeAlias = tuple[int, int]
 Zone: TypeAlias = tuple[tuple[int, ...], ...]
 
 
+def drifted(delay: Delay, rates: tuple[int, int]) -> Delay:
+    """Return the real times that a clock with any of these `rates` may take to measure a delay.
+
+    Its readings are rounded, so it can be off by a millisecond even without drift.
+    """
+    slow, fast = rates
+    steady = (slow + fast) // 2
+    return max(0, (delay[0] - 1) * steady // fast), -(-(delay[1] + 1) * steady // slow)
+
+
 def anytime(delays: Sequence[Delay]) -> Zone:
     """Return the zone of timers that were armed at unknown times."""
     highs = (0, *(high for _, high in delays))
