@@ -19,7 +19,6 @@ def bounds(model: Model, claim: Eventuality) -> Iterator[str]:
     """Yield how the model checker bounds the stable phase of a claim that holds."""
     if not claim.stable:
         return
-    from accordant.modelcheck.liveness.stable.phases import echoing
     from accordant.modelcheck.scope import drawn_sorts
 
     fresh = (v.sort for action in model.actions for v in action.fresh)
@@ -27,8 +26,6 @@ def bounds(model: Model, claim: Eventuality) -> Iterator[str]:
         yield f"sizes bound {_listed(raised)} until it is stable; then steps take the next value"
     if drawn := [sort.name for sort in drawn_sorts(model)]:
         yield f"sizes bound the values of {_listed(drawn)} that are in use when it becomes stable"
-    if echoes := sorted(echoing(model).difference(site.call for site in model.calls)):
-        yield f"endless exchanges are sought from at most one older {' or '.join(echoes)}"
 
 
 def why_stalled(model: Model, found: Reachable) -> str:

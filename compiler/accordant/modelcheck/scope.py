@@ -50,6 +50,9 @@ CRASHES, REQUESTS, DUPLICATES = "number of crashes", "number of requests", "numb
 BUDGETS = {CRASHES: "crash", REQUESTS: "request", DUPLICATES: "duplicate"}
 """The names in a scope of the bounds of `liveness.budget`, each with the word for one."""
 
+OLDER = "number of older messages"
+"""The name of the size for the older messages that may start an endless exchange when stable."""
+
 _GREATEST = 16
 """The greatest value of a parameter that is tried where none up to the sizes is allowed."""
 
@@ -172,7 +175,10 @@ def size_names(model: Model) -> dict[str, str]:
 
 def budget_names(model: Model) -> dict[str, str]:
     """Return the same as `size_names` for the budgets, which only an `eventually` has."""
-    return {_unused(model, name.split()[-1]): name for name in BUDGETS}
+    names = {_unused(model, name.split()[-1]): name for name in BUDGETS}
+    if any(claim.stable for claim in model.eventualities):
+        names[_unused(model, "older")] = OLDER
+    return names
 
 
 def _unused(model: Model, name: str) -> str:

@@ -196,7 +196,9 @@ class Survey:
             self.rates,
             self.exact and replace(self.exact.without_instances, properties=()),
         )
-        key = key_of(model, question, plan, tuple(sorted(self.sizes)), self.states, compiler())
+        key = key_of(
+            model, question, plan, tuple(sorted(self.sizes.items())), self.states, compiler()
+        )
         if (known := cache.get(key, Possible)) is not None:
             return known
         if isinstance(verdict := self.verdict(), Possible):
@@ -394,6 +396,7 @@ class Survey:
             self.explored[scope] = found
         return found if isinstance(found, Reachable | Unknown) else None
 
+    @leaves_out_executions("see `left_out.budgets`")
     def asked_in(self, scope: Scope) -> Labelled:
         """Return the labelled model of an instance, with its budget."""
         if self.claim is None or not (budget := Budget(self.claim, scope)).limits:

@@ -224,6 +224,7 @@ def _inside_collections(model: Model) -> Iterator[Slot]:
         yield from ((member, column) for column in range(len(member.arguments)))
 
 
+@keeps_all_executions("a mark holds of every integer")
 def _marking(model: Model, marks: Collection[Symbol]) -> Model:
     """Return the model with some marks. What starts at a marked constant gets its mark too."""
     if not marks:
@@ -260,6 +261,7 @@ def _integer_variables(model: Model) -> set[Symbol]:
     return {symbol for symbol in model.symbols if symbol.mutable and symbol.result == INT}
 
 
+@keeps_all_executions("it drops only what no step and no claim reads")
 def _analysed(model: Model, claim: Eventuality) -> Model:
     """Return a model with the flows and comparisons that matter to a claim."""
     kept = relevant(model, symbols_of(claim.before) | symbols_of(claim.after))

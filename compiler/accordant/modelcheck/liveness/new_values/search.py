@@ -49,7 +49,7 @@ from accordant.modelcheck.liveness.new_values.renewals import (
     spare_values,
 )
 from accordant.modelcheck.liveness.new_values.replay import Cycle, Execution, Failure, Replay
-from accordant.modelcheck.liveness.reductions import Omission, Reduction
+from accordant.modelcheck.liveness.reductions import Omission, Reduction, leaves_out_executions
 from accordant.modelcheck.liveness.state_graph import NODE
 from accordant.modelcheck.scope import REQUESTS, Scope, size_option
 from accordant.native.build import TooLarge
@@ -77,6 +77,7 @@ class Network(Protocol):
     states: int
     sizes: Mapping[str, int]
 
+    @leaves_out_executions("see `left_out.budgets`")
     def asked_in(self, scope: Scope) -> Labelled:
         """Return the labelled model of an instance."""
 

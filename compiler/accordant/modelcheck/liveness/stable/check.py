@@ -39,7 +39,7 @@ from accordant.modelcheck.liveness.livelock import (
 )
 from accordant.modelcheck.liveness.new_values.renewals import Retirement
 from accordant.modelcheck.liveness.new_values.replay import Cycle, Execution
-from accordant.modelcheck.liveness.reductions import leaves_out_executions
+from accordant.modelcheck.liveness.reductions import Reduction, leaves_out_executions
 from accordant.modelcheck.liveness.stable import zones
 from accordant.modelcheck.liveness.stable.gaps import Gaps, reach
 from accordant.modelcheck.liveness.stable.phases import (
@@ -61,7 +61,7 @@ from accordant.modelcheck.liveness.stable.search import Move, Search, Stall
 from accordant.modelcheck.liveness.stable.zones import Delay
 from accordant.modelcheck.liveness.timed import SPURIOUS
 from accordant.modelcheck.replay import ReplayError, take
-from accordant.modelcheck.scope import Scope, size_option
+from accordant.modelcheck.scope import OLDER, Scope, size_option
 from accordant.native.build import TooLarge
 from accordant.native.renewal import Renewal
 from accordant.verdict import Endless, Explored, Faster, Possible, Reachable, Skipped, Step, Unknown
@@ -105,7 +105,8 @@ class StableNetwork(Survey):
         self._reaches = {sort: reach(model, claim, sort) for sort in shiftable(plain)}
         arguments = {sort for symbol in constants(model) for sort in symbol.arguments}
         self._arguments = arguments.intersection(self._raised)
-        self._phases = Phases(model, claim, self._raised, Budget(claim, Scope(())))
+        self._older = sizes.get(OLDER, 1)
+        self._phases = Phases(model, claim, self._raised, Budget(claim, Scope(())), self._older)
         super().__init__(model, self._phases.labelled(), deadline, states, sizes, claim, exact)
         timers = [] if model.clocks and model.clocks.deadlines else punctual(model, claim)
         self._timers = {timer_event(model, claim, one.role, one.name): one for one in timers}
@@ -124,7 +125,12 @@ class StableNetwork(Survey):
     @leaves_out_executions("see `left_out.budgets`")
     def within(self, budget: Budget) -> Labelled:
         """See `Survey`."""
-        return Phases(self.model, self._claim, self._raised, budget).labelled()
+        return Phases(self.model, self._claim, self._raised, budget, self._older).labelled()
+
+    def reductions(self) -> Iterator[Reduction]:
+        """See `Survey`."""
+        yield from super().reductions()
+        yield from self._phases.bounds()
 
     def plan(self) -> Iterator[tuple[bool, Scope]]:
         """Yield the instances of `Survey`, with the ordered values of each for every owner."""
@@ -351,7 +357,9 @@ class StableNetwork(Survey):
             if not self._timers and self._has_race(instance, stall):
                 return SPURIOUS
             first = [*(Move(0, edge, ()) for edge in stem), *stall.stem]
-            asked = Phases(self.exact, self._claim, self._raised, Budget(self._claim, Scope(())))
+            asked = Phases(
+                self.exact, self._claim, self._raised, Budget(self._claim, Scope(())), self._older
+            )
             endless = Endless(len(first), len(first), raised=tuple(raised), stable=True)
 
             def path(turns: int) -> Path:

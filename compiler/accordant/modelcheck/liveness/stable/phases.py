@@ -6,7 +6,8 @@ are then gone, and the second phase counts the copies of each new one that are i
 fire there in any order; `search` applies their delays, unless they have deadlines (see `timed`).
 
 The instant may have to lie inside an endless exchange of messages. So where a message can cause
-another of its own type, one old message of that type may still be in flight.
+another of its own type, some old messages of that exchange may still be in flight. Their number
+is a bound of the verdict.
 
 A call is in flight like a message. The instant can be put after the last call that lands, and after
 the last unknown outcome of a call that was not delayed. So the second phase neither delays calls
@@ -96,8 +97,9 @@ from accordant.modelcheck.liveness.fairness import (
     with_timers,
 )
 from accordant.modelcheck.liveness.picks import greater_pick
+from accordant.modelcheck.liveness.reductions import Bound, leaves_out_executions
 from accordant.modelcheck.liveness.timed import after
-from accordant.modelcheck.scope import CRASHES
+from accordant.modelcheck.scope import CRASHES, OLDER
 from accordant.modelcheck.untimed import formals
 
 SUFFIX: Final = " when stable"
@@ -154,16 +156,20 @@ def echoing(model: Model) -> set[str]:
 
 
 class Phases:
-    """Builds the model for one claim. `raised`: the ordered sorts whose values grow."""
+    """Builds the model for one claim. `raised`: the ordered sorts whose values grow.
+
+    `older`: how many old messages that could be lost may be in flight, up to `COPIES`.
+    """
 
     def __init__(
-        self, model: Model, claim: Eventuality, raised: Collection[Sort], budget: Budget
+        self, model: Model, claim: Eventuality, raised: Collection[Sort], budget: Budget, older: int
     ) -> None:
         read = symbols_of(claim.before) | symbols_of(claim.after)
         model, self._budget = budget.bounded(model), budget
         model = replace(model, actions=tuple(with_timers(model)))
         self._model = model = without_dead_values(model, read)
         self._claim, self._raised = claim, raised
+        self._older = min(older, COPIES)
         self._seen = observed(model, (claim.before, claim.after))
         self._pending = {one.symbol: link for link in model.links for one in link.pending}
         received = {
@@ -202,6 +208,20 @@ class Phases:
         )
         return not self._seen.isdisjoint(lossy)
 
+    def bounds(self) -> Iterator[Bound]:
+        """Yield the bound on the old messages in an endless exchange, if there can be one."""
+        if self._exchanged():
+            messages = "1 older message" if self._older == 1 else f"{self._older} older messages"
+            yield Bound(f"up to {messages} in an endless exchange", OLDER)
+
+    def _exchanged(self) -> list[Symbol]:
+        """Return the histories of the messages that can be in flight in an endless exchange."""
+        echoes = echoing(self._model)
+        caused = {last for first, last in links.causes(self._model) if first in echoes}
+        found = [history for history in self._flights if self._layouts[history][0].name in caused]
+        return found if any(self._layouts[one][0].name in echoes for one in found) else []
+
+    @leaves_out_executions("see `bounds`, `left_out.budgets` and `left_out.lacking`")
     def labelled(self) -> Labelled:
         """Return the model with both phases."""
         model, claim = self._model, self._claim
@@ -341,21 +361,26 @@ class Phases:
         common += (self._noting(), *(Update(s, formals(s.arguments), FALSE) for s in cleared))
         echoes = echoing(model)
 
-        def action(name: str, old: Symbol | None, keeps: bool) -> Action:
+        def action(name: str, old: Sequence[Symbol], keeps: bool) -> Action:
             updates, parameters, conditions = list(common), tuple[Var, ...](), list(guard)
-            for history, (symbol, *_) in self._flights.items():
-                row = formals(symbol.arguments)
+            for history, levels in self._flights.items():
+                row = formals(levels[0].arguments)
                 flying: Term = links.undelivered(history, row)
                 if isinstance(flying, Apply) and flying.symbol in first.symbols:
                     updates.append(Update(flying.symbol, row, FALSE))
                 else:
                     flying = FALSE
-                if history == old:
-                    parameters = tuple(Var(f"old {n}", v.sort) for n, v in enumerate(row))
-                    conditions.append(Apply(history, parameters[: len(history.arguments)]))
-                    flying = disjunction((flying, same_row(row, parameters)))
+                copies = list[Term]()
+                for number in (n for n, one in enumerate(old) if one == history):
+                    own = tuple(Var(f"old {number}.{n}", v.sort) for n, v in enumerate(row))
+                    parameters += own
+                    conditions.append(Apply(history, own[: len(history.arguments)]))
+                    copies.append(same_row(row, own))
                 owed = self._is_owed(row[0], row[self._receiver(history)])
-                updates.append(Update(symbol, row, conjunction((flying, owed))))
+                for count, symbol in enumerate(levels[: max(1, len(copies))], 1):
+                    so_many = map(conjunction, combinations(copies, count))
+                    value = disjunction((flying if count == 1 else FALSE, *so_many))
+                    updates.append(Update(symbol, row, conjunction((value, owed))))
             for symbol, link in self._pending.items():
                 row = formals(symbol.arguments)
                 value = conjunction((Apply(symbol, row), self._is_owed(*row[:2])))
@@ -365,12 +390,13 @@ class Phases:
                 )
             return _hidden(name, parameters, conjunction(conditions), updates)
 
-        yield action("stabilize", None, keeps=False)
+        yield action("stabilize", (), keeps=False)
         if any(link.message in echoes for link in self._pending.values()):
-            yield action("stabilize without loss", None, keeps=True)
-        for history in self._flights:
-            if self._layouts[history][0].name in echoes:
-                yield action(f"stabilize with {history}", history, keeps=False)
+            yield action("stabilize without loss", (), keeps=True)
+        for count in range(1, self._older + 1):
+            for old in combinations_with_replacement(self._exchanged(), count):
+                if any(self._layouts[history][0].name in echoes for history in old):
+                    yield action(f"stabilize with {', '.join(map(str, old))}", old, keeps=False)
 
     def _halting(self, role: Sort) -> Action:
         node, row = Var("halting", role), formals((role,))
