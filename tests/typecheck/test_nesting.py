@@ -70,10 +70,15 @@ def test_a_short_chain_compiles(kind):
     load(chain(kind, 8))
 
 
-@pytest.mark.parametrize("backwards", [False, True])
+@pytest.mark.parametrize("kind", ["async procedures", "constants", "definitions", "records"])
+def test_a_chain_beyond_the_documented_depth_compiles_if_python_can_follow_it(kind):
+    compile_source(Source("deep.accord", chain(kind, 50)))
+
+
+@pytest.mark.parametrize(("length", "backwards"), [(250, False), (900, True)])
 @pytest.mark.parametrize("kind", CHAINS)
-def test_a_long_chain_is_refused(kind, backwards):
-    assert "more than 200 levels deep" in refusal(chain(kind, 250, backwards))
+def test_a_long_chain_is_refused(kind, length, backwards):
+    assert "more than 200 levels deep" in refusal(chain(kind, length, backwards))
 
 
 def test_a_long_cycle_is_refused():

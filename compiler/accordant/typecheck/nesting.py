@@ -1,9 +1,9 @@
 """The limit on nesting through declarations that use each other.
 
 The parser limits the nesting of one declaration. But functions, procedures, definitions, constants
-and types are expanded where they are used, and every later stage walks the result recursively. So
-this check comes first, and uses no recursion itself. It goes by names alone, whatever they mean
-in their place, so it can only overestimate.
+and types are expanded where they are used, and every later stage walks the result recursively. If
+Python's stack runs out, this finds the place, and uses no recursion itself. It goes by names alone,
+whatever they mean in their place, so it can only overestimate.
 """
 
 from __future__ import annotations
@@ -20,7 +20,10 @@ from accordant.syntax import tree
 from accordant.typecheck.mentions import nodes
 
 DEEPEST: Final = 200
-"""Levels of the syntax tree, with all uses expanded. A call takes two to four."""
+"""So many levels of a syntax tree fit, with all uses expanded. A call takes two to four."""
+
+HOPELESS: Final = 1500
+"""So many never fit, and are refused at once."""
 
 _Expanded: TypeAlias = (
     tree.FunctionDeclaration
@@ -31,15 +34,15 @@ _Expanded: TypeAlias = (
 )
 
 
-def check_nesting(protocol: tree.Protocol, diagnostics: Diagnostics) -> None:
-    """Report the first use of a name that leads more than `DEEPEST` levels down."""
+def check_nesting(protocol: tree.Protocol, diagnostics: Diagnostics, most: int) -> None:
+    """Report the first use of a name that leads more than `most` levels down."""
     uses = defaultdict[str, list[tuple[tree.Name, int]]](list)
     for node in nodes(protocol):
         if isinstance(node, _Expanded):
             uses[node.name.text] += _names_with_levels(node)
     depths = _depths(dict(uses))
     for name, level in _names_with_levels(protocol):
-        if level + depths.get(name.text, 0) > DEEPEST:
+        if level + depths.get(name.text, 0) > most:
             diagnostics.error(
                 Code.TOO_LARGE,
                 f"nesting is more than {DEEPEST} levels deep once `{name.text}` is expanded",

@@ -27,11 +27,11 @@ from accordant.typecheck.facts import fact
 from accordant.typecheck.finiteness import check_finiteness, uses_integers
 from accordant.typecheck.fragments import among
 from accordant.typecheck.handlers import role_handlers
-from accordant.typecheck.imports import resolve
+from accordant.typecheck.imports import Resolved, resolve
 from accordant.typecheck.long_ranges import report_long_ranges
 from accordant.typecheck.mode import Mode
 from accordant.typecheck.neighbours import check_formula_counting, check_initial_counting
-from accordant.typecheck.nesting import check_nesting
+from accordant.typecheck.nesting import DEEPEST, HOPELESS, check_nesting
 from accordant.typecheck.resolve import Types
 from accordant.typecheck.routines import Routines
 from accordant.typecheck.scenarios import scenario
@@ -88,10 +88,25 @@ def survey(
     resolved = resolve(protocol, source, unresolved, known)
     protocol = with_call_type(resolved.protocol)
     too_deep = Diagnostics()
-    check_nesting(protocol, too_deep)
-    if too_deep.has_errors:  # the checker could not follow its declarations
-        unresolved.items += too_deep.items
-        protocol = replace(protocol, declarations=())
+    check_nesting(protocol, too_deep, HOPELESS)
+    try:
+        if not too_deep.has_errors:
+            return _surveyed(protocol, source, diagnostics, unresolved, resolved)
+    except RecursionError:
+        check_nesting(protocol, too_deep, DEEPEST)
+        if not too_deep.has_errors:
+            raise
+    unresolved.items += too_deep.items
+    return _surveyed(replace(protocol, declarations=()), source, diagnostics, unresolved, resolved)
+
+
+def _surveyed(
+    protocol: tree.Protocol,
+    source: Source,
+    diagnostics: Diagnostics,
+    unresolved: Diagnostics,
+    resolved: Resolved,
+) -> tuple[checked.Protocol | None, Declarations]:
     final = _ProtocolCheck(protocol, source, None)
     result = final.run()
     if not final.diagnostics.has_errors:  # else nothing more would be found
