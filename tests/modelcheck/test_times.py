@@ -14,7 +14,7 @@ from tests.compiling import model_of
 
 SPECS = Path(__file__).with_name("times")
 VERDICTS = {"holds": Possible, "refuted": Reachable, "unknown": Unknown}
-SLOW = {"short_lease", "enough_margin", "passed_once", "long_record", "long_constant"}
+SLOW = {"short_lease", "enough_margin", "passed_once", "any_parameter", "resent_reading"}
 
 
 def verdict(name, **options):

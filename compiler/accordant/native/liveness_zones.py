@@ -32,6 +32,7 @@ from accordant.model.term import (
     Var,
     equal,
     free_variables,
+    symbols_of,
 )
 from accordant.native.zone_translation import FAR, Form, Translation
 from accordant.native.zone_values import (
@@ -95,6 +96,19 @@ class _Liveness(Translation):
         self._keys: dict[tuple[Place, bool, Form], int] = {}
         self._aligned = aligned
         self._unknown_at_first = arbitrary_symbols(model)
+
+    def _clock_symbols(self) -> list[Symbol]:
+        """See `Translation`. Only those that some step reads matter, but one is needed."""
+        read = set[Symbol]()
+        for action in self._model.actions:
+            values = (u.value for u in action.updates if u.symbol.kind != "clock")
+            contents = (content.formula for content in action.contents)
+            terms = (action.guard, action.assumption, action.sets, action.above, *values, *contents)
+            read.update(*map(symbols_of, terms))
+        every = super()._clock_symbols()
+        return [
+            c for c in every if c in read or (c == self._layout.real and self._layout.stamps)
+        ] or every[:1]
 
     def _held_values(self) -> HeldValues:
         return _VagueValues(self._model, self._start, self._classes)

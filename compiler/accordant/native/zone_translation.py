@@ -114,7 +114,7 @@ class Translation(ABC):
         self._classes = IntegerClasses(model)
         self._numbers: dict[Symbol, range] = {}  # of the clocks of a role's nodes
         self._clocks = 0
-        for clock in (symbol for symbol in model.symbols if symbol.kind == "clock"):
+        for clock in self._clock_symbols():
             nodes = len(start.carriers[clock.arguments[0]])
             self._numbers[clock] = range(self._clocks, self._clocks + nodes)
             self._clocks += nodes
@@ -170,6 +170,10 @@ class Translation(ABC):
         """Return the sizes that only this abstraction's C has."""
 
     # --- the sorts of classes -------------------------------------------------------------------
+
+    def _clock_symbols(self) -> list[Symbol]:
+        """Return the clocks that a zone has."""
+        return [symbol for symbol in self._model.symbols if symbol.kind == "clock"]
 
     def _refuse_other_uses(self) -> None:
         classes = self._classes
@@ -529,7 +533,7 @@ class Translation(ABC):
         return {
             "INSTANTS": self._instants,
             "CLOCKS": self._clocks,
-            "REAL_CLOCK": -1 if real is None else self._numbers[real].start,
+            "REAL_CLOCK": self._numbers[real].start if real in self._numbers else -1,
             "SLOW_RATE": slow,
             "FAST_RATE": fast,
             **self._own_sizes(),

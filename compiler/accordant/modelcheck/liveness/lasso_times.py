@@ -111,8 +111,9 @@ def with_times(
     has_deadlines = survey.model.clocks == model.clocks
     turns = _TURNS if has_deadlines else _TURNS[:-1]
     attempts = [(1, *one) for one in turns]
-    assert instance.layout.zones is not None
-    if instance.layout.zones.sizes["CLOCKS"] > 1 and not survey.precision.aligned:
+    assert model.clocks is not None
+    clocks = sum(len(instance.start.carriers[clock.arguments[0]]) for clock in model.clocks.clocks)
+    if clocks > 1 and not survey.precision.aligned:
         attempts[2:2] = [(_PARTS, *one) for one in turns[:2]]
     for parts, before, period in attempts:
         times = _Times(asked, instance, parts, free_parameters(survey.exact))

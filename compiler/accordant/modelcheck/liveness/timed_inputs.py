@@ -50,9 +50,7 @@ from accordant.model.term import (
     Term,
     Var,
     conjunction,
-    conjuncts,
     forall,
-    free_variables,
     subterms,
     symbols_of,
 )
@@ -75,7 +73,7 @@ def with_marks(model: Model, claim: Eventuality, given: Collection[str]) -> Mode
         found = {
             mark
             for action in model.actions
-            for variable, mark in _inputs(action)
+            for variable, mark in _inputs(model, action)
             if classes.find((action.name, variable)) in related
         }
         for constant in _integer_constants(model):
@@ -171,7 +169,7 @@ def _mark(name: str) -> Symbol:
     return Symbol(f"any {name}", (INT,), BOOL, mutable=True, kind="arbitrary")
 
 
-def _inputs(action: Action) -> Iterator[tuple[Var, Symbol]]:
+def _inputs(model: Model, action: Action) -> Iterator[tuple[Var, Symbol]]:
     """Yield the integer inputs with their marks. All handlers of an event have the same ones."""
     trigger = action.trigger
     named = [
@@ -184,9 +182,8 @@ def _inputs(action: Action) -> Iterator[tuple[Var, Symbol]]:
         for number, field in enumerate(trigger.fields):
             named.append((f"field {number} of {event} at {action.role}", field.variables))
     chosen = set(inputs(action))
-    for atom in conjuncts(action.guard):  # such as the arguments of a call that lands
-        if isinstance(atom, Apply) and atom.symbol.kind == "variable" and not atom.symbol.holder:
-            chosen -= free_variables(atom)
+    if is_late(model, action):  # its fields are the stored arguments of a call
+        chosen -= set(event_inputs(action))
     for name, variables in named:
         for number, variable in enumerate(variables):
             if variable in chosen:
@@ -244,7 +241,9 @@ def _marking(model: Model, marks: Collection[Symbol]) -> Model:
         )
 
     def marking(action: Action) -> Action:
-        own = (Apply(mark, (variable,)) for variable, mark in _inputs(action) if mark in marks)
+        own = (
+            Apply(mark, (variable,)) for variable, mark in _inputs(model, action) if mark in marks
+        )
         return replace(action, guard=conjunction((action.guard, *own)))
 
     ordered = sorted(marks, key=str)
