@@ -112,7 +112,7 @@ def _queue(random: Random) -> Spec:
         claim = "size(N.open) > 0 leads to size(N.open) = 0"
         due = lambda code, now: {"empty"} if code.open else set()  # noqa: E731
     orders = _ORDERS[:2] if source == "fresh" else _ORDERS
-    inputs = [_as_value(kind, order) for order in orders if kind == "int" or order(0) > 0]
+    inputs = [_as_value(kind, order) for order in orders]
     text = _text(random, declarations, role, claim)
     return Spec("new values", text, due, inputs, has_field=source == "request")
 
@@ -121,7 +121,8 @@ def _as_value(kind, order):
     if kind == "opaque":
         return lambda module, n, now: f"job {order(n)}"
     if kind == "ordered":
-        return lambda module, n, now: module.Job(order(n))
+        # Only finitely many values lie below one, so a falling sequence must end within the run.
+        return lambda module, n, now: module.Job(max(0, order(n) - 4970))
     return lambda module, n, now: order(n)
 
 

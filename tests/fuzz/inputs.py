@@ -5,7 +5,8 @@
 Each spec takes new values, durations or deadlines (see `input_specs`). Its generated code runs in
 the simulator's stable phase, with clients that keep sending such inputs. A claim that the model
 checker passes although a run is stuck is a finding. So is a claim `when stable` that it refutes
-although no run is stuck, and an exception. The exit code is 1 if there is a finding.
+although no run is stuck, unless the spec has a `pick`, of which code makes only one. An exception
+is a finding too. The exit code is 1 if there is one.
 """
 
 from __future__ import annotations
@@ -41,14 +42,23 @@ _PATIENCE = 12_000
 _IDLE = 50
 """How long a client waits between requests if no timer runs."""
 
+_PACES = {
+    "times": ((1, 0, False), (1, 1, False), (1, 1, True)),
+    "new values": ((1, 1, False), (2, 1, False), (2, 2, False), (2, 0, False)),
+}
+
 
 @dataclass(frozen=True)
 class Client:
-    """Sends a `burst` of requests at first, then `rate` before each timeout; `most` in all."""
+    """Sends a `burst` of requests at first, then `rate` before each timeout; `most` in all.
+
+    An `eager` one also sends between timeouts.
+    """
 
     values: object
     burst: int
     rate: int
+    eager: bool
     most: float
 
 
@@ -57,6 +67,13 @@ class _Phase(StablePhase):
 
     def _answers(self, node, questions, attempt):
         return ((key, self.value) for key in questions)
+
+    def has_time(self, milliseconds):
+        """Whether no timer is due within some time. The spec must have clocks."""
+        for (node, content), timer in self.timers().items():
+            timer.due = timer.due or self._due(node, content, timer)
+        now = self._player.stamped(Request("n", None)).now
+        return all(due > now + milliseconds for due in self._player.deadlines.values())
 
 
 def is_stuck(spec: Spec, module, client: Client, seed: int) -> bool:
@@ -95,7 +112,7 @@ def is_stuck(spec: Spec, module, client: Client, seed: int) -> bool:
     send(client.burst)
     sent_at = phase.now
     while phase.now < 1.25 * _PATIENCE:
-        step = phase.next()
+        step = None if client.eager and phase.has_time(_IDLE) else phase.next()
         if step is None:
             if (tick := phase.wait(_IDLE)).clocks:
                 take(tick)
@@ -121,7 +138,7 @@ def examine(seed: int) -> Outcome:
         module = loaded_text(emit(built.protocol, spec_path="p.accord", proved=False), "inputs")
         bounded = isinstance(verdict, Possible) and REQUESTS in verdict.bounded
         most = 2 if bounded else float("inf")
-        paces = ((1, 0), (1, 1)) if spec.family == "times" else ((1, 1), (2, 1), (2, 2), (2, 0))
+        paces = _PACES[spec.family]
         runs = (Client(values, *pace, most) for pace, values in product(paces, spec.inputs))
         stuck = next((one for one in runs if is_stuck(spec, module, one, seed)), None)
     except Exception:
@@ -131,7 +148,8 @@ def examine(seed: int) -> Outcome:
     outcome.kind = f"{spec.family}: {result.status}, {'stuck' if stuck else 'not stuck'}"
     if stuck and isinstance(verdict, Possible):
         outcome.findings.append(f"it holds, but a run is stuck with {stuck}")
-    if not stuck and isinstance(verdict, Reachable) and model.eventualities[0].stable:
+    is_exact = model.eventualities[0].stable and "pick" not in spec.text
+    if not stuck and isinstance(verdict, Reachable) and is_exact:
         outcome.findings.append("it is refuted, but no run is stuck")
     return outcome
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import wraps
-from typing import Concatenate, Final, ParamSpec
+from typing import Concatenate, Final, ParamSpec, cast
 
 from accordant.diagnostics.too_deep import too_deep
 from accordant.typecheck import checked
@@ -36,4 +36,4 @@ def within_limits(
             raise too_deep(protocol, _MESSAGE) from None
         return text
 
-    return limited
+    return cast(Callable[Concatenate[checked.Protocol, _P], str], limited)

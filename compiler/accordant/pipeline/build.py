@@ -279,13 +279,11 @@ def _assumed(one: Compiled, proof: _Proof) -> list[str]:
     if (report := proof.report) is None:
         return []
     proved = [r.eventuality for r in report.eventualities if r.status == "proved"]
-    checked = (
-        *(r.possibility for r in report.possibilities if r.status == "holds"),
-        *(r.eventuality for r in report.eventualities if r.status == "holds"),
-    )
+    possible = [r.possibility for r in report.possibilities if r.status == "holds"]
+    holding = [r.eventuality for r in report.eventualities if r.status == "holds"]
     attempts = () if proof.upgrade is None else proof.upgrade.attempts.values()
     upgrades = [attempt.composed.model for attempt in attempts if attempt.proved]
-    return statements(one.model, proved, checked, upgrades)
+    return statements(one.model, proved, [*possible, *holding], upgrades)
 
 
 def _unproved(plan: Plan | None) -> _Proof:

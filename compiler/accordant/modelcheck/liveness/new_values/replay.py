@@ -22,7 +22,7 @@ from functools import cache
 from typing import Final, TypeAlias, cast
 
 from accordant.deadline import Deadline
-from accordant.finite.integer_classes import alternatives, leaves, result_of
+from accordant.finite.integer_classes import Slot, alternatives, leaves, result_of
 from accordant.finite.ranges import renewed
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
@@ -384,7 +384,7 @@ class Replay:
         is_step = isinstance(term.right, Number) and abs(term.right.value) <= 1
         if term.operator in "+-" and is_step:
             return False
-        slots = [(action.name, leaf) for leaf in leaves(term) if isinstance(leaf, Var)]
+        slots: list[Slot] = [(action.name, leaf) for leaf in leaves(term) if isinstance(leaf, Var)]
         slots += [result_of(leaf.symbol) for leaf in leaves(term) if isinstance(leaf, Apply)]
         others = any(not isinstance(leaf, Var | Apply | Number) for leaf in leaves(term))
         integers = [family for family in self._in_loop if family.sort == INT]

@@ -199,11 +199,11 @@ class _Pass:
         """Return the verdict of a confirmed cycle, if there is one."""
         network = self._network
         working_on(f"new values with {self.scope.describe(network.model)}")
-        starts = network.initial_states(self.scope)
+        starts = network.initial_states(self.scope) or ()
         left = max(1, network.states // _SHARE)
         self.complete = bool(starts)
         tested = False
-        for start in starts or ():
+        for start in starts:
             try:
                 instance = network.instance(self.scope, start, self._offered)
                 if found := self._search(instance, left):
