@@ -9,6 +9,7 @@ import pytest
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.liveness import labelled
 from accordant.modelcheck.liveness.eventually import decide
+from accordant.modelcheck.liveness.new_values import search
 from accordant.modelcheck.scope import REQUESTS
 from accordant.verdict import Possible, Reachable, Unknown
 
@@ -171,7 +172,129 @@ role Node single never crashes:
 eventually level: Node.current < Node.target leads to Node.current = Node.target
 """
 
+TENANTS = """
+protocol Tenants
+opaque Job
+opaque Tenant
+request Enqueue(tenant: Tenant, job: Job)
+role Worker single never crashes:
+    open: map Tenant to set Job
+    waiting: set Tenant
+    seen: set Job
+    done: set Job
+    on request Enqueue(tenant, job) when job not in seen:
+        open[tenant] += job
+        seen += job
+        waiting += tenant
+    every 100:
+        pick tenant in waiting
+        for job in open[tenant]: done += job
+        open[tenant] := {}
+        waiting -= tenant
+eventually ends: forall j: Job: j in Worker.seen leads to j in Worker.done
+"""
+
+SEQUENCED = """
+protocol Sequenced
+opaque Job
+counter Number
+request Enqueue(job: Job)
+role Worker single never crashes:
+    open: set Number
+    jobs: map Number to option Job
+    last: Number
+    seen: set Job
+    done: set Job
+    on request Enqueue(job) when job not in seen:
+        last := last.next
+        seen += job
+        open += last
+        jobs[last] := some job
+    every 100:
+        require open != {}
+        let number = max(open)
+        open -= number
+        if jobs[number] is some job: done += job
+eventually ends: forall j: Job: j in Worker.seen leads to j in Worker.done
+"""
+
+OFFERS = """
+protocol Offers
+opaque Value
+request Propose(value: Value)
+message Offer(value: Value)
+output Decided(value: Value)
+role Client single never crashes:
+    mine: set Value
+    on request Propose(value): mine += value
+    every 100:
+        for value in mine: send Offer(value) to Server
+role Server single never crashes:
+    chosen: option Value
+    on Offer(value) when chosen = none:
+        chosen := some value
+        output Decided(value)
+eventually decides: requested Propose(_) leads to output Decided(_)
+"""
+
+
+def with_keys(declaration, variable, guard, update):
+    """Each job comes with a key, which has to be new as well."""
+    handler = (
+        f"    {variable}\n    on request Enqueue(job, key) when job not in done and {guard}:\n"
+        f"        open += job\n        {update}\n"
+    )
+    text = POOL.replace(GIVEN, handler).replace("(job: Job)", "(job: Job, key: Key)")
+    if declaration is None:
+        return text.replace("Key", "int")
+    return text.replace("request Enqueue(job: ", f"{declaration} Key\nrequest Enqueue(job: ")
+
+
+def remembering(variables, guard, updates):
+    """The worker has further variables about the jobs that it has finished."""
+    text = POOL.replace("    done:", f"{variables}    done:").replace(ONE, ONE + updates)
+    return text.replace("when job", f"when {guard} and job")
+
+
+def claiming(text, claim):
+    return f"{text.split('eventually ')[0]}eventually ends: {claim}\n"
+
+
 FALSE = {
+    "a second tenant": TENANTS,
+    "a new key for each job": with_keys(
+        "opaque", "keys: set Key", "key not in keys", "keys += key"
+    ),
+    "a greater key for each job": with_keys("ordered", "last: Key", "key > last", "last := key"),
+    "a greater integer for each job": with_keys(None, "last: int", "key > last", "last := key"),
+    "a number for each job": SEQUENCED,
+    "variables that hold finished jobs": remembering(
+        "    last: option Job\n    previous: option Job\n",
+        "some job != last and some job != previous",
+        "        previous := last\n        last := some job\n",
+    ),
+    "a chain of finished jobs": remembering(
+        "    last: option Job\n    after: map Job to option Job\n",
+        "after[job] = none",
+        "        after[job] := last\n        last := some job\n",
+    ),
+    "a chain of ordered jobs": ordered(
+        remembering(
+            "    last: Job\n    after: map Job to Job\n",
+            "after[job] = zero",
+            "        after[job] := last\n        last := job\n",
+        )
+    ),
+    "a backlog once a job is done": remembering("", "(open = {} or done != {})", ""),
+    "a backlog once three jobs are done": remembering("", "(open = {} or size(done) >= 3)", ""),
+    "a backlog that a parameter allows": remembering("", "size(open) < most", "").replace(
+        "role", "parameter most: most >= 1\nrole"
+    ),
+    "a backlog with three nodes": claiming(
+        remembering("", "(open = {} or size(Worker) >= 3)", "").replace(" single", ""),
+        "forall w: Worker, j: Job: j in w.open leads to j in w.done",
+    ),
+    "a counter above a literal": ordered(remembering("", "job > 3", ""), "counter"),
     "a pick": POOL,
     "a map": POOL.replace("done: set Job", "done: map Job to bool")
     .replace("job not in done", "not done[job]")
@@ -236,6 +359,9 @@ TRUE = {
     "a timer for each ordered job": ordered(TIMERS),
     "a timer that is not restarted": DEBOUNCED.replace("arm flush", "arm flush if idle"),
     "one job at a time": BUSY,
+    "the least number": SEQUENCED.replace("max", "min"),
+    "some job stays done": claiming(POOL, "Worker.open != {} leads to always Worker.done != {}"),
+    "some value is decided": OFFERS,
 }
 
 
@@ -247,7 +373,19 @@ def verdict(text, stable=False, sizes=None):
     return confirmed(model, decide(model, model.eventualities[0], 300, sizes=sizes or {}).verdict)
 
 
-@pytest.mark.default_cases("a pick-*", "a timer that each new key restarts-plain")
+@pytest.mark.default_cases(
+    "a pick-*",
+    "a timer that each new key restarts-plain",
+    "a second tenant-plain",
+    "a greater key for each job-plain",
+    "a number for each job-plain",
+    "variables that hold finished jobs-plain",
+    "a chain of*-plain",
+    "a backlog once three*-plain",
+    "a backlog that a parameter allows-plain",
+    "a backlog with three nodes-plain",
+    "a counter above a literal-plain",
+)
 @pytest.mark.parametrize("network", ["plain", "stable"])
 @pytest.mark.parametrize("name", FALSE)
 def test_new_values_starve_an_old_one(name, network):
@@ -256,7 +394,7 @@ def test_new_values_starve_an_old_one(name, network):
     assert found.endless.raised
 
 
-@pytest.mark.default_cases("all at once-*", "one job at a time-plain")
+@pytest.mark.default_cases("all at once-*", "one job at a time-plain", "some *-plain")
 @pytest.mark.parametrize("network", ["plain", "stable"])
 @pytest.mark.parametrize("name", TRUE)
 def test_a_fair_design_holds(name, network):
@@ -290,13 +428,25 @@ def test_the_verdict_names_the_values_that_were_in_use():
     assert "integer inputs within 2" in verdict(TRUE["all integers at once"]).budget
 
 
+def test_the_verdict_says_if_some_instances_had_no_new_values(monkeypatch):
+    several = claiming(
+        TRUE["all at once"].replace(" single", ""),
+        "forall w: Worker, j: Job: j in w.open leads to j in w.done",
+    )
+    monkeypatch.setattr(search, "_GROWTH", 10**9)
+    assert verdict(several).budget == "up to 3 values of Job at a time (1 in all in some instances)"
+
+
 def test_a_step_that_exceeds_the_length_of_lists_is_no_deadlock():
     found = verdict(NOT_CONFIRMED["a list of all finished jobs"], stable=True, sizes={"Job": 3})
     assert not isinstance(found, Reachable) or found.endless.raised
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("name", ["a stack", "the least integer", "the greatest ordered value"])
+@pytest.mark.parametrize(
+    "name",
+    ["a stack", "the least integer", "the greatest ordered value", "a backlog once a job is done"],
+)
 def test_c_takes_the_renewals_that_python_does(name, monkeypatch):
     compared = []
     stages = labelled.Instance.stages

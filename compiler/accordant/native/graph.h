@@ -38,7 +38,7 @@ typedef struct { u64 source, target, width, places; } Move;  /* `places` is an o
 typedef struct {
     u64 tested[SW], expected[SW], copied[SW], filled[SW];
     u64 needed[EW], blocking[EW], took[EW], sent[EW];
-    u64 action, first_move, moves;
+    u64 action, first_move, moves, alike;       /* the pairs that are `alike` follow the moves */
 } Renewal;
 
 static struct {
@@ -194,6 +194,10 @@ static void renew(const Renewal *renewal, const u64 *old) {
         state[i] = old[i] & renewal->copied[i] | renewal->filled[i];
     }
     EACH(k) if ((G.mark.can[k] & (renewal->needed[k] | renewal->blocking[k])) != renewal->needed[k]) return;
+    for (u64 i = 0; i < renewal->alike; i++) {
+        const Move *pair = G.moves + renewal->first_move + renewal->moves + i;
+        if (bits(old, pair->source, pair->width) != bits(old, pair->target, pair->width)) return;
+    }
     for (u64 i = 0; i < renewal->moves; i++) {
         const Move *move = G.moves + renewal->first_move + i;
         u64 value = bits(old, move->source, move->width), shift = move->target % 64;

@@ -69,8 +69,9 @@ class NativeGraph:
                 records += mask.to_bytes(state_bytes, "little")
             for mask in (one.needed, one.blocking, one.took, one.sent):
                 records += mask.to_bytes(event_bytes, "little")
-            records += array("Q", (one.action, len(moves) // 4, len(one.moves))).tobytes()
-            for move in one.moves:
+            numbers = (one.action, len(moves) // 4, len(one.moves), len(one.alike))
+            records += array("Q", numbers).tobytes()
+            for move in (*one.moves, *one.alike):
                 if move.places and id(move.places) not in offsets:
                     offsets[id(move.places)] = len(places) + 1
                     places.extend(move.places)

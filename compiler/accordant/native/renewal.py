@@ -27,10 +27,11 @@ class Move:
 class Renewal:
     """One kind of such edges. Its numbers are sets of a state's bits, or of events.
 
-    It applies where the `tested` bits are as `expected`, the `needed` events are enabled, and no
-    `blocking` one is. The new state has the `copied` bits of the old one, the `filled` bits, and
-    the results of the `moves`. The edge has `sent` some events, and `took` some if the state
-    changes. `action` is its number in a `Kind`, after those of the model's actions.
+    It applies where the `tested` bits are as `expected`, each of `alike` has the same value at its
+    source and target, the `needed` events are enabled, and no `blocking` one is. The new state has
+    the `copied` bits of the old one, the `filled` bits, and the results of the `moves`. The edge
+    has `sent` some events, and `took` some if the state changes. `action` is its number in a
+    `Kind`, after those of the model's actions.
     """
 
     tested: int
@@ -43,6 +44,7 @@ class Renewal:
     took: int
     sent: int
     action: int
+    alike: Sequence[Move] = ()
 
     def applied(self, state: int, enabled: int) -> int | None:
         """Return the state at the end of the edge; None if the state has no such edge."""
@@ -50,6 +52,9 @@ class Renewal:
             return None
         if enabled & (self.needed | self.blocking) != self.needed:
             return None
+        for pair in self.alike:
+            if (state >> pair.source ^ state >> pair.target) & (1 << pair.width) - 1:
+                return None
         found = state & self.copied | self.filled
         for move in self.moves:
             value = state >> move.source & (1 << move.width) - 1

@@ -278,13 +278,9 @@ class Survey:
 
     def _with_new_values(self, claim: Eventuality, passed: Possible) -> Verdict:
         """Return the verdict on an `eventually` that has no fair cycle in the plain instances."""
-        smallest = dict[object, Scope]()
-        for scope in sorted(self.deciding, key=lambda scope: scope.total):
-            roles = tuple(scope.size(role.name) for role, _ in self.model.role_sorts())
-            smallest.setdefault(roles, scope)
         lacks = self.lacks()
         self._large = False
-        found = new_values.search(self, claim, list(smallest.values()), lacks)
+        found = new_values.search(self, claim, self.deciding, lacks)
         if found.verdict is not None:
             return found.verdict
         if found.doubtful and self.exact is not None and self.exact.clocks != self.model.clocks:

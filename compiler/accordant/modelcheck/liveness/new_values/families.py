@@ -16,7 +16,7 @@ from accordant.model import layout
 from accordant.model.clocks import is_clock
 from accordant.model.sorts import ListSort, MapSort, OpaqueSort, OrderedSort, SetSort
 from accordant.model.system import Action, Forged, Model, Requested
-from accordant.model.term import INT, AtMost, Equal, Sort, Symbol, Term, Var
+from accordant.model.term import INT, AtMost, Equal, Number, Sort, Sum, Symbol, Term, Var, subterms
 from accordant.modelcheck.liveness.calls import call_step, is_late
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled
 
@@ -141,6 +141,40 @@ def _can_be_used_up(asked: Labelled, family: Family) -> bool:
             if is_inside(model, family, sort):
                 return True
     return False
+
+
+def holders(asked: Labelled, family: Family) -> int:
+    """Return how many variables have a value of a family, and so keep it from being retired."""
+    count = 0
+    for symbol in asked.kept.difference(asked.labels):
+        columns = list(enumerate((*symbol.arguments, symbol.result)))
+        values = columns[len(symbol.arguments) - symbol.unique :]
+        if symbol.mutable and any(family.has((symbol, n), sort) for n, sort in values):
+            count += 1
+    return count
+
+
+def greatest_count(asked: Labelled, family: Family) -> int:
+    """Return the greatest literal with which a count of a family's values is compared."""
+    found = 0
+    for action in asked.model.actions:
+        terms = action.unfolded(action.guard, *(update.value for update in action.updates))
+        for part in (part for term in terms for part in subterms(term)):
+            if not isinstance(part, AtMost | Equal):
+                continue
+            for total, literal in ((part.left, part.right), (part.right, part.left)):
+                is_count = isinstance(total, Sum) and any(
+                    variable.sort == family.sort for variable in total.variables
+                )
+                if is_count and isinstance(literal, Number):
+                    found = max(found, literal.value)
+    return found
+
+
+def is_keyed(symbol: Symbol, family: Family) -> bool:
+    """Whether a symbol has an entry for each value of a family."""
+    keys = symbol.arguments[: len(symbol.arguments) - symbol.unique]
+    return any(family.has((symbol, column), sort) for column, sort in enumerate(keys))
 
 
 def has_attributes(model: Model, family: Family) -> bool:

@@ -6,8 +6,10 @@ place. One of an ordered type, or an integer, leaves the order: the greater ones
 new value is the greatest.
 
 The *leftovers* of a retired value are the rows that have it, and its places in lists, sets and
-maps. They are dropped. A value is not retired while it is the value of a variable, while fairness
-owes it a step, or while it has leftovers in a *pinned* symbol.
+maps. They are dropped. So are the entries of other values that refer to it, since a chain of these
+would keep all values. A value is not retired while it is the value of another variable, while
+fairness owes it a step, or while it has leftovers in a *pinned* symbol. In a *thinned* symbol it
+may have those that another value, its *twin*, has too. Such a symbol keeps one value of each kind.
 
 Dropping leftovers may change what later steps do, so a cycle has to be replayed. But where no step
 reads them, it changes nothing: the graph then has every execution in which the values that are not
@@ -17,7 +19,7 @@ yet retired fit into the instance.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Final
 
@@ -30,7 +32,7 @@ from accordant.model.system import Eventuality, Model
 from accordant.model.term import BOOL, INT, Symbol
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.livelock import period
-from accordant.modelcheck.liveness.new_values.families import Family, Renaming, is_inside
+from accordant.modelcheck.liveness.new_values.families import Family, Renaming, is_inside, is_keyed
 from accordant.modelcheck.scope import Scope
 from accordant.native.build import TooLarge
 from accordant.native.layout import WORD, Cells
@@ -42,16 +44,20 @@ _SPARE: Final = 2
 _SPARE_ORDERED: Final = 3
 """The same for an order, for each owner. One more lets a variable chase another."""
 
+_HELD: Final = 3
+"""The most spare values that an instance gets for variables that hold one, or for a count."""
+
 _TABLE: Final = 1 << 16
 """The most lists, sets or maps of one type that are renamed."""
 
 
-def size_for(model: Model, claim: Eventuality, family: Family, scope: Scope) -> int:
-    """Return the size in a scope with which a family has enough spare values."""
+def size_for(model: Model, claim: Eventuality, family: Family, scope: Scope, held: int) -> int:
+    """Return the size in a scope with which a family has a new value while some are `held`."""
     if family.sort == INT:
         return 1 + _SPARE_ORDERED
     owners = period(model, family.sort, lambda role: scope.size(role.name))
-    spare = _SPARE_ORDERED * owners if family.sort in model.orders else _SPARE
+    least = _SPARE_ORDERED if family.sort in model.orders else _SPARE
+    spare = max(least, min(held, _HELD) + 1) * owners
     return _permanent_count(model, claim, family, owners) + spare
 
 
@@ -60,7 +66,7 @@ def _permanent_count(model: Model, claim: Eventuality, family: Family, owners: i
     sort = family.sort
     named = sum(variable.sort == sort for variable in claim.variables)
     if sort in model.orders:
-        return 1 + max(named * owners, counter_literals(model).get(sort.name, 0))
+        return 1 + counter_literals(model).get(sort.name, 0) + named * owners
     filler = (
         model.sort(sort.name).blank is not None
         or any(symbol.result == sort for symbol in model.symbols)
@@ -163,17 +169,19 @@ class Retirement:
         moves = list[Move]()
         for cells in self._stored():
             symbol = cells.symbol
+            is_link = is_keyed(symbol, self.family) and symbol not in pinned
             places = self._places(symbol, prune=symbol not in pinned)
             field = (1 << cells.width) - 1
             for row, (old, new) in zip(layout.rows(symbol), self._bits(symbol), strict=True):
                 if new == old and not places:
                     continue
                 copied &= ~(field << old)
-                keys = row[: len(row) - symbol.unique]
+                is_value = self.renaming.row(symbol, row[: len(row) - symbol.unique]) is not None
                 if new is not None:
                     written |= field << new
-                    moves.append(Move(old, new, cells.width, places))
-                elif symbol in pinned or self.renaming.row(symbol, keys) is not None:
+                    own = _resetting(places, initial >> new & field) if is_link else places
+                    moves.append(Move(old, new, cells.width, own))
+                elif symbol in pinned or (is_value and not is_link):
                     tested |= field << old
         retired = sum(old for old, new in self.events.items() if not new)
         changed = sum(self.events)
@@ -191,6 +199,51 @@ class Retirement:
             sent=changed & labels.finite,
             action=0,
         )
+
+    def edges(self, pinned: Collection[Symbol], thinned: Collection[Symbol]) -> list[Renewal]:
+        """Return the edge for some pinned symbols, and one for each twin in the `thinned` ones."""
+        found = [self.edge(pinned)]
+        # The elements of a list or set have no bits of their own to compare.
+        model = self.instance.asked.model
+        thinned = [
+            symbol
+            for symbol in thinned
+            if is_keyed(symbol, self.family)
+            if not any(is_inside(model, self.family, s) for s in (*symbol.arguments, symbol.result))
+        ]
+        if thinned:
+            edge = self.edge(set(pinned).difference(thinned))
+            found += (replace(edge, alike=self._alike(thinned, twin)) for twin in self._twins())
+        return found
+
+    def _twins(self) -> Iterator[Renaming]:
+        """Yield each way to map the values that are retired to earlier ones with the same owners.
+
+        So the first value of a kind stays, with all that fairness owes to it.
+        """
+        values = list(carrier(self.instance.layout.start, self.family.sort))
+        if self.family.falling:
+            values.reverse()
+        count = len(self.gone)
+        own = values.index(self.gone[0])
+        for first in range(own % count, own, count):
+            twins = dict(zip(self.gone, values[first:], strict=False))
+            changes = {self.family: lambda value, twins=twins: twins.get(value, value)}
+            yield Renaming(self.instance.asked.model, changes)
+
+    def _alike(self, symbols: Collection[Symbol], twin: Renaming) -> tuple[Move, ...]:
+        """Return the rows of some symbols that have a retired value, each with that of its twin."""
+        layout = self.instance.layout
+        pairs = []
+        for symbol in symbols:
+            cells = layout.cells[symbol]
+            for row in layout.rows(symbol):
+                other = twin.row(symbol, row)
+                if other is not None and other != row:
+                    source = cells.bit(layout.row_places(symbol, row))
+                    target = cells.bit(layout.row_places(symbol, other))
+                    pairs.append(Move(source, target, cells.width))
+        return tuple(pairs)
 
     def _places(self, symbol: Symbol, prune: bool) -> tuple[int, ...]:
         """Return the new place of each value of a function; nothing if none changes."""
@@ -230,6 +283,11 @@ def distant_rows(instance: Instance, family: Family, spare: int) -> int:
                 if renaming.row(symbol, row[: len(row) - symbol.unique]) is None:
                     found |= (1 << cells.width) - 1 << cells.bit(layout.row_places(symbol, row))
     return found
+
+
+def _resetting(places: tuple[int, ...], initial: int) -> tuple[int, ...]:
+    """Return the `places` of a function whose entries are reset if their value is retired."""
+    return tuple(initial if place == BLOCKED else place for place in places)
 
 
 def _merged(moves: Sequence[Move]) -> Iterator[Move]:

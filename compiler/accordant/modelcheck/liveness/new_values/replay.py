@@ -54,6 +54,7 @@ from accordant.modelcheck.liveness.new_values.families import (
     Renaming,
     has_attributes,
     is_inside,
+    is_keyed,
 )
 from accordant.modelcheck.liveness.new_values.renewals import Retirement
 from accordant.modelcheck.liveness.state_graph import EXPANSION
@@ -272,8 +273,9 @@ class Replay:
             functions[symbol] = table = dict(functions[symbol])
             for row, value in state.functions[symbol].items():
                 if (own := renaming.row(symbol, row)) is not None:
-                    table[own] = renaming.result(symbol, value, prune=True)
-                    if table[own] is None:
+                    if (result := renaming.result(symbol, value, prune=True)) is not None:
+                        table[own] = result
+                    elif not any(is_keyed(symbol, family) for family in self._families):
                         return None
         projected = Structure(layout.start.carriers, relations, functions)
         return layout.pack(projected) if layout.fits(projected) else None

@@ -2,19 +2,26 @@
 
 A cycle that the evaluator confirms refutes the claim. If leftovers make it spurious, the symbols
 that have them are pinned, and the instance is searched again. Where a cycle stays doubtful, the
-verdict is unknown. So it is if values can pile up without being retired, unless the graph has no
-cycle even when they are. Otherwise the verdict names a bound: on the values that are in use at a
-time if the graph was complete, and else on all values.
+verdict is unknown. Values that pile up in pinned symbols are thinned out, and those that are owed
+steps for ever are retired all the same. The verdict is also unknown if that gives a cycle which is
+not confirmed, or if they still pile up. Otherwise it names a bound: on the values that are in use
+at a time if the graph was complete, and else on all values.
+
+Each family first gets an instance in which it alone has room for new values. A cycle may need more:
+each new job may come with a new key, or from a second tenant, or variables may hold on to some old
+ones. So a *roomy* instance follows, with spare values of all families at once.
 """
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, Protocol
 
 from accordant.deadline import Deadline, working_on
 from accordant.finite.structure import Row, Structure, Value
+from accordant.model.sorts import OpaqueSort
 from accordant.model.system import Eventuality, Model, Requested
 from accordant.model.term import (
     BOOL,
@@ -38,7 +45,9 @@ from accordant.modelcheck.liveness.new_values.families import (
     Family,
     Renaming,
     families,
+    greatest_count,
     has_attributes,
+    holders,
     is_inside,
 )
 from accordant.modelcheck.liveness.new_values.renewals import (
@@ -49,7 +58,12 @@ from accordant.modelcheck.liveness.new_values.renewals import (
     spare_values,
 )
 from accordant.modelcheck.liveness.new_values.replay import Cycle, Execution, Failure, Replay
-from accordant.modelcheck.liveness.reductions import Omission, Reduction, leaves_out_executions
+from accordant.modelcheck.liveness.reductions import (
+    Bound,
+    Omission,
+    Reduction,
+    leaves_out_executions,
+)
 from accordant.modelcheck.liveness.state_graph import NODE
 from accordant.modelcheck.scope import REQUESTS, Scope, size_option
 from accordant.native.build import TooLarge
@@ -62,8 +76,11 @@ _SHARE: Final = 5
 _EVALUATED: Final = 20
 """Without a C compiler, it is divided by this as well."""
 
-_NODE_COUNTS: Final = 2
-"""For how many of the smallest numbers of nodes there is such an instance."""
+_ALWAYS: Final = 2
+"""How many of the smallest numbers of nodes and values of parameters are searched in any case."""
+
+_GROWTH: Final = 25
+"""By this factor an instance is expected to grow with a further node or further values."""
 
 _REFINEMENTS: Final = 4
 """How often an instance is searched again with more pinned symbols."""
@@ -126,42 +143,129 @@ def search(
 ) -> Findings:
     """Search for cycles with new values of the inputs, and of the types that instances lack.
 
-    `deciding` has the smallest instance that decides the claim for each number of nodes, ascending.
-    Raises `OutOfTime`.
+    `deciding` are the instances that decide the claim. Raises `OutOfTime`.
     """
-    model, findings = network.model, Findings()
-    passes = dict[Sort, list[_Pass]]()
-    for scope in deciding[:_NODE_COUNTS]:
-        counted = [one.name for one in model.requests if one.name not in claim.fair]
-        own = families(model, network.asked_in(scope), counted if _has_budget(scope) else ())
-        for target in (family for family in own if family.given or family.sort.name in lacking):
-            one = _Pass(network, claim, scope, own, target)
-            findings.verdict = one.run()
-            if findings.verdict is not None:
-                return findings
-            passes.setdefault(target.sort, []).append(one)
-    for sort, done in passes.items():
-        if doubtful := [one for one in done if one.doubtful]:
-            findings.doubtful = True
-            findings.reductions.append(doubtful[0].omission())
-        elif sort != INT:  # `left_out.ranges` has the bound on integers
+    model = network.model
+    clusters = list[_Cluster]()
+    for scopes in _by_nodes_and_parameters(model, deciding):
+        cluster = _Cluster(network, claim, scopes, lacking)
+        is_searched = len(clusters) < _ALWAYS or clusters[-1].can_grow
+        if is_searched and (verdict := cluster.run()) is not None:
+            return Findings(verdict)
+        clusters.append(cluster)
+    findings = Findings()
+    passes = [one for cluster in clusters for one in cluster.passes]
+    if doubtful := [one for one in passes if one.doubtful]:
+        findings.doubtful = True
+        findings.reductions.append(doubtful[0].omission())
+    for sort in dict.fromkeys(family.sort for cluster in clusters for family in cluster.targets):
+        if sort != INT:  # `left_out.ranges` has the bound on integers
             findings.searched.add(sort.name)
-            complete = done[0].complete
-            scope = done[0].scope if complete else deciding[0]
-            bound = left_out.values_bound(sort.name, scope.size(sort.name), at_a_time=complete)
-            findings.reductions.append(bound)
+            findings.reductions.append(_bound(sort, clusters))
     return findings
+
+
+def _by_nodes_and_parameters(model: Model, scopes: Sequence[Scope]) -> list[list[Scope]]:
+    """Return the groups of scopes that differ only in their values, all with the smallest first."""
+    groups = dict[object, list[Scope]]()
+    for scope in sorted(scopes, key=lambda scope: scope.total):
+        nodes = tuple(scope.size(role.name) for role, _ in model.role_sorts())
+        groups.setdefault((nodes, scope.parameters), []).append(scope)
+    return list(groups.values())
+
+
+def _bound(sort: Sort, clusters: Sequence[_Cluster]) -> Bound:
+    """Return the bound on the values of a type that is true of all the clusters."""
+    at_a_time = list[int]()
+    in_all = list[int]()
+    for cluster in clusters:
+        if any(family.sort == sort for family in cluster.targets):
+            if cluster.covered is None:
+                in_all.append(cluster.smallest.size(sort.name))
+            else:
+                at_a_time.append(cluster.covered.size(sort.name))
+    if not at_a_time:
+        return left_out.values_bound(sort.name, min(in_all))
+    bound = left_out.values_bound(sort.name, min(at_a_time), at_a_time=True)
+    if in_all:
+        return replace(bound, words=f"{bound.words} ({min(in_all)} in all in some instances)")
+    return bound
 
 
 def _has_budget(scope: Scope) -> bool:
     return REQUESTS in dict(scope.sizes)
 
 
+class _Cluster:
+    """The passes for one number of nodes and one choice of parameters.
+
+    `targets`: the families that need new values. `covered`: the scope of a complete pass in which
+    all of them, apart from integers, had some.
+    """
+
+    def __init__(
+        self,
+        network: Network,
+        claim: Eventuality,
+        scopes: Sequence[Scope],
+        lacking: Collection[str],
+    ) -> None:
+        self._network = network
+        self._claim = claim
+        self._scopes = scopes
+        self.smallest = scopes[0]
+        model = network.model
+        counted = list[str]()
+        if _has_budget(self.smallest):
+            counted = [one.name for one in model.requests if one.name not in claim.fair]
+        self._own = families(model, network.asked_in(self.smallest), counted)
+        self.targets = [one for one in self._own if one.given or one.sort.name in lacking]
+        self.passes = list[_Pass]()
+        self.covered: Scope | None = None
+
+    @property
+    def can_grow(self) -> bool:
+        """Whether the first passes were so small that larger ones are likely to fit."""
+        return bool(self.passes) and all(one.can_grow for one in self.passes if not one.roomy)
+
+    def run(self) -> Reachable | Unknown | None:
+        """Return the verdict of a confirmed cycle, if there is one."""
+        declared = {family for family in self.targets if family.sort != INT}
+        for one in self._plan():
+            if any(one.repeats(other) for other in self.passes):
+                continue
+            self.passes.append(one)
+            if (verdict := one.run()) is not None:
+                return verdict
+            if one.complete and set(one.targets) == declared:
+                self.covered = one.scope
+        return None
+
+    def _plan(self) -> Iterator[_Pass]:
+        """Yield a pass for each target, and then the roomy ones if they are likely to fit."""
+        network, claim = self._network, self._claim
+        for target in self.targets:
+            yield _Pass(network, claim, self.smallest, self._own, [target], roomy=False)
+        scope = self.smallest
+        for declaration in network.model.sorts_of(OpaqueSort):
+            name = declaration.sort.name
+            if name in dict(scope.sizes):
+                scope = scope.resized(name, max(one.size(name) for one in self._scopes))
+        declared = [family for family in self.targets if family.sort != INT]
+        integers = [family for family in self.targets if family.sort == INT]
+        rising = [family for family in integers if not family.falling]
+        falling = list({family.slots: family for family in integers}.values())
+        for targets in (declared, declared + rising, declared + falling):
+            if targets and self.can_grow and not any(one.doubtful for one in self.passes):
+                yield _Pass(network, claim, scope, self._own, targets, roomy=True)
+
+
 class _Pass:
-    """One instance, with room for new values of the `target` family.
+    """One instance, with room for new values of the families that are its `targets`.
 
     The other families get renewals too where they happen to have spare values. `complete`: whether
-    all executions that fit were searched, and the claim could have failed in them.
+    all executions that fit were searched, and the claim could have failed in them. `can_grow`:
+    whether a larger instance is likely to fit.
     """
 
     def __init__(
@@ -170,28 +274,37 @@ class _Pass:
         claim: Eventuality,
         scope: Scope,
         own: Sequence[Family],
-        target: Family,
+        targets: Sequence[Family],
+        roomy: bool,
     ) -> None:
         self._network = network
         self._claim = claim
-        self._target = target
-        others = (family for family in own if family != target and family.sort != INT)
+        self.targets = targets
+        self.roomy = roomy
+        others = (family for family in own if family not in targets and family.sort != INT)
         plain = (family for family in others if not has_attributes(network.model, family))
-        self._families = [target, *plain]
+        self._families = [*targets, *plain]
         self._offered = network.offered([one.sort for one in self._families if one.given])
-        self.scope = self._widened(scope)
+        self.scope = self._widened(scope, roomy)
         self.complete = False
         self.doubtful = False
+        self.can_grow = False
 
-    def _widened(self, scope: Scope) -> Scope:
-        """Return the scope with spare values of the target, and of the types that steps raise."""
+    def repeats(self, other: _Pass) -> bool:
+        """Whether another pass searches the same instance for the same targets."""
+        return self.scope == other.scope and self.targets == other.targets
+
+    def _widened(self, scope: Scope, roomy: bool) -> Scope:
+        """Return the scope with spare values of the targets, and of the types that steps raise."""
         network, model = self._network, self._network.model
+        asked = network.asked_in(scope)
         for family in self._families:
             name = family.sort.name
-            wanted = family == self._target or not family.given
+            wanted = family in self.targets or not family.given
             if not wanted or name in network.sizes or network.adds_values(family.sort):
                 continue
-            size = size_for(model, self._claim, family, scope)
+            held = max(holders(asked, family), greatest_count(asked, family)) if roomy else 0
+            size = size_for(model, self._claim, family, scope, held)
             scope = scope.resized(name, max(size, dict(scope.sizes).get(name, 0)))
         return scope
 
@@ -200,7 +313,8 @@ class _Pass:
         network = self._network
         working_on(f"new values with {self.scope.describe(network.model)}")
         starts = network.initial_states(self.scope) or ()
-        left = max(1, network.states // _SHARE)
+        limit = max(1, network.states // _SHARE)
+        left = limit
         self.complete = bool(starts)
         tested = False
         for start in starts:
@@ -210,13 +324,14 @@ class _Pass:
                     return found
             except TooLarge:
                 self.complete = False
-                break
+                return None
             tested = tested or self._is_tested(instance)
             left -= len(instance.space.marks)
             if left <= 0:
                 self.complete = self.complete and start is starts[-1]
                 break
         self.complete = self.complete and tested
+        self.can_grow = (limit - left) * _GROWTH <= limit
         return None
 
     def _spare(self, instance: Instance) -> dict[Family, Sequence[Value]]:
@@ -248,19 +363,24 @@ class _Pass:
         network, spare = self._network, self._spare(instance)
         ways = (one for f, values in spare.items() for one in retirements(instance, f, values))
         numbered = dict(enumerate(ways, len(instance.asked.model.actions)))
-        first = next((one for one in numbered.values() if one.family == self._target), None)
-        if first is None:
+        firsts = dict[Family, Retirement]()
+        for retirement in numbered.values():
+            firsts.setdefault(retirement.family, retirement)
+        if not firsts.keys() >= set(self.targets):
             self.complete = False
+        if firsts.keys().isdisjoint(self.targets):
             return None
         pinned = set[Symbol]()
         refinements = 0
-        while found := self._first_cycle(instance, numbered, pinned, limit):
+        while found := self._first_cycle(instance, numbered, limit, pinned):
             row, cycle = found
             replay = Replay(instance, numbered, cycle, self._offered, network.deadline)
             outcome = replay.run(network.model, row)
             if isinstance(outcome, Execution):
                 return network.refutation(instance, self.scope, row, outcome)
-            self.doubtful = self.doubtful or outcome is Failure.DOUBTFUL
+            # A loop without renewals needs only so many values, which the bound accounts for.
+            if outcome is Failure.DOUBTFUL and any(map(replay.retirement, cycle.loop)):
+                self.doubtful = True
             blamed = _blamed(instance, replay, cycle) - pinned
             if not blamed or refinements == _REFINEMENTS or instance.layout.zones is not None:
                 self.doubtful = True
@@ -268,14 +388,80 @@ class _Pass:
             pinned |= blamed
             refinements += 1
         self.complete = self.complete and instance.space.complete
-        if pinned and self._lingers(instance, first, pinned, owed=False):
-            self.doubtful = True
+        if self.doubtful:
+            return None
+        samples = firsts.values()
+        thinned = set[Symbol]()
+        if pinned and any(self._lingers(instance, one, pinned, owed=False) for one in samples):
+            piling = {
+                symbol
+                for symbol in pinned
+                if any(self._lingers(instance, one, [symbol], owed=False) for one in samples)
+            }
+            # These symbols may have been blamed wrongly, so they are released before being thinned.
+            attempts = [(pinned, piling)]
+            if piling and piling != pinned:
+                attempts.insert(0, (pinned - piling, set()))
+            for pinned, thinned in attempts:
+                found = self._first_cycle(instance, numbered, limit, pinned, thinned)
+                if found is None:
+                    break
+                row, cycle = found
+                replay = Replay(instance, numbered, cycle, self._offered, network.deadline)
+                if isinstance(outcome := replay.run(network.model, row), Execution):
+                    return network.refutation(instance, self.scope, row, outcome)
+            self.complete = self.complete and instance.space.complete
+            if found or any(self._runs_out(instance, numbered, f, pinned, thinned) for f in firsts):
+                self.doubtful = True
+                return None
         timers = [timer.armed for timer in instance.asked.model.timers]
-        if not self.doubtful and self._lingers(instance, first, timers, owed=True):
-            found = self._first_cycle(instance, numbered, pinned, limit, waits=False)
+        if any(self._lingers(instance, one, timers, owed=True) for one in samples):
+            found = self._first_cycle(instance, numbered, limit, pinned, thinned, waits=False)
             self.doubtful = found is not None
             self.complete = self.complete and instance.space.complete
         return None
+
+    def _runs_out(
+        self,
+        instance: Instance,
+        numbered: Mapping[int, Retirement],
+        family: Family,
+        pinned: Collection[Symbol],
+        thinned: Collection[Symbol],
+    ) -> bool:
+        """Whether the pinned symbols can use up a family for good before the goal is reached."""
+        space, network = instance.space, self._network
+        network.deadline.check(NODE * len(space.marks))
+
+        def anywhere(edge: Renewal) -> Renewal:
+            """Return an edge that needs no event, and also applies to a value that is unused."""
+            return replace(network.restricted(instance, edge), needed=0, sent=1)
+
+        own = [one for one in numbered.values() if one.family == family]
+        loose = [anywhere(one.edge()) for one in own]
+        strict = [anywhere(edge) for one in own for edge in one.edges(pinned, thinned)]
+
+        def is_blocked(state: int) -> bool:
+            bits = space.states[state]
+            if any(edge.applied(bits, 0) is not None for edge in strict):
+                return False
+            return any(edge.applied(bits, 0) is not None for edge in loose)
+
+        blocked = set(filter(is_blocked, range(len(space.marks))))
+        before = defaultdict[int, list[int]](list)
+        for state in blocked:
+            for target, _ in space.graph.steps(state):
+                before[target].append(state)
+        leaving = [state for state in before if state not in blocked]
+        while leaving:
+            for state in before.pop(leaving.pop(), ()):
+                if state in blocked:
+                    blocked.remove(state)
+                    leaving.append(state)
+        if self._claim.always:
+            return bool(blocked)
+        rows = sum(1 << instance.row_number(row) for row in self._rows(instance))
+        return any(~space.marks[state].after & rows for state in blocked)
 
     def _lingers(
         self, instance: Instance, retirement: Retirement, kept: Collection[Symbol], owed: bool
@@ -305,18 +491,21 @@ class _Pass:
         self,
         instance: Instance,
         numbered: Mapping[int, Retirement],
-        pinned: Collection[Symbol],
         limit: int,
+        pinned: Collection[Symbol],
+        thinned: Collection[Symbol] = (),
         waits: bool = True,
     ) -> tuple[Row, Cycle] | None:
         """Build the graph and search it. A renewal that `waits` drops no step that is owed."""
         edges = []
         for number, retirement in numbered.items():
-            edge = self._network.restricted(instance, retirement.edge(pinned))
-            edges.append(replace(edge, action=number, blocking=edge.blocking if waits else 0))
+            for way in retirement.edges(pinned, thinned):
+                edge = self._network.restricted(instance, way)
+                edges.append(replace(edge, action=number, blocking=edge.blocking if waits else 0))
         frozen = 0
-        if self._target.sort == INT:
-            frozen = distant_rows(instance, self._target, len(self._spare(instance)[self._target]))
+        for family, spare in self._spare(instance).items():
+            if family.sort == INT:
+                frozen |= distant_rows(instance, family, len(spare))
         instance.renew(Renewals(edges, frozen))
         rows = self._rows(instance)
         for _ in instance.stages(limit, _EVALUATED, self._network.deadline):
@@ -327,8 +516,9 @@ class _Pass:
 
     def omission(self) -> Omission:
         """Return what the verdict says of a doubtful cycle."""
-        network, model, sort = self._network, self._network.model, self._target.sort
-        values = "integers" if sort == INT else f"values of {sort}"
+        network, model = self._network, self._network.model
+        sorts = dict.fromkeys(family.sort for family in self.targets)
+        values = " and ".join("integers" if sort == INT else f"values of {sort}" for sort in sorts)
         reason = (
             f"with {self.scope.describe(model)}, ever new {values} may postpone the goal for ever, "
             "but no such execution could be confirmed; serve old values first, or prove the claim"
