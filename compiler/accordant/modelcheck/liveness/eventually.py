@@ -45,6 +45,7 @@ from accordant.modelcheck.liveness.labelled import STAGE, Instance, Path
 from accordant.modelcheck.liveness.lasso import refutation
 from accordant.modelcheck.liveness.links import collapsed
 from accordant.modelcheck.liveness.livelock import find_livelock, raised_sorts, shiftable
+from accordant.modelcheck.liveness.observed import observed_terms
 from accordant.modelcheck.liveness.reductions import Omission, concluded
 from accordant.modelcheck.liveness.stable.check import StableNetwork
 from accordant.modelcheck.liveness.state_graph import VISIT
@@ -119,7 +120,7 @@ def decide(
             return found
         return _stating(wider, "any link capacity")
 
-    plain = untimed(model, (eventuality.before, eventuality.after), armed=False)
+    plain = untimed(model, observed_terms(model, eventuality), armed=False)
     try:
         verdict = with_collapsing(plain or model)
         if plain is not None and verdict is timed.SPURIOUS:  # drift may change the order of timers

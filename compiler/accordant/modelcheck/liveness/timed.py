@@ -65,6 +65,7 @@ from accordant.modelcheck.liveness.calls import call_step
 from accordant.modelcheck.liveness.equal_readings import with_explicit_comparisons
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled
 from accordant.modelcheck.liveness.new_readings import excused, excusing
+from accordant.modelcheck.liveness.observed import fair_arguments, observed_symbols
 from accordant.modelcheck.liveness.reductions import Bound, keeps_all_executions
 from accordant.modelcheck.scope import Scope
 from accordant.modelcheck.untimed import formals, retimed
@@ -180,7 +181,7 @@ def without_collections(model: Model, claim: Eventuality) -> Model:
     """
     assert model.clocks is not None
     clocks, timed, classes = model.clocks, timed_symbols(model), IntegerClasses(model)
-    asked = symbols_of(claim.before) | symbols_of(claim.after)
+    asked = observed_symbols(model, claim)
     variables = {s for s in timed if s.kind == "variable"}
     numbers = {s for s in variables if classes.find(result_of(s)) in classes.timed}
     gone = {s for s in variables if s.result != INT and not s.unique}
@@ -223,7 +224,8 @@ def without_collections(model: Model, claim: Eventuality) -> Model:
     new = _without_updates(new, {s for s in timed - kept if s.kind in ("variable", "output")})
     for action in new.actions:
         values = (u.value for u in (*action.updates, *action.arming, *action.restarts))
-        if any(reads(action, term) for term in (action.guard, *values)):
+        terms = (action.guard, *values, *fair_arguments(action, claim))
+        if any(reads(action, term) for term in terms):
             return model
     return new
 
@@ -294,7 +296,7 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
     first = (replace(flag, value=after(model.initial, flag.value)) for flag in flags.values())
     symbols = (*model.symbols, *(flag.symbol for flag in flags.values()))
     model = replace(model, symbols=symbols, initial=(*model.initial, *first), actions=actions)
-    kept = relevant(model, symbols_of(claim.before) | symbols_of(claim.after))
+    kept = relevant(model, observed_symbols(model, claim))
     inexact = {s for s in timed if _is_message(s) or s.kind == "deadline"}  # merged, or left out
     for action in model.actions:
         stored = (u for u in action.updates if u.symbol in kept and u.symbol.kind == "variable")
@@ -305,7 +307,12 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
     model = _without_updates(model, unread)
     reliable = {link.message for link in model.links if link.reliable}
     lossy = (s for s in timed if _is_message(s) and s.declared not in reliable)
-    if not stamps and (claim.stable or not any(lossy)):
+    asks_times = any(
+        timed & symbols_of(term) or timed_parameters(action, timed) & free_variables(term)
+        for action in model.actions
+        for term in fair_arguments(action, claim)
+    )
+    if not stamps and not asks_times and (claim.stable or not any(lossy)):
         model = _with_blank_messages(model)
     timed = timed_symbols(model)
     ignored = (step for own in links.channels(model).values() for step in ignoring(own))

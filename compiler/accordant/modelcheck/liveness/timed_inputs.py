@@ -56,6 +56,7 @@ from accordant.model.term import (
 )
 from accordant.model.thresholds import quantities
 from accordant.modelcheck.liveness.calls import call_step, is_late
+from accordant.modelcheck.liveness.observed import observed_symbols
 from accordant.modelcheck.liveness.reductions import keeps_all_executions
 from accordant.modelcheck.untimed import formals
 from accordant.native.zones import Unsupported
@@ -263,7 +264,7 @@ def _integer_variables(model: Model) -> set[Symbol]:
 @keeps_all_executions("it drops only what no step and no claim reads")
 def _analysed(model: Model, claim: Eventuality) -> Model:
     """Return a model with the flows and comparisons that matter to a claim."""
-    kept = relevant(model, symbols_of(claim.before) | symbols_of(claim.after))
+    kept = relevant(model, observed_symbols(model, claim))
     assumed = (axiom.formula for axiom in model.axioms if axiom.origin == "parameter")
     formulas = enumerate((claim.before, claim.after, *assumed))
     actions = (
