@@ -33,6 +33,7 @@ from accordant.model.sorts import IntegerSort, OpaqueSort, OrderedSort, SetSort
 from accordant.model.system import Action, Model, Requested, Ticked, Update
 from accordant.model.term import (
     BOOL,
+    INT,
     TRUE,
     ZERO,
     Apply,
@@ -57,11 +58,11 @@ from accordant.modelcheck.bmc.symbolic_unrolling import Layer, SymbolicUnrolling
 from accordant.modelcheck.liveness import fair_cycles
 from accordant.modelcheck.liveness.calls import call_step
 from accordant.modelcheck.liveness.coarse_clocks import CoarseClocks
-from accordant.modelcheck.liveness.fairness import Labelled
+from accordant.modelcheck.liveness.fairness import Event, Labelled
 from accordant.modelcheck.liveness.instances import Survey
 from accordant.modelcheck.liveness.labelled import Instance, Names, Path
 from accordant.modelcheck.liveness.lasso import refutation
-from accordant.modelcheck.liveness.new_readings import excused, repeating
+from accordant.modelcheck.liveness.new_readings import excused, owed_if_repeated, repeating
 from accordant.modelcheck.liveness.repetition import (
     KEPT,
     REAL_GAIN,
@@ -146,6 +147,25 @@ def _with_parameters(model: Model, scope: Scope, first: Structure) -> Scope:
     return Scope(scope.sizes, tuple((a.parameter, values[a.parameter]) for a in model.assumptions))
 
 
+def _repeated_readings(asked: Labelled) -> dict[Event, dict[int, tuple[Symbol, list[int]]]]:
+    """Return the columns with readings of the events that are owed if they are repeated.
+
+    Each has an unknown function for the reading that is repeated, and the columns that it takes.
+    """
+    model = asked.model
+    classes = IntegerClasses(model)
+    unlisted = {*computed_sorts(model), *(d.sort for d in model.sorts_of(SetSort))}
+    found = dict[Event, dict[int, tuple[Symbol, list[int]]]]()
+    for event in owed_if_repeated(asked):
+        keys = [n for n, sort in enumerate(event.columns) if sort not in unlisted]
+        sorts = tuple(event.columns[n] for n in keys)
+        for n in range(len(event.columns)):
+            if classes.find((repeating(event), n)) in classes.timed:
+                value = Symbol(f"lasso's column {n} of {event.name}", sorts, INT, mutable=False)
+                found.setdefault(event, {})[n] = (value, keys)
+    return found
+
+
 class _Times:
     """One attempt, with clocks of so many `parts`. The solver chooses the `free` parameters."""
 
@@ -164,9 +184,12 @@ class _Times:
         self._earlier = HandlerPriority(marked).earlier
         self._coarse = CoarseClocks(marked, parts)
         model = without_marks(marked)
+        self._repeated = _repeated_readings(asked)
+        values = (value for own in self._repeated.values() for value, _ in own.values())
+        self._unknowns = (*(unknown.symbol for unknown in UNKNOWNS), *values)
         self._model = replace(
             model,
-            symbols=(*model.symbols, *(unknown.symbol for unknown in UNKNOWNS)),
+            symbols=(*model.symbols, *self._unknowns),
             initial=tuple(map(self._coarse.update, model.initial)),
         )
         zones = instance.layout.zones
@@ -200,7 +223,7 @@ class _Times:
             arguments = {v: x for v, x in step.arguments.items() if v in action.parameters}
             return Step(replace(action, name=action.name.removesuffix(SUFFIX)), arguments)
 
-        functions = {s: own for s, own in first.functions.items() if Apply(s, ()) not in UNKNOWNS}
+        functions = {s: own for s, own in first.functions.items() if s not in self._unknowns}
         for start in self._clocks.starts:
             values = first.functions[start].items()
             functions[start] = {row: self._coarse.start(cast(int, n)) for row, n in values}
@@ -247,20 +270,28 @@ class _Times:
             name: list(Repetition(self._clocks, classes, self._bands, action).conditions())
             for name, action in steps.items()
         }
-        classes = IntegerClasses(self._whole.model)
-        for event, excusing in excused(self._whole, classes).items():
-            label = repeating(event)
-            columns = [
-                n for n in range(len(event.columns)) if classes.find((label, n)) in classes.timed
-            ]
-            owing = (a for a in self._whole.model.actions if a.name in names)
-            for action in () if excusing.isdisjoint(names) else owing:
-                for update in (u for u in action.updates if u.symbol == label):
-                    is_new = disjunction(self._bands.moves(update.formals[n]) for n in columns)
-                    found[action.name].append(
-                        forall(update.formals, implication(update.value, is_new))
-                    )
+        for name, condition in self._fairness(names):
+            found[name].append(condition)
         return found
+
+    def _fairness(self, names: Collection[str]) -> Iterator[tuple[str, Term]]:
+        """Yield what actions must satisfy for a cycle of them to be fair; see `new_readings`."""
+        excuses = excused(self._whole, IntegerClasses(self._whole.model))
+        actions = [action for action in self._whole.model.actions if action.name in names]
+        for event, readings in self._repeated.items():
+            is_excused = not excuses.get(event, set()).isdisjoint(names)
+            labels = [repeating(event)] if is_excused else [*map(event.symbol, ("took", "sent"))]
+            for action in actions:
+                for update in (u for u in action.updates if u.symbol in labels):
+                    row = update.formals
+                    if is_excused:
+                        needed = disjunction(self._bands.moves(row[n]) for n in readings)
+                    else:
+                        needed = conjunction(
+                            equal(row[n], Apply(value, tuple(row[k] for k in keys)))
+                            for n, (value, keys) in readings.items()
+                        )
+                    yield action.name, forall(row, implication(update.value, needed))
 
     def set_names(self, start: Structure) -> dict[tuple[Sort, Value], Value]:
         """Return the solver's names for the sets that states can hold."""

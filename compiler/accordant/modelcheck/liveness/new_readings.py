@@ -6,11 +6,14 @@ if only finitely many steps put new values into its class, then one of them is r
 
 So a step that may make such a value *excuses* the event: a cycle with that step owes it nothing.
 That keeps all executions. A lasso that relies on it is real only if the readings are ever new.
+
+Without such a step, a cycle may be fair to an event for one reading, and starve it for another that
+it also repeats. So such a lasso counts only if the event has the same readings throughout a turn.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from itertools import product
 
 from msgspec.structs import replace
@@ -34,14 +37,20 @@ from accordant.modelcheck.liveness.fairness import GROUPS, Event, Labelled
 from accordant.modelcheck.untimed import formals
 
 
+def owed_if_repeated(asked: Labelled) -> Iterator[Event]:
+    """Yield the events to which fairness is owed only if they are repeated."""
+    steps = asked.model.actions[: asked.actions]
+    for event in asked.events:
+        is_owed = event.history is None or any(event.symbol("can") in a.changed for a in steps)
+        if event.finite and is_owed:
+            yield event
+
+
 def excused(asked: Labelled, classes: IntegerClasses) -> dict[Event, set[str]]:
     """Return the events that can be excused, each with the names of the actions that do it."""
     steps = asked.model.actions[: asked.actions]
     found = {}
-    for event in asked.events:
-        is_owed = event.history is None or any(event.symbol("can") in a.changed for a in steps)
-        if not (event.finite and is_owed):
-            continue
+    for event in owed_if_repeated(asked):
         columns = product(map(event.symbol, GROUPS), range(len(event.columns)))
         own = classes.timed.intersection(map(classes.find, columns))
         makers = {
