@@ -131,7 +131,7 @@ static int at_most(Case *c, int m, const Wide *a, Wide limit) {
     if (always(c->bound[m], a, 1, limit, 0)) return 1;
     if (always(c->bound[m], a, -1, -limit, 1)) return 0;
     int i = 0, j = 0, count = 0;
-    u64 guess = scrambled(limit);
+    u64 guess = scrambled(scrambled(limit) + m);
     for (int v = 0; v < VARIABLES; v++) {
         if (a[v]) count++, *(a[v] > 0 ? &i : &j) = v;
         guess = scrambled(guess + a[v]);
