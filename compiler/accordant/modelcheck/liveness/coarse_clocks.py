@@ -140,7 +140,7 @@ class CoarseClocks:
             case Arithmetic(operator="+", left=Apply() as clock, right=gain):
                 if self._clock(clock, None) is None or amount not in free_variables(gain):
                     return None
-                later = arithmetic("+", clock, cast(Var, amount))
+                later = arithmetic("+", clock, amount)
                 if isinstance(gain, Ite) and self.drift:
                     return arithmetic("+", later, ite(gain.condition, _EXTRA, ZERO))
                 return later

@@ -42,10 +42,12 @@ from accordant.model.term import (
     BOOL,
     FALSE,
     INT,
+    TRUE,
     ZERO,
     Apply,
     Equal,
     Ite,
+    Number,
     Operation,
     Quantified,
     Symbol,
@@ -261,9 +263,10 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
         owed = request in claim.fair or call_step(model, action)
         waits = action.guard if owed else action.assumption if request is None else None
         new, readings = dict[Term, Term](), timed_parameters(action, timed)
+        met = _met_by_some_input(model, action)
         for part in () if waits is None else conjuncts(waits):
             given = free_variables(part) & arbitrary_inputs(action)
-            if given and (not owed or is_mark(part)):
+            if given and (not owed or is_mark(part) or part in met):
                 continue  # there is such a value, or nothing is owed: no such answer is fair
             whole = part
             for variable, value in reversed(action.definitions_in(part).items()):
@@ -317,6 +320,31 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
     timed = timed_symbols(model)
     ignored = (step for own in links.channels(model).values() for step in ignoring(own))
     return replace(model, actions=(*model.actions, *(() if claim.stable else ignored))), claim
+
+
+def _met_by_some_input(model: Model, action: Action) -> set[Term]:
+    """Return the parts of a request's guard, such as `ms > 0`, that one fixed input always meets.
+
+    Fairness to that input is fairness to the request. With several handlers, there may be none.
+    """
+    trigger = action.trigger
+    if not isinstance(trigger, Requested) or any(
+        isinstance(other.trigger, Requested)
+        and (other.role, other.trigger.request) == (action.role, trigger.request)
+        for other in model.actions
+        if other is not action
+    ):
+        return set()
+    found = set[Term]()
+    literal = [part for part in conjuncts(action.guard) if not symbols_of(part)]
+    for variable in arbitrary_inputs(action):
+        parts = [part for part in literal if free_variables(part) == {variable}]
+        whole = conjunction(parts)
+        numbers = (part.value for part in subterms(whole) if isinstance(part, Number))
+        near = (Number(value + step) for value in numbers for step in (-1, 0, 1))
+        if any(forms.instantiate(whole, {variable: value}) == TRUE for value in near):
+            found.update(parts)
+    return found
 
 
 @keeps_all_executions("no step reads what it removes, and no message is owed for being repeated")

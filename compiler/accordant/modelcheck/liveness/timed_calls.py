@@ -6,8 +6,7 @@ the stored answer. As it stands, that compares readings. But the fields are only
 
 from __future__ import annotations
 
-from collections.abc import Collection
-from typing import cast
+from collections.abc import Collection, Set
 
 from msgspec.structs import replace
 
@@ -31,6 +30,7 @@ from accordant.model.term import (
     conjuncts,
     equivalence,
     exists,
+    free_variables,
 )
 from accordant.modelcheck.liveness.calls import call_step
 from accordant.modelcheck.liveness.reductions import keeps_all_executions
@@ -45,10 +45,11 @@ def with_named_fields(model: Model) -> Model:
 
 def _named(action: Action) -> Action:
     fields = set(event_inputs(action)).intersection(action.parameters)
+    keys = {action.node, *(field for field in fields if field.sort != INT)}
     contents = list[Content]()
     rest = dict[Term, Term]()
     for part in conjuncts(action.guard):
-        if (found := _naming(part, fields)) is not None:
+        if (found := _naming(part, fields, keys)) is not None:
             contents.append(found[0])
             rest[part] = found[1]
             fields -= set(found[0].variables)
@@ -60,17 +61,21 @@ def _named(action: Action) -> Action:
     return replace(action, contents=tuple(contents), guard=guard, assumption=assumption)
 
 
-def _naming(part: Term, fields: Collection[Var]) -> tuple[Content, Term] | None:
-    """Return the content that a part of a guard gives to some fields, and what else it says."""
+def _naming(part: Term, fields: Collection[Var], keys: Set[Var]) -> tuple[Content, Term] | None:
+    """Return the content that a part of a guard gives to some fields, and what else it says.
+
+    It comes before all other contents, so it may depend only on the `keys` of the call.
+    """
     match part:
-        case Equal(left=Apply() as stored, right=Var() as field) if field.sort == INT:
-            return (Content.defining(field, stored), TRUE) if field in fields else None
+        case Equal(left=stored, right=Var() as field) if field.sort == INT:
+            is_named = field in fields and free_variables(stored) <= keys
+            return (Content.defining(field, stored), TRUE) if is_named else None
         case Quantified(kind="forall", body=Iff(left=Apply() as option, right=value)):
             names = dict[Var, Term]()
             present = list[Term]()
             for one in conjuncts(value):
                 if isinstance(one, Equal | Iff) and one.left in part.variables:
-                    names[cast(Var, one.left)] = one.right
+                    names[one.left] = one.right
                 else:
                     present.append(one)
             named = tuple(v for v in names.values() if isinstance(v, Var) and v in fields)
