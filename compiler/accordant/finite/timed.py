@@ -47,7 +47,12 @@ def timed_symbols(model: Model) -> frozenset[Symbol]:
     if model.clocks is None:
         return frozenset()
     found = {s for s in model.symbols if s.kind in ("clock", "start", "deadline", "arbitrary")}
-    found |= arbitrary_symbols(model)
+    return reached_from(model, found | arbitrary_symbols(model))
+
+
+def reached_from(model: Model, symbols: Set[Symbol]) -> frozenset[Symbol]:
+    """Return some symbols, and those that may store integers that are computed from theirs."""
+    found = set(symbols)
     numeric = {s for s in model.symbols if INT in sorts_inside(model, *s.arguments, s.result)}
     count = 0
     while count != len(found):

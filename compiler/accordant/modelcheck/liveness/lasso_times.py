@@ -107,6 +107,8 @@ def with_times(
     claim = survey.claim
     assert survey.exact is not None
     assert claim is not None
+    if claim.stable and not survey.precision.instants:
+        return SPURIOUS  # few cycles are real without any times, and a finer graph follows
     model = without_marks(survey.exact)
     cycle = [edge for edge, _ in path(1)[1][endless.again :]]
     has_deadlines = survey.model.clocks == model.clocks

@@ -104,7 +104,7 @@ def without_marks(model: Model) -> Model:
         symbols=tuple(symbol for symbol in model.symbols if symbol not in marks),
         axioms=tuple(a for a in model.axioms if marks.isdisjoint(symbols_of(a.formula))),
         initial=tuple(update for update in model.initial if update.symbol not in marks),
-        actions=tuple(_changed(action, unmarked) for action in model.actions),
+        actions=tuple(with_changed_terms(action, unmarked) for action in model.actions),
     )
 
 
@@ -162,7 +162,7 @@ def with_constants_as_variables(model: Model) -> Model:
             *map(at_first, model.initial),
             *(Update(symbol, formals(symbol.arguments), ZERO) for symbol in stored.values()),
         ),
-        actions=tuple(_changed(action, read) for action in model.actions),
+        actions=tuple(with_changed_terms(action, read) for action in model.actions),
     )
 
 
@@ -307,7 +307,7 @@ def _related(classes: IntegerClasses, met: Collection[Slot]) -> set[Slot]:
     return found
 
 
-def _changed(action: Action, change: Callable[[Term], Term]) -> Action:
+def with_changed_terms(action: Action, change: Callable[[Term], Term]) -> Action:
     """Return an action with a change to each term that a liveness check reads."""
 
     def updated(updates: Iterable[Update]) -> tuple[Update, ...]:

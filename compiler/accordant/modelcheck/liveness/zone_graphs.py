@@ -13,11 +13,14 @@ from typing import TypeAlias
 
 from accordant.cache import Cache
 from accordant.deadline import OutOfTime
+from accordant.finite.timed import arbitrary_inputs
 from accordant.model.system import (
     Eventuality,
     Model,
+    Requested,
 )
 from accordant.modelcheck.liveness import timed
+from accordant.modelcheck.liveness.input_limits import with_limits
 from accordant.modelcheck.liveness.instances import Survey, Verdict
 from accordant.modelcheck.liveness.reductions import (
     Omission,
@@ -39,6 +42,15 @@ Surveying: TypeAlias = Callable[[Model, Eventuality, Model], Survey]
 _FORCED = Omission(
     "it holds, but perhaps only since a delay, `timers late` or `messages within` restricts a step "
     "that `without` excuses"
+)
+
+_FAIR_INPUT = Unknown(
+    f"{SPURIOUS.reason}; a `fair` request counts as made with any one duration, so if the claim "
+    "needs certain ones, require them in the guard of the request's only handler"
+)
+_NEEDS_LIMIT = Unknown(
+    f"{SPURIOUS.reason}; if the claim needs a limit on a duration from outside, check the limit "
+    "in the step that adds the duration to `now`, and store the sum in an `int` variable"
 )
 
 
@@ -69,7 +81,17 @@ def with_zones(
     if marked is not None and verdict is SPURIOUS and (names := sorted(free_parameters(marked))):
         values = ",".join(f"{name}=N" for name in names)
         return Unknown(f"{SPURIOUS.reason}; `--size {values}` checks one value of a parameter")
+    if marked is not None and marked != model and verdict is SPURIOUS:
+        return _FAIR_INPUT if _has_fair_input(marked, claim) else _NEEDS_LIMIT
     return verdict
+
+
+def _has_fair_input(model: Model, claim: Eventuality) -> bool:
+    return any(
+        isinstance(action.trigger, Requested) and action.trigger.request in claim.fair
+        for action in model.actions
+        if arbitrary_inputs(action)
+    )
 
 
 def _has_several_clocks(model: Model) -> bool:
@@ -86,15 +108,17 @@ class _Graphs:
         self._exact, self._claim = timed.prepared(model, claim)
         vague = timed.without_collections(model, claim)
         fine = self._exact if vague is model else timed.prepared(vague, claim)[0]
-        self._fine = with_constants_as_variables(fine)
+        self._has_marks = any(symbol.kind == "arbitrary" for symbol in model.symbols)
+        self._coarsest = timed.without_deadlines(with_constants_as_variables(fine))
+        self._fine = with_constants_as_variables(with_limits(fine))
         self._coarse = timed.without_deadlines(self._fine)
         self._models = [self._coarse] if self._coarse is self._fine else [self._coarse, self._fine]
 
     def verdict(self, cache: Cache | None) -> Verdict:
         """Return the verdict of the graphs that have all executions."""
         graphs = [(model, Precision(INSTANTS)) for model in self._models]
-        if not self._claim.stable:  # a stable network needs times
-            graphs.insert(0, (self._coarse, Precision(0)))
+        if not self._claim.stable or self._has_marks:  # a stable network mostly needs times
+            graphs.insert(0, (self._coarsest, Precision(0)))
         for model, precision in graphs:
             survey = self._graph(model, precision)
             if model is not self._fine or not precision.instants:
@@ -105,7 +129,8 @@ class _Graphs:
                 return concluded(verdict, [_FORCED] if is_forced else [])
             if isinstance(verdict, Reachable) or (precision.instants and verdict is not SPURIOUS):
                 break
-            if self._claim.stable and model is not self._fine and (found := self._early(survey)):
+            is_coarse = precision.instants and model is not self._fine
+            if self._claim.stable and is_coarse and (found := self._early(survey)):
                 return found
         return verdict
 
