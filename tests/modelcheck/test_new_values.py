@@ -238,6 +238,43 @@ eventually decides: requested Propose(_) leads to output Decided(_)
 """
 
 
+RECENT = """
+protocol Recent
+opaque Key
+request Get(key: Key)
+role Cache single never crashes:
+    last: option Key
+    previous: option Key
+    idle: bool
+    timer rest
+    on start: arm rest
+    on request Get(key) when some key != last and some key != previous:
+        previous := last
+        last := some key
+        arm rest
+    on timeout rest: idle := true
+eventually rests: true leads to Cache.idle
+"""
+
+READERS = """
+protocol Readers
+opaque Session
+request Open(session: Session)
+request Close(session: Session)
+role Lock single never crashes:
+    readers: set Session
+    used: set Session
+    wrote: bool
+    on request Open(session) when session not in used:
+        used += session
+        readers += session
+    on request Close(session): readers -= session
+    every 100:
+        if readers = {}: wrote := true
+eventually writes with fair Close: true leads to Lock.wrote
+"""
+
+
 def with_keys(declaration, variable, guard, update):
     """Each job comes with a key, which has to be new as well."""
     handler = (
@@ -417,6 +454,16 @@ def test_a_cycle_that_ends_after_some_turns_refutes_nothing(limit):
     assert isinstance(found, Unknown)
     assert found.options == ("--size", "requests=3")
     assert verdict(limited, sizes={REQUESTS: 3}).budget.startswith("up to 3 requests")
+
+
+@pytest.mark.parametrize("stable", [False, True])
+def test_two_variables_do_not_use_up_the_inputs(stable):
+    assert isinstance(verdict(RECENT, stable), Reachable)
+
+
+@pytest.mark.parametrize("stable", [False, True])
+def test_starvation_beside_a_request_that_is_always_owed_does_not_pass(stable):
+    assert isinstance(verdict(READERS, stable), Unknown)
 
 
 def test_the_verdict_names_the_values_that_were_in_use():

@@ -128,8 +128,11 @@ def _can_be_used_up(asked: Labelled, family: Family) -> bool:
     """Whether a value that was used can differ from a new one for good.
 
     An opaque value that is only ever the value of variables is like a new one once they change.
+    But two variables can hold all the values that an instance has for inputs.
     """
     model = asked.model
+    if family.given and holders(asked, family) > 1:
+        return True
     finite = [event.symbol("took") for event in asked.events if event.finite]
     stored = asked.kept.difference(asked.labels)
     is_opaque = isinstance(model.sort(family.sort.name), OpaqueSort)

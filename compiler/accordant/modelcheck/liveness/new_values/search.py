@@ -415,7 +415,10 @@ class _Pass:
                 self.doubtful = True
                 return None
         timers = [timer.armed for timer in instance.asked.model.timers]
-        if any(self._lingers(instance, one, timers, owed=True) for one in samples):
+        if any(
+            self._lingers(instance, one, timers, owed=True) or self._is_owed_again(instance, one)
+            for one in samples
+        ):
             found = self._first_cycle(instance, numbered, limit, pinned, thinned, waits=False)
             self.doubtful = found is not None
             self.complete = self.complete and instance.space.complete
@@ -486,6 +489,27 @@ class _Pass:
 
         blocked = filter(is_blocked, range(len(space.marks)))
         return fair_part(space.graph, blocked, space.graph.can) is not None
+
+    def _is_owed_again(self, instance: Instance, retirement: Retirement) -> bool:
+        """Whether a step that is owed to a value on a stable network is at once owed again.
+
+        The graph of such a network ends at the goal, so it may have no cycle that shows this.
+        """
+        if not self._claim.stable:
+            return False
+        space = instance.space
+        self._network.deadline.check(NODE * len(space.marks))
+        edge = self._network.restricted(instance, retirement.edge())
+        owed = {
+            state: mark.can & edge.blocking
+            for state, mark in enumerate(space.marks)
+            if mark.can & edge.blocking and mark.can & edge.needed == edge.needed
+        }
+        return any(
+            space.graph.kinds[kind].took & owed.get(target, 0)
+            for state in owed
+            for target, kind in space.graph.steps(state)
+        )
 
     def _first_cycle(
         self,
