@@ -78,7 +78,7 @@ SHOWN = {
     ),
     "byzantine Model.byzantine FaultyLayout.limit FaultyLayout.role": (
         PLAIN + "parameter f\nbyzantine at most f + 1 of Node\n",
-        "at most f + 1 of the Node nodes are Byzantine",
+        "at most f + 1 of the Node nodes are Byzantine, and none can impersonate another node",
     ),
     "parameter Model.assumptions Assumption.condition Axiom.origin=parameter": (
         PLAIN + "parameter f: f > 2\n",
@@ -277,6 +277,12 @@ def listed(text):
 def test_the_list_has_an_entry(names):
     text, words = SHOWN[names]
     assert words in listed(text)
+
+
+def test_a_possible_assumes_helpful_answers_and_outcomes():
+    claim = "possible can: true\n"
+    assert "a question can get any answer" in listed(ASKING + claim)
+    assert "a call can have any outcome" in listed(CALLING + claim)
 
 
 def test_a_plain_spec_assumes_nothing():

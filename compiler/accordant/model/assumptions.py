@@ -188,7 +188,7 @@ def _roles(model: Model) -> Iterator[Assumed]:
                 meaning = f"at most {show_linear(most)} of the {faulty.role} nodes are Byzantine"
             case _:
                 pass
-        yield Assumed(span, span.text, meaning)
+        yield Assumed(span, span.text, f"{meaning}, and none can impersonate another node")
 
 
 def _parameters(model: Model) -> Iterator[Assumed]:
@@ -239,8 +239,13 @@ def _fresh(model: Model) -> Iterator[Assumed]:
 
 def _cooperation(model: Model) -> Iterator[str]:
     granted = []
-    if model.requests:
+    of_calls = {name for site in model.calls for name in site.requests}
+    if any(request.name not in of_calls for request in model.requests):
         granted.append("any request can be made")
+    if any(name not in model.draws for name, _ in model.questions):
+        granted.append("a question can get any answer")
+    if model.calls:
+        granted.append("a call can have any outcome")
     if model.timers:
         granted.append("any timer can fire, armed or not")
     if model.messages:
