@@ -112,17 +112,23 @@ def _queue(random: Random) -> Spec:
         claim = "size(N.open) > 0 leads to size(N.open) = 0"
         due = lambda code, now: {"empty"} if code.open else set()  # noqa: E731
     orders = _ORDERS[:2] if source == "fresh" else _ORDERS
+    if "job > 0" in guards:
+        orders = [_ending(order) for order in orders]
     inputs = [_as_value(kind, order) for order in orders]
     text = _text(random, declarations, role, claim)
     return Spec("new values", text, due, inputs, has_field=source == "request")
+
+
+def _ending(order):
+    """Return a sequence that falls only for a short time, since it cannot do so for ever."""
+    return lambda n: max(0, order(n) - 4970)
 
 
 def _as_value(kind, order):
     if kind == "opaque":
         return lambda module, n, now: f"job {order(n)}"
     if kind == "ordered":
-        # Only finitely many values lie below one, so a falling sequence must end within the run.
-        return lambda module, n, now: module.Job(max(0, order(n) - 4970))
+        return lambda module, n, now: module.Job(_ending(order)(n))
     return lambda module, n, now: order(n)
 
 

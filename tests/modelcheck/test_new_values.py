@@ -471,7 +471,7 @@ def test_the_verdict_names_the_values_that_were_in_use():
     assert (
         verdict(TRUE["all at once"], sizes={"Job": 4}).budget == "up to 4 values of Job at a time"
     )
-    assert verdict(POOL, sizes={"Job": 1}).budget == "up to 1 value of Job"
+    assert verdict(POOL, sizes={"Job": 1}).budget == "up to 1 value of Job in all"
     assert "integer inputs within 2" in verdict(TRUE["all integers at once"]).budget
 
 
@@ -526,3 +526,16 @@ def test_verify_shows_the_execution(name, ending):
     result = accordant.verify(SPECS / f"{name}.accord", jobs=1)
     assert result.exit_code == 1
     assert ending in str(result)
+
+
+def test_each_request_of_a_budget_can_have_a_value_of_its_own():
+    stalls = TRUE["all at once"].replace("every 100:", "every 100:\n        require size(open) < 3")
+    assert verdict(stalls, sizes={REQUESTS: 2}).budget.endswith("2 values of Job in all")
+    assert isinstance(verdict(stalls, sizes={REQUESTS: 3}), Reachable)
+
+
+@pytest.mark.ci
+def test_starvation_is_seen_in_an_instance_that_is_too_large():
+    model = model_of((SPECS / "leased.accord").read_text("utf-8"))
+    found = decide(model, model.eventualities[0], 600, states=50_000).verdict
+    assert "ever new values of Event may postpone the goal" in found.reason

@@ -49,6 +49,7 @@ static struct {
     const Move *moves;
     const u32 *places;
     u64 frozen[SW];
+    u8 skipped[STEPS + 1];
     int probing;                                /* whether only a covering successor is wanted */
     Mark mark;
     jmp_buf full;
@@ -171,6 +172,7 @@ void successor(Worker *w, u64 *t, u32 action) {
     add_bits(kind.took, t, LABELS + EVENTS, EVENTS);
     add_bits(kind.sent, t, LABELS + 2 * EVENTS, EVENTS);
     add_bits(state, t, 0, LABELS);
+    if (G.skipped[action]) return;
     for (u32 i = 0; i < SW; i++) if ((state[i] ^ w->s[i]) & G.frozen[i]) return;
     int stays = same(state, w->s, SW);
     if (stays ? has_monotone(state) : G.probing && !covers(state, w->s)) return;
@@ -185,6 +187,8 @@ void set_renewals(const Renewal *renewals, u64 count, const Move *moves, const u
     G.places = places;
     memcpy(G.frozen, frozen, sizeof G.frozen);
 }
+
+void skip_action(u32 action) { G.skipped[action] = 1; }
 
 /* Add the edge of a renewal to the state that is being expanded, if it applies. */
 static void renew(const Renewal *renewal, const u64 *old) {

@@ -82,6 +82,8 @@ class NativeGraph:
         self._library.set_renewals.argtypes = (pointer, ctypes.c_uint64, pointer, pointer, pointer)
         frozen = renewals.frozen.to_bytes(state_bytes, "little")
         self._library.set_renewals(self._lent[0], len(renewals.edges), *self._lent[1:], frozen)
+        for action in renewals.skipped:
+            self._library.skip_action(action)
 
     def expand(self, states: int, edges: int, seconds: float = math.inf) -> None:
         """Continue until so many states are expanded, there are so many edges, or time is up."""

@@ -68,7 +68,11 @@ class Renewal:
 
 @dataclass(frozen=True, slots=True)
 class Renewals:
-    """The further `edges` of a graph. No step may change one of the `frozen` bits."""
+    """The further `edges` of a graph, and the steps that it lacks. Their events stay enabled.
+
+    These are the steps of the `skipped` actions, and all that change one of the `frozen` bits.
+    """
 
     edges: Sequence[Renewal] = ()
     frozen: int = 0
+    skipped: frozenset[int] = frozenset()

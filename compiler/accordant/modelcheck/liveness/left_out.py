@@ -53,7 +53,7 @@ def lacking(model: Model, lacks: Mapping[str, Scope]) -> Iterator[Reduction]:
 def values_bound(name: str, count: int, at_a_time: bool = False) -> Bound:
     """Return the bound on the values of a type, in all or in use `at_a_time`."""
     words = f"up to {_counted(count, 'value')} of {name}"
-    return Bound(f"{words} at a time" if at_a_time else words, name)
+    return Bound(f"{words} at a time" if at_a_time else f"{words} in all", name)
 
 
 def ranges(asked: Labelled, scopes: Collection[Scope]) -> Iterator[Bound]:

@@ -101,7 +101,8 @@ class StateGraph:
             if (number := self._actions[action.name]) < len(labels.lasts):
                 here |= said & events
                 took, sent = said >> width & events, said >> 2 * width & events
-                if not (target ^ bits) & self._renewals.frozen:
+                is_frozen = (target ^ bits) & self._renewals.frozen
+                if not is_frozen and number not in self._renewals.skipped:
                     steps.append((target, Kind(took, sent, labels.lasts[number])))
         for renewal in self._renewals.edges:
             if (renewed := renewal.applied(bits, can)) is not None:

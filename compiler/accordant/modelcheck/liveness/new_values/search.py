@@ -9,20 +9,22 @@ at a time if the graph was complete, and else on all values.
 
 Each family first gets an instance in which it alone has room for new values. A cycle may need more:
 each new job may come with a new key, or from a second tenant, or variables may hold on to some old
-ones. So a *roomy* instance follows, with spare values of all families at once.
+ones. So a *roomy* instance follows, with spare values of all families at once. An instance that is
+too large is searched once more without faults, since starvation seldom needs any.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Final, Protocol
 
 from accordant.deadline import Deadline, working_on
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.sorts import OpaqueSort
-from accordant.model.system import Eventuality, Model, Requested
+from accordant.model.system import Crashed, Eventuality, Model, Requested, Ticked
 from accordant.model.term import (
     BOOL,
     INT,
@@ -68,7 +70,7 @@ from accordant.modelcheck.liveness.state_graph import NODE
 from accordant.modelcheck.scope import REQUESTS, Scope, size_option
 from accordant.native.build import TooLarge
 from accordant.native.renewal import Renewal, Renewals
-from accordant.verdict import Reachable, Unknown
+from accordant.verdict import Explored, Reachable, Skipped, Unknown
 
 _SHARE: Final = 5
 """The limit on states is divided by this for an instance with renewals."""
@@ -97,6 +99,9 @@ class Network(Protocol):
     @leaves_out_executions("see `left_out.budgets`")
     def asked_in(self, scope: Scope) -> Labelled:
         """Return the labelled model of an instance."""
+
+    def scope(self, scope: Scope, needed: bool) -> Explored | Skipped | Reachable | Unknown:
+        """Check an instance without renewals."""
 
     def initial_states(self, scope: Scope) -> Sequence[Structure] | None:
         """Return the initial states of an instance; None if they cannot all be listed."""
@@ -162,7 +167,28 @@ def search(
         if sort != INT:  # `left_out.ranges` has the bound on integers
             findings.searched.add(sort.name)
             findings.reductions.append(_bound(sort, clusters))
+    if REQUESTS in network.sizes:
+        _check_counted(network, clusters[0], findings)
     return findings
+
+
+def _check_counted(network: Network, cluster: _Cluster, findings: Findings) -> None:
+    """Check an instance in which each request of the user's budget can have a value of its own."""
+    model = network.model
+    every = families(model, network.asked_in(cluster.smallest), counted=())
+    sorts = dict.fromkeys(one.sort for one in every if one.given and one.sort != INT)
+    for sort in (sort for sort in sorts if sort.name not in findings.searched):
+        size = cluster.greatest_size(sort)
+        wanted = network.sizes[REQUESTS] + (1 if sort in model.orders else 0)
+        if wanted > size and sort.name not in network.sizes:
+            found = network.scope(cluster.smallest.resized(sort.name, wanted), needed=False)
+            if isinstance(found, Reachable | Unknown):
+                findings.verdict = found
+                return
+            if isinstance(found, Explored):
+                size = wanted
+        findings.searched.add(sort.name)
+        findings.reductions.append(left_out.values_bound(sort.name, size))
 
 
 def _by_nodes_and_parameters(model: Model, scopes: Sequence[Scope]) -> list[list[Scope]]:
@@ -181,7 +207,7 @@ def _bound(sort: Sort, clusters: Sequence[_Cluster]) -> Bound:
     for cluster in clusters:
         if any(family.sort == sort for family in cluster.targets):
             if cluster.covered is None:
-                in_all.append(cluster.smallest.size(sort.name))
+                in_all.append(cluster.greatest_size(sort))
             else:
                 at_a_time.append(cluster.covered.size(sort.name))
     if not at_a_time:
@@ -190,10 +216,6 @@ def _bound(sort: Sort, clusters: Sequence[_Cluster]) -> Bound:
     if in_all:
         return replace(bound, words=f"{bound.words} ({min(in_all)} in all in some instances)")
     return bound
-
-
-def _has_budget(scope: Scope) -> bool:
-    return REQUESTS in dict(scope.sizes)
 
 
 class _Cluster:
@@ -216,12 +238,19 @@ class _Cluster:
         self.smallest = scopes[0]
         model = network.model
         counted = list[str]()
-        if _has_budget(self.smallest):
+        if REQUESTS in network.sizes:
             counted = [one.name for one in model.requests if one.name not in claim.fair]
+        else:  # a budget that the user has not asked for must not hide starvation
+            sizes = tuple(pair for pair in self.smallest.sizes if pair[0] != REQUESTS)
+            self.smallest = replace(self.smallest, sizes=sizes)
         self._own = families(model, network.asked_in(self.smallest), counted)
         self.targets = [one for one in self._own if one.given or one.sort.name in lacking]
         self.passes = list[_Pass]()
         self.covered: Scope | None = None
+
+    def greatest_size(self, sort: Sort) -> int:
+        """Return the most values of a sort in an instance that decides the claim."""
+        return max(scope.size(sort.name) for scope in self._scopes)
 
     @property
     def can_grow(self) -> bool:
@@ -289,6 +318,7 @@ class _Pass:
         self.complete = False
         self.doubtful = False
         self.can_grow = False
+        self._skipped = frozenset[int]()
 
     def repeats(self, other: _Pass) -> bool:
         """Whether another pass searches the same instance for the same targets."""
@@ -320,11 +350,19 @@ class _Pass:
         for start in starts:
             try:
                 instance = network.instance(self.scope, start, self._offered)
-                if found := self._search(instance, left):
-                    return found
             except TooLarge:
                 self.complete = False
                 return None
+            try:
+                if found := self._search(instance, left):
+                    return found
+                is_too_large = not instance.space.complete
+            except TooLarge:
+                is_too_large = True
+            if is_too_large:
+                self.complete = False
+                return None if self.doubtful else self._search_without_faults(instance, limit)
+            self.complete = self.complete and not instance.cut_states()
             tested = tested or self._is_tested(instance)
             left -= len(instance.space.marks)
             if left <= 0:
@@ -332,6 +370,27 @@ class _Pass:
                 break
         self.complete = self.complete and tested
         self.can_grow = (limit - left) * _GROWTH <= limit
+        return None
+
+    def _search_without_faults(self, instance: Instance, limit: int) -> Reachable | Unknown | None:
+        """Search without crashes and lost calls, and with no time before a network is stable."""
+        model = self._network.model
+        lost = {name for site in model.calls for name in (site.unknown, site.delayed, site.lands)}
+        skipped = set[int]()
+        steps = zip(instance.asked.model.actions, instance.asked.lasts, strict=False)
+        for number, (action, lasts) in enumerate(steps):
+            match action.trigger:
+                case Crashed():
+                    skipped.add(number)
+                case Requested(request=name) if name in lost:
+                    skipped.add(number)
+                case Ticked() if not lasts:
+                    skipped.add(number)
+                case _:
+                    pass
+        self._skipped = frozenset(skipped)
+        with suppress(TooLarge):
+            return self._search(instance, limit) if skipped else None
         return None
 
     def _spare(self, instance: Instance) -> dict[Family, Sequence[Value]]:
@@ -388,7 +447,7 @@ class _Pass:
             pinned |= blamed
             refinements += 1
         self.complete = self.complete and instance.space.complete
-        if self.doubtful:
+        if self.doubtful or self._skipped:
             return None
         samples = firsts.values()
         thinned = set[Symbol]()
@@ -530,7 +589,7 @@ class _Pass:
         for family, spare in self._spare(instance).items():
             if family.sort == INT:
                 frozen |= distant_rows(instance, family, len(spare))
-        instance.renew(Renewals(edges, frozen))
+        instance.renew(Renewals(edges, frozen, self._skipped))
         rows = self._rows(instance)
         for _ in instance.stages(limit, _EVALUATED, self._network.deadline):
             for row in rows:
@@ -548,7 +607,7 @@ class _Pass:
             "but no such execution could be confirmed; serve old values first, or prove the claim"
         )
         requests = (a.trigger for a in model.actions if isinstance(a.trigger, Requested))
-        if _has_budget(self.scope) or all(one.request in self._claim.fair for one in requests):
+        if REQUESTS in network.sizes or all(one.request in self._claim.fair for one in requests):
             return Omission(reason)
         return Omission(reason, size_option(model, Scope(()), {**network.sizes, REQUESTS: 3}))
 
