@@ -226,7 +226,7 @@ def without_collections(model: Model, claim: Eventuality) -> Model:
     new = _without_updates(new, {s for s in timed - kept if s.kind in ("variable", "output")})
     for action in new.actions:
         values = (u.value for u in (*action.updates, *action.arming, *action.restarts))
-        terms = (action.guard, *values, *fair_arguments(action, claim))
+        terms = (action.guard, *values, *fair_arguments(model, action, claim))
         if any(reads(action, term) for term in terms):
             return model
     return new
@@ -310,12 +310,12 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
     model = _without_updates(model, unread)
     reliable = {link.message for link in model.links if link.reliable}
     lossy = (s for s in timed if _is_message(s) and s.declared not in reliable)
-    asks_times = any(
+    is_owed_by_time = any(
         timed & symbols_of(term) or timed_parameters(action, timed) & free_variables(term)
         for action in model.actions
-        for term in fair_arguments(action, claim)
+        for term in fair_arguments(model, action, claim)
     )
-    if not stamps and not asks_times and (claim.stable or not any(lossy)):
+    if not stamps and not is_owed_by_time and (claim.stable or not any(lossy)):
         model = _with_blank_messages(model)
     timed = timed_symbols(model)
     ignored = (step for own in links.channels(model).values() for step in ignoring(own))
