@@ -16,6 +16,7 @@ SPECS = Path(__file__).with_name("times")
 VERDICTS = {"holds": Possible, "refuted": Reachable, "unknown": Unknown}
 SLOW = {"short_lease", "enough_margin", "passed_once", "any_parameter", "resent_reading"}
 SLOW |= {"least_parameter", "limited_by_reading", "two_questions", "limit_too_long"}
+SLOW |= {"received_call", "same_question", "subtracted_limit"}
 
 
 def verdict(name, **options):

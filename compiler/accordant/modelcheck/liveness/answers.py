@@ -9,14 +9,15 @@ the handler declines: a cycle can take turns with them.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
-from typing import NamedTuple
+from itertools import product
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
 from accordant.finite.priority import event_inputs, refused, same_event
 from accordant.model.answers import may_decline
-from accordant.model.forms import numbered, rename
-from accordant.model.system import Action, Elements, Model, Requested
+from accordant.model.forms import instantiate, numbered, rename
+from accordant.model.system import Action, Effect, Elements, Model, Requested
 from accordant.model.term import (
     Apply,
     Sort,
@@ -33,6 +34,9 @@ from accordant.model.term import (
 )
 from accordant.modelcheck.liveness.links import channels, ignoring, link_of, phase_is
 from accordant.modelcheck.liveness.reductions import keeps_all_executions
+
+WITH_OPTION: Final = ", with option "
+"""Follows the name of a question's event for each argument that is an option with a value."""
 
 
 class Answer(NamedTuple):
@@ -84,11 +88,13 @@ def answered(actions: Sequence[Action], action: Action, fair: Collection[str]) -
     if not fair:
         return
     handlers = [a for a in actions[: actions.index(action) + 1] if same_event(a, action)]
-    for name in fair:
-        found = [one for handler in handlers for one in _answers(handler, action, name)]
-        if found:
-            asked, given = disjunction(o.asked for o in found), disjunction(o.given for o in found)
-            yield found[0]._replace(asked=asked, given=given)
+    events = dict[str, list[Answer]]()
+    for name, handler in product(fair, handlers):
+        for one in _answers(handler, action, name):
+            events.setdefault(one.name, []).append(one)
+    for found in events.values():
+        asked, given = disjunction(o.asked for o in found), disjunction(o.given for o in found)
+        yield found[0]._replace(asked=asked, given=given)
 
 
 def _answers(handler: Action, action: Action, name: str) -> Iterator[Answer]:
@@ -112,15 +118,38 @@ def _answers(handler: Action, action: Action, name: str) -> Iterator[Answer]:
 
     for question in (one for one in handler.questions if one.name == name):
         (answer,) = next(c.variables for c in handler.choices if (c.kind, c.name) == ("ask", name))
-        flat = (
-            term for field in question.fields if not isinstance(field, Elements) for term in field
-        )
-        terms = (handler.node, *flat, answer)
-        row = tuple(Var(f"asked {number}", term.sort) for number, term in enumerate(terms))
-        asked = conjunction((question.condition, *map(equal, row, terms[:-1])))
-        given = equal(row[-1], answer)
-        if handler is not action:
-            # A handler that waits for a full link, or for a greater value, has not declined.
-            accepts = (c for c in conjuncts(handler.guard) if c not in conjuncts(handler.above))
-            asked, given = outside(asked), negation(outside(conjunction((given, *accepts))))
-        yield Answer(f"{action.role}.ask {name}", row, asked, conjunction((asked, given)))
+        for suffix, arguments, matches in _arguments(handler, question):
+            row = (*arguments, Var(f"asked {len(arguments)}", answer.sort))
+            asked = conjunction((question.condition, matches))
+            given = equal(row[-1], answer)
+            if handler is not action:
+                # A handler that waits for a full link, or for a greater value, has not declined.
+                accepts = (c for c in conjuncts(handler.guard) if c not in conjuncts(handler.above))
+                asked, given = outside(asked), negation(outside(conjunction((given, *accepts))))
+            event = f"{action.role}.ask {name}{suffix}"
+            yield Answer(event, row, asked, conjunction((asked, given)))
+
+
+def _arguments(handler: Action, question: Effect) -> Iterator[tuple[str, list[Var], Term]]:
+    """Yield the events of a question: each with a suffix, a row, and when the row is asked.
+
+    There is one for each choice of the options that have a value. Its row has these values too.
+    """
+    flat = (term for field in question.fields if not isinstance(field, Elements) for term in field)
+    terms = (handler.node, *flat)
+    others = [field for field in question.fields if isinstance(field, Elements)]
+    for choice in product((False, True), repeat=len(others)):
+        row = [Var(f"asked {number}", term.sort) for number, term in enumerate(terms)]
+        parts = list(map(equal, row, terms))
+        suffix = ""
+        for number, (field, is_present) in enumerate(zip(others, choice, strict=True)):
+            if is_present:
+                own = [Var(f"asked {n}", v.sort) for n, v in enumerate(field.variables, len(row))]
+                parts.append(
+                    instantiate(field.formula, dict(zip(field.variables, own, strict=True)))
+                )
+                row += own
+                suffix += f"{WITH_OPTION}{number}"
+            else:
+                parts.append(negation(exists(field.variables, field.formula)))
+        yield suffix, row, conjunction(parts)

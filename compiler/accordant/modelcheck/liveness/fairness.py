@@ -85,7 +85,7 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.modelcheck.liveness.answers import answered, with_refusals
+from accordant.modelcheck.liveness.answers import WITH_OPTION, answered, with_refusals
 from accordant.modelcheck.liveness.budget import Budget
 from accordant.modelcheck.liveness.calls import OUTCOMES, CallStep, call_step
 from accordant.modelcheck.liveness.draws import holders, occurs, recyclable, recycled
@@ -247,7 +247,8 @@ def with_recycling(model: Model, claim: Eventuality, asked: Labelled) -> Labelle
         if isinstance(action.trigger, Requested) and action.trigger.request in claim.fair:
             named += (variable.sort for variable in event_inputs(action))
     questions = {f"{a.role}.ask {name}" for a in model.actions for name in claim.fair}
-    named += (sort for event in asked.events if event.name in questions for sort in event.columns)
+    for event in asked.events:
+        named += event.columns if event.name.partition(WITH_OPTION)[0] in questions else ()
     if not (used := recyclable(model, (claim.before, claim.after), named)):
         return asked
     whole, sorts = asked.model, {symbol.arguments[0] for symbol in used}
