@@ -348,6 +348,7 @@ FALSE = {
     "the least integer": taking(with_integers(POOL), "min"),
     "fresh": from_source(POOL, DRAWN),
     "a counter": from_source(ordered(POOL, "counter"), NUMBERED),
+    "a counted integer": with_integers(from_source(POOL, NUMBERED.replace(".next", " + 1"))),
     "an answer": from_source(POOL, ASKED).replace("role", "ask next_job(): Job\nrole"),
     "a timer that each new key restarts": DEBOUNCED,
     "a backlog that is counted": DEBOUNCED.replace("flush:", "flush when size(dirty) > 0:"),
@@ -389,6 +390,9 @@ TRUE = {
     "a queue": STACK.replace("[job] + open", "open + [job]"),
     "the least ordered value": taking(ordered(POOL), "min"),
     "the least counter": taking(from_source(ordered(POOL, "counter"), NUMBERED), "min"),
+    "the least counted integer": taking(
+        with_integers(from_source(POOL, NUMBERED.replace(".next", " + 1"))), "min"
+    ),
     "the least positive integer": taking(with_integers(POOL), "min").replace(
         "when job", "when job > 0 and job"
     ),
@@ -539,3 +543,9 @@ def test_starvation_is_seen_in_an_instance_that_is_too_large():
     model = model_of((SPECS / "leased.accord").read_text("utf-8"))
     found = decide(model, model.eventualities[0], 600, states=50_000).verdict
     assert "ever new values of Event may postpone the goal" in found.reason
+
+
+@pytest.mark.ci
+def test_starvation_by_only_some_integers_does_not_pass():
+    even = with_integers(POOL).replace("when job", "when job % 2 = 0 and job")
+    assert not isinstance(verdict(even), Possible)

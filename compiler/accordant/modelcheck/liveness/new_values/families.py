@@ -8,6 +8,7 @@ from functools import cache
 from typing import Any
 
 from accordant.finite.integer_classes import IntegerClasses, Place, Slot, leaves
+from accordant.finite.integers import has_integers
 from accordant.finite.priority import event_inputs
 from accordant.finite.ranges import column_sorts
 from accordant.finite.rigid import constants
@@ -16,7 +17,19 @@ from accordant.model import layout
 from accordant.model.clocks import is_clock
 from accordant.model.sorts import ListSort, MapSort, OpaqueSort, OrderedSort, SetSort
 from accordant.model.system import Action, Forged, Model, Requested
-from accordant.model.term import INT, AtMost, Equal, Number, Sort, Sum, Symbol, Term, Var, subterms
+from accordant.model.term import (
+    INT,
+    Arithmetic,
+    AtMost,
+    Equal,
+    Number,
+    Sort,
+    Sum,
+    Symbol,
+    Term,
+    Var,
+    subterms,
+)
 from accordant.modelcheck.liveness.calls import call_step, is_late
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled
 
@@ -83,8 +96,9 @@ def families(model: Model, asked: Labelled, counted: Collection[str]) -> list[Fa
         if declaration.sort in outside | raised
         if declaration.sort not in (model.positions, model.call_sort)
     ]
-    if INT in outside:
-        found += _integer_families(asked, given)
+    if has_integers(model):
+        has_requests = any(_is_endless_request(model, one, counted) for one in model.actions)
+        found += _integer_families(asked, given, has_requests)
     return [family for family in found if _can_be_used_up(asked, family)]
 
 
@@ -92,17 +106,21 @@ def _inputs(model: Model, action: Action, counted: Collection[str]) -> Iterator[
     for choice in action.choices:
         if choice.kind == "ask":
             yield from choice.variables
-    match action.trigger:
-        case Requested(request=name) if name not in counted:
-            if call_step(model, action) is None and not is_late(model, action):
-                yield from event_inputs(action)
-        case Forged():
-            yield from event_inputs(action)
-        case _:
-            pass
+    if isinstance(action.trigger, Forged) or _is_endless_request(model, action, counted):
+        yield from event_inputs(action)
 
 
-def _integer_families(asked: Labelled, given: Iterable[tuple[Action, Var]]) -> Iterator[Family]:
+def _is_endless_request(model: Model, action: Action, counted: Collection[str]) -> bool:
+    """Whether an action takes a request of a client, of which there can be any number."""
+    if not isinstance(action.trigger, Requested) or action.trigger.request in counted:
+        return False
+    return call_step(model, action) is None and not is_late(model, action)
+
+
+def _integer_families(
+    asked: Labelled, given: Iterable[tuple[Action, Var]], has_requests: bool
+) -> Iterator[Family]:
+    """Yield the integers from outside, and the keys that steps count up if requests never end."""
     classes = _RelatedIntegers(asked.model)
     for event in asked.events:
         for column in range(len(event.columns)):
@@ -122,6 +140,12 @@ def _integer_families(asked: Labelled, given: Iterable[tuple[Action, Var]]) -> I
         yield Family(INT, given=True, slots=slots)
         if whole in ordered:
             yield Family(INT, given=True, slots=slots, falling=True)
+    sums = (slot for slot, _, term in classes.sources if isinstance(term, Arithmetic))
+    for whole in dict.fromkeys(sums) if has_requests else ():
+        family = Family(INT, given=True, slots=frozenset(classes.slots(whole)))
+        is_key = any(is_keyed(symbol, family) for symbol in asked.kept.difference(asked.labels))
+        if is_key and whole not in wholes and whole not in clocked:
+            yield family
 
 
 def _can_be_used_up(asked: Labelled, family: Family) -> bool:

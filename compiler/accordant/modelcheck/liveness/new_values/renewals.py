@@ -270,12 +270,12 @@ def retirements(instance: Instance, family: Family, spare: Sequence[Value]) -> I
 
 
 def distant_rows(instance: Instance, family: Family, spare: int) -> int:
-    """Return the bits of the rows with integers other than the `spare` ones and one more."""
+    """Return the bits of the rows with integers other than the `spare` ones and two more."""
     layout, found = instance.layout, 0
     values = list(carrier(layout.start, INT))
     if family.falling:
         values.reverse()
-    near = {OTHER, *values[-spare - 1 :]}
+    near = {OTHER, *values[-spare - 2 :]}
     renaming = Renaming(layout.model, {family: lambda value: value if value in near else None})
     for symbol, cells in layout.cells.items():
         if cells.start < instance.labels.first and INT in symbol.arguments:

@@ -335,7 +335,9 @@ class _Pass:
                 continue
             held = max(holders(asked, family), greatest_count(asked, family)) if roomy else 0
             size = size_for(model, self._claim, family, scope, held)
-            scope = scope.resized(name, max(size, dict(scope.sizes).get(name, 0)))
+            if family.sort != INT:  # a wider range of integers was only for the sums of a budget
+                size = max(size, dict(scope.sizes).get(name, 0))
+            scope = scope.resized(name, size)
         return scope
 
     def run(self) -> Reachable | Unknown | None:
