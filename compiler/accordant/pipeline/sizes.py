@@ -12,6 +12,7 @@ from accordant.errors import UsageError
 from accordant.finite.integers import needs_range
 from accordant.model.system import Model
 from accordant.modelcheck.scope import (
+    OLDER,
     budget_names,
     integer_name,
     is_single,
@@ -73,16 +74,21 @@ def instance_sizes(
     integers = [integer_name(model)] if needs_range(model) else []
     lengths = length_names(model)
     limits = [name for name in named if name != integer_name(model)]  # of links and of ticks
+    offered = [name for name in known if name not in model.services]
     sizes = sizes_of("--size", size)
     for name, number in sizes.items():
         if name not in known:
-            close = get_close_matches(name, known, 1)
+            close = get_close_matches(name, offered, 1)
             more = (
                 f"did you mean `{close[0]}`?"
                 if close
-                else f"there are {', '.join(known) or 'none'}"
+                else f"there are {', '.join(offered) or 'none'}"
             )
             raise UsageError(f"--size: {model.name} has no `{name}`; {more}")
+        if number != 1 and name in model.services:
+            raise UsageError(f"--size: {name} is a service, so there is exactly one")
+        if budgets.get(name) == OLDER:
+            _check_older(name, number)
         if number < 1 and name in sized_sorts(model):
             raise UsageError(f"--size: there is at least one {name}")
         if number > 1 and name in sized_sorts(model) and is_single(model, name):
@@ -97,3 +103,11 @@ def instance_sizes(
     given = {one: sizes[name] for name in lengths if name in sizes for one in lengths[name]}
     others = {(named | budgets).get(n, n): sizes[n] for n in sizes if n not in lengths}
     return others | given
+
+
+def _check_older(name: str, number: int) -> None:
+    """Raise `UsageError` for more older messages than a stable phase can have in flight."""
+    from accordant.modelcheck.liveness.stable.phases import COPIES
+
+    if number > COPIES:
+        raise UsageError(f"--size: {name} is at most {COPIES}")
