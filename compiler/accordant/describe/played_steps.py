@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
 from accordant_runtime.contract import Effects, Module, NodeId, Role
-from accordant_runtime.step import Step
+from accordant_runtime.schedule import Schedule
+from accordant_runtime.step import Crash, Forge, Restart, Step
 
 from accordant.describe import common
+from accordant.describe.asked import Asked
 from accordant.describe.step_log import StepLog
 from accordant.model.system import Model
 from accordant.report.html.document import Execution
@@ -23,10 +26,13 @@ class _Writing(PlayedMonitor):
     """A monitor that also writes the steps down."""
 
     log: StepLog
+    schedule: Schedule
 
     def begin(self, module: Module, cluster: Any, code: Mapping[NodeId, Role]) -> None:
         super().begin(module, cluster, code)
-        self.log = StepLog(self, opaque=self.cast.played(cluster), model=self.model)
+        self._opaque = self.cast.played(cluster)
+        self._following = Asked(self.cast.generated, self.schedule, self._opaque)
+        self.log = StepLog(self, opaque=self._opaque, model=self.model)
         self.log.begin(module, cluster, code)
 
     def before(self, step: Step, code: Role) -> None:
@@ -35,7 +41,9 @@ class _Writing(PlayedMonitor):
 
     def after(self, step: Step, code: Role, effects: Effects | None) -> bool:
         stops = super().after(step, code, effects)
-        self.log.after(step, code, effects)
+        if step.node in self._opaque and not isinstance(step, Crash | Restart | Forge):
+            step = replace(step, answers=tuple(self.answers[-1].items()))
+        self.log.after(self._following.take(step), code, effects)
         return stops
 
 
@@ -48,6 +56,7 @@ def played_execution(
     played = cast.played(run.schedule.cluster)
     roles = sorted(set(played.values()))
     monitor = _Writing(model, cast, roles, invariants=invariants, omissions=omissions)
+    monitor.schedule = run.schedule
     try:
         with cast.running():
             found = play_schedule(monitor, run.schedule).violation

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from math import ceil
 from pathlib import Path
 from typing import Any, Final
 
 from accordant_runtime.codec import Codec
-from accordant_runtime.contract import NANOSECONDS, Module, links
+from accordant_runtime.contract import NANOSECONDS, Module, NodeId, links
 from accordant_runtime.schedule import Schedule, dumps, encode_step
 from accordant_runtime.shared import encode_shared
 from accordant_runtime.simulation.mixed import mixture_of
@@ -20,6 +20,7 @@ from accordant_runtime.step import Deliver, Entry, Tick
 from accordant.conformance import Monitor, Violation
 from accordant.conformance.coverage import listed
 from accordant.describe import common
+from accordant.describe.asked import as_asked
 from accordant.describe.step_log import StepLog, Watched
 from accordant.document import runs as doc
 from accordant.document.common import Action
@@ -87,6 +88,7 @@ def simulation(
         schedule=None if shrunk is None else encoded(module, shrunk),
         saved=None if saved is None else str(saved),
         replay=None if saved is None else f"accordant simulate {named} --replay {saved}",
+        out_of_time=broken is not None and broken.out_of_time,
     )
 
 
@@ -178,13 +180,21 @@ def _versions(module: Module) -> str | None:
 
 
 def listing(
-    module: Module, schedule: Schedule, stable: Sequence[Entry] = (), model: Model | None = None
+    module: Module,
+    schedule: Schedule,
+    stable: Sequence[Entry] = (),
+    model: Model | None = None,
+    played: Collection[NodeId] = (),
 ) -> doc.Listing:
-    """Return a schedule as text: each step as in its file, with repeated deliveries marked."""
+    """Return a schedule as text: each step as in its file, with repeated deliveries marked.
+
+    Answers that a step has not used are left out; see `Asked`.
+    """
     codec, first, lines = Codec(module), dict[object, int](), []
     once = {class_ for class_, link in links(module).items() if link.once}
     end = len(schedule.steps)
-    for number, step in enumerate((*schedule.steps, *stable[:STABLE_SHOWN]), 1):
+    steps = as_asked(module, schedule, (*schedule.steps, *stable[:STABLE_SHOWN]), played)
+    for number, step in enumerate(steps, 1):
         line = json.dumps(encode_step(codec, step))
         if isinstance(step, Tick):
             line = f"time passes until {_readings(step.clocks)}"
@@ -243,6 +253,7 @@ def _logged(
 ) -> StepLog:
     """Return what the code does on a schedule."""
     log = StepLog(monitor, most=most, model=model)
+    schedule = schedule.with_steps(as_asked(module, schedule, schedule.steps))
     result = replay(module, schedule, Watched(monitor, log))
     if result.failed is not None:  # an `assert` ends a step before observers see it
         step = result.taken[-1]

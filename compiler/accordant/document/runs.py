@@ -150,7 +150,8 @@ class Simulation(Run, frozen=True, kw_only=True, tag="simulate"):
     """The result of `simulate` on seeds, of which some were `repeated` to check determinism.
 
     `unchecked` is what could not have failed, and `retry` has options for a longer run. `untaken`
-    and `put_off` are the same as `never_ran` and `delayed`. `replay` is a command.
+    and `put_off` are the same as `never_ran` and `delayed`. `replay` is a command. With
+    `out_of_time`, the time limit came before the violation had a schedule and a diagnosis.
     """
 
     check: Literal["every", "end", "off"]
@@ -176,6 +177,7 @@ class Simulation(Run, frozen=True, kw_only=True, tag="simulate"):
     schedule: dict[str, Any] | None
     saved: str | None
     replay: str | None
+    out_of_time: bool = False
 
 
 class Running(Document, frozen=True, kw_only=True, tag="running"):
@@ -243,7 +245,8 @@ class ModelBasedTest(Run, frozen=True, kw_only=True, tag="play"):
     """The result of `simulate --play`. `handled` counts the steps of each played role.
 
     With the status `unknown`, a `violation` is a step that could not be decided. A `flaky` one did
-    not recur. A `replayed` schedule has `skipped` steps that the code does not make possible.
+    not recur. A `replayed` schedule has `skipped` steps that the code does not make possible. With
+    `out_of_time`, the time limit came before the failure was shrunk.
     """
 
     played: dict[str, str]
@@ -268,6 +271,7 @@ class ModelBasedTest(Run, frozen=True, kw_only=True, tag="play"):
     saved: str | None
     replay: str | None
     real_time: RealTime | None = None
+    out_of_time: bool = False
 
 
 class Recorded(Record, frozen=True):

@@ -6,7 +6,6 @@ import shlex
 import time
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import product
@@ -16,7 +15,6 @@ from typing import Final, Literal
 from accordant_runtime.contract import Module
 from accordant_runtime.membership import by_role, make_cluster, parameters
 from accordant_runtime.schedule import Schedule
-from accordant_runtime.simulation.record import steps_of
 from accordant_runtime.step import Start
 
 from accordant.conformance.coverage import Coverage, handlers, unfired
@@ -81,6 +79,7 @@ class _Tally:
     failure: Played | None = None
     shrunk: bool = False
     flaky: bool = False
+    out_of_time: bool = False
     saved: Path | None = None
     command: str | None = None
     unobserved: Mapping[str, int] = field(default_factory=dict)
@@ -164,8 +163,11 @@ class ModelBasedTest:
                 report.unchecked, report.plan = self._unchecked(), plan
             if report.failure is not None:
                 advance = partial(self._call.advance, 0, None, "shrinking the failure")
-                with suppress(OutOfTime):  # the failure counts, even if it is not shrunk
+                try:
                     short = limited(None, partial(shrunk, self._monitor, report.failure, advance))
+                except OutOfTime:  # the failure counts, even if it is not shrunk
+                    report.out_of_time = True
+                else:
                     if short is not None and short.violation is not None:
                         report.failure, report.shrunk = short, True
                     elif not report.failure.undecided:
@@ -279,7 +281,7 @@ class ModelBasedTest:
             steps=report.steps,
             claims=common.claims(self._model),
             safety_only=not self._invariants,
-            listing=None if failure is None else _listing(module, failure),
+            listing=None if failure is None else _listing(self._cast, failure),
             liveness=liveness(self._model, report.liveness),
             on_demand=common.on_demand(self._model) if self._invariants else [],
             played=dict(report.players),
@@ -302,11 +304,12 @@ class ModelBasedTest:
             else violation_of(violation, report.seed, report.origin),
             flaky=report.flaky,
             shrunk=report.shrunk,
-            replayed=None if report.replayed is None else _listing(module, report.replayed),
+            replayed=None if report.replayed is None else _listing(self._cast, report.replayed),
             skipped=0 if report.replayed is None else report.replayed.skipped,
             schedule=None if failure is None else encoded(module, failure.schedule),
             saved=None if report.saved is None else str(report.saved),
             replay=report.command,
+            out_of_time=report.out_of_time,
         )
         shown = failure or report.replayed
         objects = {
@@ -320,5 +323,6 @@ class ModelBasedTest:
         return document
 
 
-def _listing(module: Module, run: Played) -> runs.Listing:
-    return listing(module, run.schedule, steps_of(run.stable.records if run.stable else ()))
+def _listing(cast: Cast, run: Played) -> runs.Listing:
+    played = cast.played(run.schedule.cluster)
+    return listing(cast.module, run.schedule, run.following, played=played)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping
 from contextlib import ExitStack, suppress
 from functools import partial
@@ -17,6 +18,7 @@ from accordant_runtime.membership import ClusterError, by_role, make_cluster, pa
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.simulation.faults import PRESETS
 from accordant_runtime.simulation.mixed import mixture_of
+from msgspec import structs
 
 from accordant import library
 from accordant.conformance import CheckingError
@@ -84,6 +86,7 @@ def _maelstrom(path: Path, settings: SimulateSettings, call: Call) -> runs.Run:
 
 
 def _simulate(path: Path, settings: SimulateSettings, call: Call, files: ExitStack) -> runs.Run:
+    started = time.perf_counter()
     check, replay, test = settings.check, settings.replay, None
     if not (replay is None or isinstance(replay, Schedule)):
         replay = path_of("replay", replay)
@@ -151,6 +154,7 @@ def _simulate(path: Path, settings: SimulateSettings, call: Call, files: ExitSta
     unchecked = _unchecked(code, plan.model, result) | stale if status == "no violation" else {}
     status = "unknown" if unchecked else status
     document = simulation(code, path, plan, result, status, broken, unchecked, saved, named)
+    document = structs.replace(document, seconds=time.perf_counter() - started)
     objects = {"violation": violation, "seed": seed, "schedule": shrunk}
     steps = partial(_steps, code, plan, broken)
     call.report(document, Extras(one.source if one else None, steps=steps, objects=objects))
@@ -200,10 +204,12 @@ def _broken(
     if found is None:
         reproduced = None if model is None else missed(module, model, plan, result)
         return None if reproduced is None else Failure(None, reproduced.violation, reproduced)
-    reproduced = None
-    with suppress(OutOfTime):  # the violation counts, even without a short schedule
+    try:
         reproduced = limited(None, partial(reproduce, plan, found.seed))
-        if reproduced is not None and model is not None and time_left() > 0:
+    except OutOfTime:  # the violation counts, even without a schedule
+        return Failure(found.seed, found.violation, None, out_of_time=True)
+    if reproduced is not None and model is not None and time_left() > 0:
+        with suppress(OutOfTime):
             reproduced = limited(None, partial(shortened, module, model, plan, reproduced))
     explained = reproduced.violation if found.stuck and reproduced else found.violation
     return Failure(found.seed, explained, reproduced)

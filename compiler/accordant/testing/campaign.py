@@ -535,11 +535,15 @@ def recorded(plan: Plan, module: Module, seed: int) -> Schedule | None:
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """A violation, its `seed` (None: model checking found it), and its shrunk schedule."""
+    """A violation, its `seed` (None: model checking found it), and its shrunk schedule.
+
+    If the time limit came before there was such a schedule, it is `out_of_time`.
+    """
 
     seed: int | None
     violation: Violation
     reproduced: Reproduced | None
+    out_of_time: bool = False
 
 
 def reproduce(plan: Plan, seed: int, *, max_replays: int = 2000) -> Reproduced | None:

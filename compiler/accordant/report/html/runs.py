@@ -12,7 +12,7 @@ from accordant.report.html.executions import execution, handlers_of, lines_of, s
 from accordant.report.html.recovery import recovery_plots
 from accordant.report.text.explore import complete, conclusion
 from accordant.report.text.plurals import plural
-from accordant.report.text.simulate import FAULTS, outcomes, recovery, tally
+from accordant.report.text.simulate import FAULTS, out_of_time, outcomes, recovery, tally
 from accordant.report.text.trace import call_lines
 
 _KINDS: Final = {"safety": "Safety", "invariant": "Invariants"}
@@ -118,6 +118,8 @@ def simulation_part(run: Simulation) -> Part:
             shrunk = f", {how} {plural(len(run.listing.steps), 'step')}"
             shrunk += " before the network becomes stable" * (run.listing.stable is not None)
         summary = f"{titled(violation.kind, violation.name)} {place}{shrunk}."
+        if (late := out_of_time(run)) is not None:
+            summary += f" The {late}."
     return Part(
         title=run.protocol,
         tone=tone_of(run.status),

@@ -76,11 +76,33 @@ def simulation_lines(run: Simulation) -> Iterator[str]:
         place = "found by model checking" if seed is None else f"in seed {seed}"
         yield f"violation {place}: {run.violation}"
     if run.listing is not None:
-        length = plural(len(run.listing.steps), "step")
-        yield f"{'reached in' if seed is None else 'shrunk to'} {length}:"
+        yield f"{'reached in' if seed is None else 'shrunk to'} {_length(run.listing)}:"
         yield from _numbered(run.listing)
+    if (late := out_of_time(run)) is not None:
+        yield late
     if run.replay is not None:
         yield f"to replay: {run.replay}"
+
+
+def out_of_time(run: Simulation) -> str | None:
+    """Return what the time limit has kept from a violation's report, with advice."""
+    if not run.out_of_time or run.violation is None:
+        return None
+    missing = "a schedule"
+    if run.violation.kind == "liveness":
+        missing = "a schedule and the cause"
+    return (
+        f"time ran out during the search for {missing}; run again with a larger --timeout or "
+        f"none, and with --first-seed {run.violation.seed} --seeds 1"
+    )
+
+
+def _length(listing: Listing) -> str:
+    """Return how many steps a listing has, in the schedule and in a stable phase after it."""
+    length = plural(len(listing.steps), "step")
+    if not listing.stable:
+        return length
+    return f"{length} before the network becomes stable, shown with the next {len(listing.stable)}"
 
 
 def outcomes(claim: Liveness) -> str:
@@ -132,7 +154,8 @@ def _numbered(listing: Listing | None) -> Iterator[str]:
 
 def replay_lines(run: Replay) -> Iterator[str]:
     """Yield the report on a replayed schedule."""
-    yield f"{run.protocol}: {plural(run.steps, 'step')} replayed"
+    phase = ", and then a stable phase" if run.listing and run.listing.stable else ""
+    yield f"{run.protocol}: {plural(run.steps, 'step')} replayed{phase}"
     yield from _numbered(run.listing)
     yield from (f"  {o.node} output {json.dumps(o.output)} in step {o.step}" for o in run.outputs)
     yield from _liveness(run)
@@ -170,8 +193,10 @@ def play_lines(run: ModelBasedTest) -> Iterator[str]:
     if run.flaky:
         yield "The same schedule did not fail again: the code depends on real time or randomness."
     if run.shrunk and run.listing is not None:
-        yield f"shrunk to {plural(len(run.listing.steps), 'step')}:"
+        yield f"shrunk to {_length(run.listing)}:"
         yield from _numbered(run.listing)
+    if run.out_of_time:
+        yield "time ran out before the failure was shrunk; run again with a larger --timeout"
     if run.replay is not None:
         yield f"to replay: {run.replay}"
 

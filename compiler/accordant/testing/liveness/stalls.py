@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import Final
 
@@ -70,11 +70,29 @@ def _timing(run: StableRun) -> Iterator[str]:
         schedule = replace(run.prefix, stable=stable)
         return StableRun(run.module, run.monitor, schedule, _HASTY[1]).play().ending == "met"
 
-    if run.stable.call_times and recovers(replace(run.stable, call_times={})):
-        times = _listed(f"`{name}` takes {ms} ms" for name, ms in run.stable.call_times.items())
-        yield f"slow calls are the cause: {times}, and it recovers if calls take no time"
+    if slow := _slow_calls(run.stable, recovers):
+        times = _listed(f"`{name}` takes {run.stable.call_times[name]} ms" for name in slow)
+        calls = "that call takes" if len(slow) == 1 else "these calls take"
+        yield f"slow calls are the cause: {times}, and it recovers if {calls} no time"
     elif run.stable.drift and recovers(replace(run.stable, drift=False)):
         yield "clock drift may be the cause: it recovers if all clocks keep real time"
+
+
+def _slow_calls(stable: Stabilization, recovers: Callable[[Stabilization], bool]) -> list[str]:
+    """Return few operations, the slowest first, such that the run recovers if they take no time.
+
+    At first none takes time. Then each gets its duration back, the fastest first, and keeps it if
+    the run still recovers.
+    """
+    times = stable.call_times
+    if not times or not recovers(replace(stable, call_times={})):
+        return []
+    harmless: dict[str, int] = {}
+    for name in sorted(times, key=times.__getitem__):
+        tried = harmless | {name: times[name]}
+        if tried != times and recovers(replace(stable, call_times=tried)):
+            harmless = tried
+    return sorted(times.keys() - harmless.keys(), key=lambda name: (-times[name], name))
 
 
 def _delays(run: StableRun) -> Iterator[str]:

@@ -44,7 +44,8 @@ class Played:
     """One run: the steps that were taken, with their answers, and its first violation.
 
     If `undecided`, the search for an explanation of the last step hit its limit. `timeouts` is as
-    in a `Run`, and empty for a schedule. `stable` is the run, if it ended in a stable phase.
+    in a `Run`, and empty for a schedule. `stable` is the run, if it ended in a stable phase,
+    and `following` are the steps of that phase, with the answers that played nodes asked for.
     """
 
     schedule: Schedule
@@ -53,6 +54,7 @@ class Played:
     skipped: int = 0
     timeouts: Mapping[str, int] = field(default_factory=dict)
     stable: StableRun | None = None
+    following: tuple[Entry, ...] = ()
 
 
 def play_seed(monitor: PlayedMonitor, plan: Plan, seed: int) -> Played:
@@ -77,7 +79,9 @@ def _stable(monitor: PlayedMonitor, run: StableRun) -> Played:
     violation = stable_violation(run)
     if violation is None or run.stuck:
         skipped = len(run.result.skipped)
-        return Played(run.prefix, violation, skipped=skipped, stable=run)
+        whole = run.prefix.with_steps((*run.prefix.steps, *steps_of(run.records)))
+        following = _played(monitor, whole, None).schedule.steps[len(run.prefix.steps) :]
+        return Played(run.prefix, violation, skipped=skipped, stable=run, following=following)
     return _played(monitor, run.schedule, run.result.failed)
 
 
