@@ -45,6 +45,7 @@ from accordant.model.term import (
     TRUE,
     ZERO,
     Apply,
+    AtMost,
     Equal,
     Ite,
     Number,
@@ -56,9 +57,11 @@ from accordant.model.term import (
     children,
     conjunction,
     conjuncts,
+    disjunction,
     exists,
     free_variables,
     ite,
+    negation,
     subterms,
     symbols_of,
 )
@@ -295,7 +298,11 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
             yield replace(step, name=f"{step.name} at this time")
 
     claim = replace(claim, before=flagged(claim.before), after=flagged(claim.after))
-    actions = tuple(map(setting, list(map(waiting, model.actions))))
+    waited = list(map(waiting, model.actions))
+    if any(symbol.kind == "arbitrary" for symbol in model.symbols):
+        known = [f for f in flags.values() if not symbols_of(f.value) & arbitrary_symbols(model)]
+        waited = [_consulting(action, known) for action in waited]
+    actions = tuple(map(setting, waited))
     first = (replace(flag, value=after(model.initial, flag.value)) for flag in flags.values())
     symbols = (*model.symbols, *(flag.symbol for flag in flags.values()))
     model = replace(model, symbols=symbols, initial=(*model.initial, *first), actions=actions)
@@ -320,6 +327,37 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
     timed = timed_symbols(model)
     ignored = (step for own in links.channels(model).values() for step in ignoring(own))
     return replace(model, actions=(*model.actions, *(() if claim.stable else ignored))), claim
+
+
+def _consulting(action: Action, flags: Iterable[Update]) -> Action:
+    """Return an action whose updates agree with the flags that are true to their comparisons.
+
+    A zone guesses each comparison with a vague value anew, so a step could contradict the claim.
+    """
+
+    def own(atom: Apply) -> Term:
+        return action.node if atom.symbol.kind == "the" and atom.sort == action.node.sort else atom
+
+    same = dict[Term, Term]()
+    for flag in flags:
+        if all(formal.sort == action.node.sort for formal in flag.formals):
+            nodes = dict.fromkeys(flag.formals, action.node)
+            test = forms.transform(forms.instantiate(flag.value, nodes), own)
+            if isinstance(test, AtMost):
+                same[test] = Apply(flag.symbol, tuple(nodes.values()))
+                reverse = AtMost(test.right, test.left)
+                same.setdefault(reverse, disjunction((negation(same[test]), reverse)))
+
+    def consulted(term: Term) -> Term:
+        if isinstance(term, Quantified) and action.node in term.variables:
+            return term
+        return same[term] if term in same else forms.rebuild(term, consulted)
+
+    if not same or isinstance(action.trigger, Ticked):
+        return action
+    contents = tuple(replace(c, formula=consulted(c.formula)) for c in action.contents)
+    updates = tuple(replace(u, value=consulted(u.value)) for u in action.updates)
+    return replace(action, contents=contents, updates=updates)
 
 
 def _met_by_some_input(model: Model, action: Action) -> set[Term]:
