@@ -14,9 +14,20 @@ from tests.compiling import model_of
 
 SPECS = Path(__file__).with_name("times")
 VERDICTS = {"holds": Possible, "refuted": Reachable, "unknown": Unknown}
-SLOW = {"short_lease", "enough_margin", "passed_once", "any_parameter", "resent_reading"}
-SLOW |= {"least_parameter", "limited_by_reading", "two_questions", "limit_too_long"}
-SLOW |= {"received_call", "same_question", "subtracted_limit"}
+SLOW = {
+    "any_parameter",
+    "enough_margin",
+    "least_parameter",
+    "limit_too_long",
+    "limited_by_reading",
+    "passed_once",
+    "received_call",
+    "resent_reading",
+    "same_question",
+    "short_lease",
+    "subtracted_limit",
+    "two_resent_terms",
+}
 
 
 def verdict(name, **options):
