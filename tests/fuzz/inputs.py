@@ -39,7 +39,7 @@ _STATES = 20_000
 _PATIENCE = 12_000
 """A run is stuck if a goal is due for so many milliseconds: far more than any input asks for."""
 
-_IDLE = 50
+_IDLE = 40
 """How long a client waits between requests if no timer runs."""
 
 _PACES = {

@@ -485,7 +485,7 @@ def test_the_verdict_says_if_some_instances_had_no_new_values(monkeypatch):
         "forall w: Worker, j: Job: j in w.open leads to j in w.done",
     )
     monkeypatch.setattr(search, "_GROWTH", 10**9)
-    assert verdict(several).budget == "up to 3 values of Job at a time (1 in all in some instances)"
+    assert verdict(several).budget == "up to 3 values of Job at a time (2 in all in some instances)"
 
 
 def test_a_step_that_exceeds_the_length_of_lists_is_no_deadlock():

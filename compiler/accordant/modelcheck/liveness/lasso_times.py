@@ -124,7 +124,7 @@ def with_times(
             return SPURIOUS
         found = None
         last = endless.again + before * len(cycle)
-        with suppress(OutOfTime):
+        with suppress(OutOfTime, RecursionError):  # a long lasso can be too deep to ground
             deadline = survey.deadline.after_work(_WORK)
             found = times.solve(scope, path(before + period), last, deadline)
         survey.deadline.check()

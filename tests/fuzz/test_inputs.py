@@ -1,0 +1,15 @@
+"""Model-checked liveness agrees with the simulator where inputs never run out."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.fuzz.inputs import examine
+
+
+@pytest.mark.ci
+def test_no_stuck_run_has_a_claim_that_holds():
+    outcomes = [examine(seed) for seed in range(1, 9)]
+    assert [outcome.findings for outcome in outcomes if outcome.findings] == []
+    kinds = {outcome.kind for outcome in outcomes}
+    assert {"new values: refuted, stuck", "new values: holds, not stuck"} <= kinds
