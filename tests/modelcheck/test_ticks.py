@@ -261,5 +261,11 @@ def test_a_poll_of_the_clock_must_be_repeated() -> None:
 @pytest.mark.slow
 def test_a_failure_detector_suspects_a_node_that_has_stopped() -> None:
     premise = "forall w: Worker: w is down and w in Monitor.known"
-    model = model_of(f"{DETECTOR}eventually complete: {premise} leads to w in Monitor.suspected\n")
+    stamped = f"{DETECTOR}eventually complete: {premise} leads to w in Monitor.suspected\n"
+    plain = stamped.replace("(stamp: int)", "").replace("Beat(now)", "Beat").replace("(_)", "")
+    model = model_of(plain)
     assert isinstance(eventually.decide(model, model.eventualities[0], 300).verdict, Possible)
+    # The claim is true with stamps too, but each beat is then a new message, which is too many.
+    model = model_of(stamped)
+    found = eventually.decide(model, model.eventualities[0], 300).verdict
+    assert "differ only in readings" in found.reason
