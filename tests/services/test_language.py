@@ -34,7 +34,9 @@ def variables(body):
     return [name.removeprefix("Go.") for name in task.variables]
 
 
-@pytest.mark.parametrize("word", [*WORDS.split(), "continue", "sleep", "delayed", "Call"])
+@pytest.mark.parametrize(
+    "word", [*WORDS.split(), "continue", "sleep", "delayed", "Call", "invariant"]
+)
 def test_no_word_is_reserved(word):
     variable = """protocol P
 request Go(n: int)

@@ -28,7 +28,7 @@ MUTANTS = {
         "    flags = (",
         "    if one.outcome == 'unknown':\n        return\n    flags = (",
     ),
-    "a crash leaves the mailbox": (TaskRewrite.on_crash, "if not v.role", "if False"),
+    "a crash leaves the mailbox": (TaskRewrite.on_crash, 'v.kind == "ghost"', "False"),
     "a local is not saved": (
         TaskRewrite._stopped,
         "if stop.locals[number] is not restored.get(number):",

@@ -37,7 +37,7 @@ IGNORED: Final[dict[type, tuple[str, ...]]] = {
         *("facts", "ghosts", "properties", "scenarios", "assumptions"),  # for the proof only
         *("enums", "opaques", "ordereds", "records", "unions"),  # count where used
         *("quorums", "definitions"),  # likewise
-        *("objects", "linearizables"),  # for the proof only
+        *("objects", "linearizables", "outlines"),  # for the proof only
         "network",  # counts in each message
         "defaults",  # those of fields count where used; nodes compare their shared constants
         "previous",

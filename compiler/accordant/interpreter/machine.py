@@ -8,7 +8,7 @@ from fractions import Fraction
 from functools import partial
 from typing import NamedTuple
 
-from accordant.interpreter import operations, tasks, time_bounds
+from accordant.interpreter import operations, outlines, tasks, time_bounds
 from accordant.interpreter.patterns import fields_matcher
 from accordant.interpreter.scope import Run, Scope
 from accordant.interpreter.spec import OF_CALLS, Spec, handlers_of, walk
@@ -356,7 +356,7 @@ class Machine:
     # --- claims ------------------------------------------------------------------------
 
     def claims(self) -> Iterator[Claim]:
-        """Yield the safety properties, invariants, facts and `linearizable` properties."""
+        """Yield the safety properties, invariants, outlines, facts and `linearizable` claims."""
         for written in self.spec.properties:
             if written.kind in ("safety", "invariant", "fact"):
                 scope = Scope(self.spec)
@@ -364,6 +364,9 @@ class Machine:
                 about = "step" if "old" in scope.uses else "state"
                 about = "instance" if written.kind == "fact" else about
                 yield Claim(written.name.text, written.kind, about, partial(_evaluate, run))
+        for line in outlines.lines_before_awaits(self.spec):
+            name = f"invariant at line {line} while waiting"
+            yield Claim(name, "invariant", "state", partial(outlines.holds, self.spec, line))
         for claim in operations.claims(self.spec):
             yield Claim(claim.name, "linearizable", "state", claim.holds)
 

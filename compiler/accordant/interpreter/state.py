@@ -92,6 +92,14 @@ class Copy(NamedTuple):
         return any(a is b and i != j for a, i in self.loops for b, j in other.loops)
 
 
+class Outline(NamedTuple):
+    """An `invariant` in whose block a task waits: its formula, and the values of its locals."""
+
+    line: int
+    holds: Callable[[Frame], Value]
+    names: dict[str, Value]
+
+
 class Task(NamedTuple):
     """A task that waits at the site `label`. The outermost position of its `stack` is the last.
 
@@ -105,6 +113,7 @@ class Task(NamedTuple):
     visible: dict[str, Value]
     event: tuple[tuple[Value, ...], str]  # the row and the request of its first activation
     arguments: tuple[Value, ...]
+    outlines: tuple[Outline, ...]
     status: str = "open"
     result: Value = None
 

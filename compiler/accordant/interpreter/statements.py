@@ -4,7 +4,8 @@ The iterations of a loop run one after the other. Unless it awaits, the rules fo
 the same as running them at once.
 
 An `await` raises `Suspended`, and each block, loop and `try` that this leaves adds its position.
-To resume, they are entered again at these positions, from the outside in.
+To resume, they are entered again at these positions, from the outside in. Each block also adds the
+outlines that stand before its position.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from accordant.interpreter.binders import elements, is_builtin
 from accordant.interpreter.patterns import matcher
 from accordant.interpreter.scope import Code, Run, Scope, combined, packed
 from accordant.interpreter.spec import named, walk
-from accordant.interpreter.state import CLOCK, SHARED, STATE, Copy, Frame, Position, State
+from accordant.interpreter.state import CLOCK, SHARED, STATE, Copy, Frame, Outline, Position, State
 from accordant.interpreter.values import ANY, INT, NONE, Map, Type, Undecided, Undefined, Value
 from accordant.syntax import tree
 
@@ -57,6 +58,7 @@ class Suspended(Exception):
         self.arguments, self.awaits = arguments, list[int]()
         self.stack: list[Position] = []
         self.visible: dict[str, Value] = {}
+        self.outlines: list[Outline] = []
 
 
 class Failed(Exception):
@@ -74,7 +76,11 @@ def block(body: Sequence[tree.Statement], scope: Scope) -> Run:
 def _block(body: Sequence[tree.Statement], scope: Scope) -> Effect:
     """Return a block with the names that its `let`s bind."""
     runs, bound = list[Run](), dict[str, Type]()
+    outlines: list[tuple[int, int, Run]] = []  # each with its index and its line
     for statement in body:
+        if isinstance(statement, tree.Assert) and statement.outline:
+            formula = _as_formula(scope).condition(statement.condition)
+            outlines.append((len(runs), statement.span.line, formula.run))
         run, names = effect(statement, scope)
         runs.append(run)
         scope = scope.binding(names)
@@ -87,6 +93,11 @@ def _block(body: Sequence[tree.Statement], scope: Scope) -> Effect:
                 enter(runs[index], frame, index == resumed)
             except Suspended as waiting:
                 waiting.stack.append((run_all, index))
+                waiting.outlines += (
+                    Outline(line, holds, dict(frame.names))
+                    for earlier, line, holds in outlines
+                    if earlier < index
+                )
                 raise
 
     return run_all, bound
@@ -365,6 +376,8 @@ def _assume(node: tree.Assume, scope: Scope) -> Effect:
 @effect.register
 def _assert(node: tree.Assert, scope: Scope) -> Effect:
     run, names = _check(_as_formula(scope).condition(node.condition), lambda: Failed(node.span))
+    if node.outline:  # what its patterns bind ends with it
+        names = {}
 
     def check(frame: Frame) -> None:
         try:

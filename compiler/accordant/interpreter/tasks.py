@@ -217,7 +217,13 @@ class Tasks:
         except Suspended as waiting:
             label, event = self._labels[tuple(waiting.awaits)], (activation.row, activation.request)
             running[task.name, keys] = Task(
-                label, tuple(waiting.stack), frame.names, waiting.visible, event, waiting.arguments
+                label,
+                tuple(waiting.stack),
+                frame.names,
+                waiting.visible,
+                event,
+                waiting.arguments,
+                tuple(waiting.outlines),
             )
             state.put(node, TASKS, running)
             if not self.spec.sites[role][label].service:

@@ -19,6 +19,7 @@ it that no round reads what another writes.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import nullcontext
 from functools import partial
 from typing import assert_never
 
@@ -149,7 +150,9 @@ class HandlerScope(StepScope):
                 holds = implication(path, self.formula(condition))
                 self.assume(holds, None if statement.implied else condition.span)
             case checked.Assert(condition=condition, span=span):
-                asserted = implication(path, self.formula(condition))
+                # An outline computes no neighbour, since that would add to the guard.
+                with self.binding() if statement.outline else nullcontext():
+                    asserted = implication(path, self.formula(condition))
                 self._oblige()
                 self._assert(statement.keyword, asserted, span)
             case checked.Linearize():

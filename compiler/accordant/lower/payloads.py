@@ -64,7 +64,7 @@ _SIGNATURES: Final = (
 def abstract(protocol: checked.Protocol) -> checked.Protocol | None:
     """Return the protocol with opaque payloads and without scenarios; None if it has no payload."""
     inference = _Inference()
-    bare = replace(protocol, scenarios=(), defaults=(), records=(), unions=())
+    bare = replace(protocol, scenarios=(), defaults=(), records=(), unions=(), outlines=())
     typed = walk.mapped(bare, inference.rule)
     payloads = inference.payloads(typed)
     if not payloads:

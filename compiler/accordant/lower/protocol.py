@@ -175,6 +175,7 @@ def lower(protocol: checked.Protocol) -> Model:
         services=tuple(role.type.name for role in protocol.roles if role.service),
         tasks=tuple(system.Task(*astuple(task)) for task in protocol.tasks),
         calls=tuple(system.CallSite(*astuple(call)) for call in protocol.calls),
+        outlines=tuple(map(_outline, protocol.outlines)),
         draws=tuple(question.name for question in protocol.questions if question.fresh),
         possibilities=tuple(
             system.Possibility(
@@ -211,6 +212,12 @@ def lower(protocol: checked.Protocol) -> Model:
 
         reduced(model, claim)  # only the rule knows whether each step has the right form
     return without_unused_sorts(model) if storage.compares_sets else model
+
+
+def _outline(outline: checked.Outline) -> system.Outline:
+    labels = tuple(one.label.member for one in outline.awaits)
+    waiting = outline.waiting if labels else None
+    return system.Outline(outline.role.name, outline.task, labels, waiting, outline.span)
 
 
 def _closed(storage: Storage, body: checked.Expression) -> Term:

@@ -15,7 +15,8 @@ class Task(Placed, frozen=True):
     Its `variables` belong to its role: `T.awaits`, and then the locals. Its `mailbox` are ghosts of
     the protocol, each a map from the node. With keys, all have a further column for each key.
     It begins with the flags `answered` and `delayed`, as far as there are any. `scopes` has for
-    each local and each answer the labels of the sites at which it has a value.
+    each local and each answer the labels of the sites at which it has a value. The locals that
+    only outlines read are `ghosts` of the role, in the form of the other locals.
     """
 
     role: str
@@ -25,6 +26,7 @@ class Task(Placed, frozen=True):
     mailbox: tuple[str, ...]
     span: Span
     scopes: tuple[tuple[str, tuple[str, ...]], ...] = ()
+    ghosts: tuple[str, ...] = ()
 
 
 class CallSite(Placed, frozen=True):

@@ -35,6 +35,7 @@ from accordant.model.clocks import TimerLayout as TimerLayout
 from accordant.model.layout import Flat, RoleLayout, SignatureLayout, leaves
 from accordant.model.links import LinkLayout as LinkLayout
 from accordant.model.objects import Stage
+from accordant.model.outlines import Outline as Outline
 from accordant.model.scenarios import GivenField as GivenField
 from accordant.model.scenarios import GivenStep as GivenStep
 from accordant.model.scenarios import OpenSteps as OpenSteps
@@ -578,6 +579,7 @@ class Model(Struct, frozen=True):
     tasks: tuple[Task, ...] = ()
     calls: tuple[CallSite, ...] = ()
     draws: tuple[str, ...] = ()  # the questions that stand for `fresh T`
+    outlines: tuple[Outline, ...] = ()
 
     @property
     def assumed(self) -> tuple[Span, ...]:

@@ -782,6 +782,9 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
     def assert_statement(self, meta: Meta, condition: tree.Expression) -> tree.Assert:
         return tree.Assert(condition, self._span(meta))
 
+    def outline(self, meta: Meta, _word: Token, condition: tree.Expression) -> tree.Assert:
+        return tree.Assert(condition, self._span(meta), ghost=True, outline=True)
+
     def unreachable(self, meta: Meta, word: Token) -> tree.Assert:
         return tree.Assert(self.false(meta, word), self._span(meta), ghost=True)
 

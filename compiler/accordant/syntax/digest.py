@@ -15,7 +15,7 @@ from lark import Token
 
 from accordant.diagnostics import Source
 from accordant.syntax.parser import tokens_of
-from accordant.syntax.words import WORD_TYPES, words
+from accordant.syntax.words import WORD_TYPES, is_name_here, words
 
 _CLAIMS: Final = frozenset(
     {"SAFETY", "INVARIANT", "FACT", "POSSIBLE", "EVENTUALLY", "SCENARIO", "ASSUME"}
@@ -71,12 +71,17 @@ def _code(source: Source) -> Iterator[Token]:
 
 
 def _unhaunted(tokens: Sequence[Token]) -> Iterator[Token]:
-    """Yield the tokens without the lines of ghosts for a property, and of `unreachable`."""
+    """Yield the tokens without the lines of ghosts for a property, `unreachable` and outlines."""
     lines, line = list[list[Token]](), list[Token]()
-    for token in tokens:
+    is_outline = False
+    for index, token in enumerate(tokens):
+        if not line and token.type == "INVARIANT" and token.column != 1:
+            is_outline = not is_name_here(tokens, index)
         line.append(token)
         if token.type in _LAYOUT:
-            lines.append(line)
+            if not is_outline:
+                lines.append(line)
+            is_outline = False
             line = []
     lines.append(line)
     ghosts = {

@@ -87,7 +87,9 @@ _GROUPS: tuple[tuple[frozenset[str], frozenset[str], str], ...] = (
     ),
     (
         frozenset({"SEND", "BECOME"}),
-        frozenset({*_EXPRESSION, *(w.upper() for w in STATEMENT_WORDS), "ELIF", "ELSE"}),
+        frozenset(
+            {*_EXPRESSION, *(w.upper() for w in STATEMENT_WORDS), "ELIF", "ELSE", "INVARIANT"}
+        ),
         "a statement",
     ),
     (frozenset({"TRUE", "NONE", "LSQB"}), _EXPRESSION, "an expression"),

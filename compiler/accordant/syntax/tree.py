@@ -600,11 +600,15 @@ class Require(Struct, frozen=True):
 
 
 class Assert(Struct, frozen=True):
-    """`assert e`: a proof obligation. `unreachable` is a `ghost` one, of `false`: never code."""
+    """`assert e`: a proof obligation. `unreachable` is a `ghost` one, of `false`: never code.
+
+    So is an `outline`, `invariant e`, which also holds at the later awaits of its block.
+    """
 
     condition: Expression
     span: Span
     ghost: bool = False
+    outline: bool = False
 
 
 class Assume(Struct, frozen=True):

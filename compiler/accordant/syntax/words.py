@@ -175,10 +175,10 @@ def is_name_here(tokens: Sequence[Token], index: int) -> bool:
         return follower.type not in {"COLON", "NAME"}
     if word in _CONTROL:
         head = takewhile(lambda kind: kind != "COLON", _rest_of_line(tokens, index))
-        declared = follower.type == "LPAR" and ("procedure", tokens[index]) in (
-            (str(first), str(second)) for first, second in pairwise(tokens)
-        )
+        declared = _calls_procedure(tokens, index)
         return declared or follower.type == "DOT" or not _ASSIGNMENTS.isdisjoint(head)
+    if word == "INVARIANT" and _calls_procedure(tokens, index):
+        return True
     if word == "LIST":
         return follower.type != "LPAR" and (not can_be_name(follower) or follower.type in _LINKS)
     if word in _EVENT_PREFIXES:
@@ -198,7 +198,7 @@ def is_name_here(tokens: Sequence[Token], index: int) -> bool:
         return follower.type not in {"_NEWLINE", "DOC"}
     if word == "MATCH":
         return not can_be_name(follower) and _rest_of_line(tokens, index)[-1] != "COLON"
-    if word in {"REQUIRE", "ASSERT", "ASSUME"} and follower.type == "LSQB":
+    if word in {"REQUIRE", "ASSERT", "ASSUME", "INVARIANT"} and follower.type == "LSQB":
         assigns = _ASSIGNMENTS.intersection(_rest_of_line(tokens, index))
         return bool(assigns) or follower.start_pos == tokens[index].end_pos
     begins_line = index > 0 and tokens[index - 1].type in {"_NEWLINE", "_INDENT", "_DEDENT"}
@@ -209,6 +209,12 @@ def is_name_here(tokens: Sequence[Token], index: int) -> bool:
     if word in _BEFORE_COLON and follower.type == "COLON":
         return False
     return follower.type in _AFTER_NAMES
+
+
+def _calls_procedure(tokens: Sequence[Token], index: int) -> bool:
+    """Whether a bracket follows the word at `index`, and a procedure has that word as its name."""
+    pairs = ((str(first), str(second)) for first, second in pairwise(tokens))
+    return tokens[index + 1].type == "LPAR" and ("procedure", tokens[index]) in pairs
 
 
 def _rest_of_line(tokens: Sequence[Token], index: int) -> list[str]:

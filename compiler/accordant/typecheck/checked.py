@@ -1333,16 +1333,20 @@ class Require(Placed, frozen=True):
 class Assert(Placed, frozen=True):
     """`assert e`; a formula may stand here, and then it is not in the generated code.
 
-    `executable` says whether the condition could be code.
+    `executable` says whether the condition could be code. An `outline` is `invariant e` at its
+    line; `Outline` has the rest of its meaning.
     """
 
     condition: Expression
     executable: bool
     span: Span
+    outline: bool = False
 
     @property
     def keyword(self) -> str:
         """The word that the spec uses: `unreachable` stands for an assertion of `false`."""
+        if self.outline:
+            return "invariant"
         if self.span.text.startswith("pick"):  # in a step that can't be refused
             return "a candidate for pick"
         return "unreachable" if self.span.text == "unreachable" else "assert"
@@ -1521,6 +1525,7 @@ class Task(Placed, frozen=True):
     mailbox: tuple[str, ...]
     span: Span
     scopes: tuple[tuple[str, tuple[str, ...]], ...] = ()
+    ghosts: tuple[str, ...] = ()
 
 
 class CallSite(Placed, frozen=True):
@@ -1540,6 +1545,43 @@ class CallSite(Placed, frozen=True):
     delayed: str | None
     lands: str | None
     span: Span
+
+
+class CoveredAwait(Struct, frozen=True):
+    """An `await` in the scope of an outline. `label` is a value of its task's `awaits`.
+
+    The `arguments` of a call are computed from `self`, the task's keys and its kept locals.
+    """
+
+    label: EnumValue
+    arguments: tuple[Expression, ...]
+
+
+class Outline(Placed, frozen=True):
+    """`invariant F` in one handler. One in a procedure is listed for each handler that calls it.
+
+    Its claims are elsewhere: an `Assert` wherever a handler passes its line, and if it covers any
+    `awaits`, the property that is named `waiting`. This record is for making candidate lemmas.
+
+    `formula`, `sends` and `awaits` are over `self` and the locals as they are written, which no
+    rewritten handler binds. `sends` are those in its scope. In a `task`, `position` is the variable
+    `awaits`, and `locals` are those kept at a covered await, each with its variable or ghost.
+    """
+
+    role: RoleType
+    formula: Expression
+    sends: tuple[Send | Broadcast, ...]
+    span: Span
+    task: str | None = None
+    keys: tuple[Binding, ...] = ()
+    position: Variable | None = None
+    awaits: tuple[CoveredAwait, ...] = ()
+    locals: tuple[tuple[Binding, Variable], ...] = ()
+
+    @property
+    def waiting(self) -> str:
+        """The name of its claim about the awaits."""
+        return f"invariant at line {self.span.line} while waiting"
 
 
 class Linearizable(Placed, frozen=True):
@@ -1646,6 +1688,7 @@ class Protocol(Placed, frozen=True):
     previous: tuple[str, ...] = ()  # the paths of `upgrades from`, relative to the spec
     tasks: tuple[Task, ...] = ()
     calls: tuple[CallSite, ...] = ()
+    outlines: tuple[Outline, ...] = ()
 
 
 def walk(node: object) -> Iterator[object]:

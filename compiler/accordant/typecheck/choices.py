@@ -2,7 +2,8 @@
 
 So a handler that turns out not to be enabled, or that has to wait for the application's answer,
 has changed nothing yet, and generated code never undoes anything. They precede every `assert` as
-well: it is proved of steps that are taken, and the code looks at it where it stands.
+well: it is proved of steps that are taken, and the code looks at it where it stands. An outline
+is no code, so only what can refuse the step has to precede it.
 
 Code picks once and does not come back to it, so what is picked must not decide whether the rest
 can be met: else the code would ignore steps that the model takes with another value.
@@ -31,6 +32,7 @@ def check_choices(
 ) -> None:
     """Report choices after an effect or at odds with a `pick`, and questions asked twice."""
     _block(body, None, diagnostics)
+    _refused_after_outline(body, None, diagnostics)
     _met_by_all(body, {}, None, diagnostics)
     first: dict[str, Span] = {}
     expressions = [] if guard is None else [guard]
@@ -77,6 +79,27 @@ def _block(
         elif effect is None and _kind(statement) == "effect":
             effect = statement.span
     return effect
+
+
+def _refused_after_outline(
+    body: tuple[checked.Statement, ...], outline: Span | None, diagnostics: Diagnostics
+) -> Span | None:
+    """Report what can refuse a step after an `outline`. Return an outline before the block ends."""
+    for statement in body:
+        if outline is not None and (kind := _kind(statement)) in _INSTEAD:
+            diagnostics.error(
+                Code.CHOICE_AFTER_EFFECT,
+                f"`{kind}` comes after an `invariant`",
+                statement.span,
+                "move the `invariant` below it: nothing is proved of a step that is refused",
+                (Label(outline, "the `invariant` is here"),),
+            )
+        if isinstance(statement, checked.Assert) and statement.outline:
+            outline = outline or statement.span
+        blocks = walk.inner_blocks(statement)
+        after = [_refused_after_outline(block, outline, diagnostics) for block in blocks]
+        outline = outline or next(filter(None, after), None)
+    return outline
 
 
 def _met_by_all(
@@ -128,6 +151,8 @@ def _kind(statement: checked.Statement) -> Literal["require", "assume", "pick", 
             return "assume"
         case checked.PickFrom() | checked.PickAbove():
             return "pick"
+        case checked.Assert(outline=True):
+            return None
         case (
             checked.Assign()
             | checked.Clear()

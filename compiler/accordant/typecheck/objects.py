@@ -81,6 +81,9 @@ def _forbidden(code: object) -> Iterator[tuple[str, Span, str]]:
     for node in nodes(code):
         if type(node) in _FORBIDDEN:
             word, help_ = _FORBIDDEN[type(node)]
+            if isinstance(node, tree.Assert) and node.outline:
+                word = "invariant"
+                help_ = "state it at the top level, where it can read the object's variables"
             yield f"`{word}` is not allowed in an object", cast("tree.Statement", node).span, help_
 
 

@@ -18,6 +18,7 @@ from accordant.typecheck import (
     exhaustive,
     formulas,
     operations,
+    outlines,
     picks,
     walk,
 )
@@ -133,6 +134,8 @@ class Statements:
                 return checked.Disarm(timer, arguments, node.span)
             case tree.Require(condition=condition):
                 return checked.Require(self.code.asking(True).condition(condition), node.span)
+            case tree.Assert(outline=True):
+                return outlines.outline(self.code, node)
             case tree.Assert():
                 return self._assert(node)
             case tree.Assume(condition=condition):

@@ -20,7 +20,7 @@ def old(place: Context, argument: tree.Expression, span: Span) -> checked.Expres
     if not place.steps:
         return place.error(
             Code.BAD_TEMPORAL,
-            "`old` can stand only in the text of a `safety` property or an `invariant`",
+            "`old` can stand only in the text of a `safety` property or a named `invariant`",
             span,
             "pass `old(…)` to a definition or function as an argument; in a handler, keep the "
             "earlier value with `let`",

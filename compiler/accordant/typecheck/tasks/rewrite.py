@@ -16,31 +16,40 @@ The last two and a crash empty the mailbox, so no answer reaches a later call, a
 numbers. Every real execution is one of these: if a call runs after its task has stopped waiting,
 insert `delayed` just before the task stops. That step changes only ghosts. Conversely, each call
 runs at most once, since it is open only once.
+
+A local that only outlines read after an `await` is kept in a ghost, so they change no code.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from typing import Literal, TypeAlias
 
 from msgspec.structs import replace
 
 from accordant.diagnostics import Span
-from accordant.typecheck import checked, terms, walk
+from accordant.typecheck import checked, outlines, terms, walk
 from accordant.typecheck.checked import Expression, Statement
 from accordant.typecheck.context import all_of
 from accordant.typecheck.handlers import finished
 from accordant.typecheck.suggestions import snake_case
 from accordant.typecheck.tasks import build, control
 from accordant.typecheck.tasks.names import ANSWERED, AWAITS, DELAYED, IDLE, numbered
+from accordant.typecheck.tasks.outlines import covering, locals_of
 from accordant.typecheck.tasks.segments import Locals, Place, Segments, Site, Stop, matched
 from accordant.typecheck.tasks.services import Body, Services
 from accordant.typecheck.types import BOOL, EnumType, MapType, RoleType, Type
 
+_Kind: TypeAlias = Literal["volatile", "ghost"]
+
 
 @dataclass(frozen=True, slots=True)
 class _Resumed:
-    """A segment after a site. Its event has the `keys`, then a call's `values`, then its result."""
+    """A segment after a site. Its event has the `keys`, then a call's `values`, then its result.
+
+    Its code `reads` some of the restored locals. With its outlines, it reads those `mentioned`.
+    """
 
     site: Site
     outcome: str
@@ -49,6 +58,7 @@ class _Resumed:
     restored: Locals
     body: tuple[Statement, ...]
     reads: frozenset[int]
+    mentioned: frozenset[int]
 
 
 def event_bindings(handler: checked.Handler) -> list[checked.Binding]:
@@ -101,6 +111,7 @@ class TaskRewrite:
         self._members: dict[str, checked.Variable] = {}
         self._awaits = self._variable(AWAITS, self.enum, self._label(None), self._span)
         self._mailbox()
+        self._covering = dict(covering(task.body))
         self._saved = self._locals()
         self.calls: list[checked.CallSite] = []
 
@@ -120,9 +131,10 @@ class TaskRewrite:
                 answer = values[-1] if called and called.result else None
                 body = segments.answered(site, restored, answer)
             body = checked_segment(segments, self._role, None, body)
-            used = _reads(body)
-            reads = {number for number, copy in restored.items() if copy.number in used}
-            yield _Resumed(site, outcome, keys, values, restored, body, frozenset(reads - {*given}))
+            kept = {number: copy for number, copy in restored.items() if number not in given}
+            reads = _read_among(kept, outlines.without_outlines(body))
+            mentioned = _read_among(kept, body)
+            yield _Resumed(site, outcome, keys, values, restored, body, reads, mentioned)
 
     def _fields(self, site: Site, outcome: str = "") -> tuple[checked.Field, ...]:
         """Return the fields of an event at a site."""
@@ -139,11 +151,16 @@ class TaskRewrite:
         return MapType(build.joined(keys).type, type_) if keys else type_
 
     def _variable(
-        self, name: str, type_: Type, initial: Expression | None, span: Span
+        self,
+        name: str,
+        type_: Type,
+        initial: Expression | None,
+        span: Span,
+        kind: _Kind = "volatile",
     ) -> checked.Variable:
         name = numbered(name, self._members)
         whole, type_ = f"{self._task.name}.{name}", self._keyed(type_)
-        found = checked.Variable(self._role, whole, type_, "volatile", initial, None, span)
+        found = checked.Variable(self._role, whole, type_, kind, initial, None, span)
         self._members[name] = self._symbols.variables[self._role.name][whole] = found
         return found
 
@@ -176,10 +193,23 @@ class TaskRewrite:
         }
 
     def _locals(self) -> dict[Site | None, dict[int, checked.Variable]]:
-        """Return the variables that keep locals at each site. Branches share those of one name."""
+        """Return the variables that keep locals at each site."""
+        keys = {key.number for key in self._task.keys}
         needed = {number for one in self._resumed for number in one.reads}
-        needed |= {number for site in self._labels for number in _reads(site.arguments)}
-        needed -= {key.number for key in self._task.keys}
+        needed |= {number for site in self._labels for number in locals_of(site.arguments)}
+        mentioned = {number for one in self._resumed for number in one.mentioned}
+        for site in self._labels:
+            mentioned |= locals_of(self._covering[site.place])
+        variables = self._keepers(needed - keys, "volatile")
+        variables |= self._keepers(mentioned - needed - keys, "ghost")
+        kept: dict[Site | None, dict[int, checked.Variable]] = {
+            site: {b.number: variables[b.number] for b in site.scope if b.number in variables}
+            for site in self._labels
+        }
+        return {None: {}, **kept}
+
+    def _keepers(self, needed: set[int], kind: _Kind) -> dict[int, checked.Variable]:
+        """Return variables for some locals. Branches share those of one name."""
         variables: dict[int, checked.Variable] = {}
         sharing: dict[checked.Variable, list[checked.Binding]] = {}
         for binding in (b for site in self._labels for b in site.scope if b.number in needed):
@@ -193,16 +223,12 @@ class TaskRewrite:
                 )
                 name, type_ = snake_case(binding.name.replace(" ", "_")), build.holder(binding.type)
                 name = binding.name if binding.name.isidentifier() else name
-                found = next(free, None) or self._variable(name, type_, None, binding.span)
+                found = next(free, None) or self._variable(name, type_, None, binding.span, kind)
                 variables[binding.number] = found
                 sharing.setdefault(variables[binding.number], []).append(binding)
-        kept: dict[Site | None, dict[int, checked.Variable]] = {
-            site: {b.number: variables[b.number] for b in site.scope if b.number in needed}
-            for site in self._labels
-        }
-        return {None: {}, **kept}
+        return variables
 
-    def _label(self, site: Site | None) -> Expression:
+    def _label(self, site: Site | None) -> checked.EnumValue:
         span = self._span if site is None else site.node.span
         return checked.EnumValue(self.enum, IDLE if site is None else self._labels[site], span)
 
@@ -257,19 +283,48 @@ class TaskRewrite:
 
     def task(self) -> checked.Task:
         """Return what the engines need to know of the task."""
-        variables = tuple(v.name for v in self._members.values() if v.role)
+        variables = tuple(v.name for v in self._members.values() if v.kind != "ghost")
+        ghosts = tuple(v.name for v in self._members.values() if v.role and v.kind == "ghost")
         mailbox = tuple(v.name for v in self._members.values() if not v.role)
         scopes: dict[str, tuple[str, ...]] = {}
         for site, label in self._labels.items():
             for one in (*self._saved[site].values(), *filter(None, [self._answers.get(site)])):
                 scopes[one.name] = (*scopes.get(one.name, ()), label)
         role, name, keys = self._role.name, self._task.name, len(self._keys)
-        return checked.Task(role, name, keys, variables, mailbox, self._span, (*scopes.items(),))
+        where = tuple(scopes.items())
+        return checked.Task(role, name, keys, variables, mailbox, self._span, where, ghosts)
+
+    def outlines(self) -> Iterator[checked.Outline]:
+        """Yield the outlines of the task, each once, however often its procedure is called."""
+        written = {id(one): (one, scope) for one, scope in outlines.scopes(self._task.body)}
+        for outline, scope in written.values():
+            sites = [
+                site
+                for site in self._labels
+                if any(one is outline for one in self._covering[site.place])
+            ]
+            kept = {
+                binding: self._saved[site][binding.number]
+                for site in sites
+                for binding in site.scope
+                if binding.number in self._saved[site]
+            }
+            yield checked.Outline(
+                self._role,
+                outline.condition,
+                outlines.sends_in(scope),
+                outline.span,
+                self._task.name,
+                self._task.keys,
+                self._awaits,
+                tuple(checked.CoveredAwait(self._label(site), site.arguments) for site in sites),
+                tuple(kept.items()),
+            )
 
     def on_crash(self) -> Iterator[Statement]:
-        """Yield the statements that empty the mailboxes of a node."""
+        """Yield the statements that empty the mailboxes of a node, and its ghost locals."""
         own = checked.SelfNode(self._role, self._span)
-        return (self._set(v, own, ()) for v in self._members.values() if not v.role)
+        return (self._set(v, own, ()) for v in self._members.values() if v.kind == "ghost")
 
     def _stopped(
         self, stop: Statement, keys: Sequence[Expression], origin: Site | None, restored: Locals
@@ -319,15 +374,20 @@ class TaskRewrite:
         own = checked.SelfNode(self._role, span)
         guard = [terms.equals(self._read(self._awaits, own, keys), self._label(site))]
         before: list[Statement] = []
+        present: list[Expression] = []
         for number, variable in self._saved[site].items():
             read, pattern = (
                 self._read(variable, own, keys),
                 checked.BindPattern(one.restored[number]),
             )
-            if number in one.reads and read.type == pattern.binding.type:
+            if number in one.mentioned and read.type == pattern.binding.type:
                 before.append(checked.Let(pattern, read, span))
             elif number in one.reads:
                 guard.append(checked.Match(read, pattern, span))
+            elif number in one.mentioned:  # an outline must not add to the guard
+                content = checked.Content(pattern.binding.type, read, span)
+                before.append(checked.Let(pattern, content, span))
+                present.append(checked.IsSome(read, span))
         patterns = build.patterns((*keys, *one.values))
         event: checked.Event
         if one.outcome == "slept":
@@ -342,7 +402,8 @@ class TaskRewrite:
             self._services.requests[whole] = request
             event = checked.RequestEvent(request, patterns)
             before = [*self._received(one, own), *before]
-        body = build.expanded(one.body, lambda s: self._stopped(s, keys, site, one.restored))
+        body = outlines.provided(present, one.body)
+        body = build.expanded(body, lambda s: self._stopped(s, keys, site, one.restored))
         name = f"{snake_case(self._task.name)}_{name}"
         return checked.Handler(name, event, None, all_of(guard), (*before, *body), doc, span)
 
@@ -372,7 +433,7 @@ class TaskRewrite:
                 yield terms.equals(kept[argument.binding.number], build.held(value))
                 continue
             given = {key.number: one for key, one in zip(self._task.keys, keys, strict=True)}
-            for binding in (b for b in site.scope if b.number in _reads(argument) & kept.keys()):
+            for binding in (b for b in site.scope if b.number in locals_of(argument) & kept.keys()):
                 given[binding.number] = read = kept[binding.number]
                 if read.type != binding.type:
                     yield checked.IsSome(read, node.span)
@@ -445,5 +506,6 @@ def _written(body: tuple[Statement, ...]) -> Iterator[tuple[Place, str]]:
             yield from (((*outer, *place), label) for place, label in _written(inner))
 
 
-def _reads(code: object) -> set[int]:
-    return {part.binding.number for part in checked.walk(code) if isinstance(part, checked.Local)}
+def _read_among(locals_: Locals, body: tuple[Statement, ...]) -> frozenset[int]:
+    used = locals_of(body)
+    return frozenset(number for number, copy in locals_.items() if copy.number in used)

@@ -63,6 +63,9 @@ def _of_service(service: tree.RoleDeclaration) -> Iterator[_Problem]:
         if type(node) in _FORBIDDEN:
             word, help_ = _FORBIDDEN[type(node)]
             yield f"`{word}` is not allowed in a service", getattr(node, "span"), help_  # noqa: B009
+        elif isinstance(node, tree.Assert) and node.outline:
+            help_ = "an operation never waits: write `assert`, or an invariant at the top level"
+            yield "`invariant` is not allowed in a service", node.span, help_
         elif isinstance(node, tree.NameExpression) and node.name.text == "self":
             help_ = "to know the caller, make it a parameter, and pass `self` in the call"
             yield "a service has no `self`", node.span, help_

@@ -16,6 +16,7 @@ from msgspec import structs
 from accordant.diagnostics import Code, Span
 from accordant.typecheck import checked, walk
 from accordant.typecheck.extremes import chooses
+from accordant.typecheck.outlines import is_outline
 from accordant.typecheck.suggestions import snake_case
 from accordant.typecheck.symbols import Symbols
 from accordant.typecheck.tasks import control
@@ -340,7 +341,8 @@ class Segments:
         out.append(renamed(node, locals_))
         if path.bound and isinstance(node, checked.PickAbove):
             self._note(out[-1])
-        return replace(path, locals=locals_, acted=path.acted or not isinstance(node, _DECISIONS))
+        acts = not (isinstance(node, _DECISIONS) or is_outline(node))
+        return replace(path, locals=locals_, acted=path.acted or acts)
 
     def _pick(self, node: checked.PickFrom, rest: _Block, path: Path) -> _Block:
         """Return a pick in a step that must be taken: that there is a candidate is an assertion."""

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Span
-from accordant.typecheck import checked, types, walk
+from accordant.typecheck import checked, outlines, types, walk
 from accordant.typecheck.checked import Expression, Statement
 from accordant.typecheck.context import all_of
 from accordant.typecheck.error_type import ERROR
@@ -17,6 +17,7 @@ from accordant.typecheck.mentions import mentions
 from accordant.typecheck.symbols import Symbols
 from accordant.typecheck.tasks import build, control
 from accordant.typecheck.tasks.names import numbered
+from accordant.typecheck.tasks.outlines import waiting_claims
 from accordant.typecheck.tasks.rewrite import TaskRewrite, checked_segment, event_bindings
 from accordant.typecheck.tasks.segments import Segments, Stop, TooLargeError, matched, used_ghost
 from accordant.typecheck.tasks.services import Services, body_of
@@ -30,6 +31,7 @@ class Rewrite:
         call = declarations.names.get(declarations.protocol.call_type or "")
         self._services = Services(symbols, symbols.types.named(call.name) if call else ERROR)
         self._tasks: list[TaskRewrite] = []
+        self._outlines: list[checked.Outline] = []
         for service in (role for role in declarations.roles() if role.service):
             for name, span in ((one.name.text, one.span) for one in service.operations):
                 self._services.bodies[service.name.text, name] = None
@@ -46,8 +48,11 @@ class Rewrite:
         services, written = self._services, self._symbols.declarations.protocol
         needed = any(call.lands for call in self._symbols.calls)
         needed |= sum(name == written.call_type for name in mentions(written)) > 1
+        claims = waiting_claims(self._symbols, self.roles, self._outlines)
         return replace(
             protocol,
+            properties=(*protocol.properties, *claims),
+            outlines=tuple(self._outlines),
             enums=(*protocol.enums, *(task.enum for task in self._tasks)),
             opaques=tuple(t for t in protocol.opaques if needed or t != services.call),
             requests=(*protocol.requests, *services.requests.values()),
@@ -84,6 +89,11 @@ class Rewrite:
         arming: list[Statement] = []
         for handler in role.handlers:
             found = control.controls(handler.body)
+            if not any(isinstance(one, control.Task) for one in found):
+                self._outlines += (
+                    checked.Outline(role.type, one.condition, outlines.sends_in(scope), one.span)
+                    for one, scope in outlines.scopes(handler.body)
+                )
             if not found:
                 handlers.append(handler)
             elif self._can_rewrite(handler):
@@ -96,6 +106,7 @@ class Rewrite:
                     )
                     handlers += task.handlers()
                     on_crash += task.on_crash()
+                    self._outlines += task.outlines()
                     if found[0].periodic and isinstance(handler.event, checked.TimeoutEvent):
                         arming.append(checked.Arm(handler.event.timer, (), handler.span))
         if arming:

@@ -1,0 +1,1 @@
+"""Tests of `invariant` statements in handlers, tasks and procedures."""
