@@ -88,6 +88,20 @@ TRUE = {
             on request Spend: left -= 1
         safety bounded: sum(n.left for n: N) <= 10 * total N
         """,
+    "sums over the contents of options": """
+        protocol Held
+        request Release
+        role N:
+            durable balance: int = 10
+            durable held: option int = some 3
+            on request Release when held is some x:
+                held := none
+                balance += x
+        safety together:
+            sum((n.balance + x if n.held is some x else n.balance) for n: N) = 13 * total N
+        safety apart:
+            sum(n.balance for n: N) + sum((x if n.held is some x else 0) for n: N) = 13 * total N
+        """,
     "sizes": """
         protocol Sizes
         opaque Item

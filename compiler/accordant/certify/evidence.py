@@ -176,7 +176,8 @@ class Finder:
             return ListSearch(encoder, obligation, evidence, attempt).run(until)
         signature, fixed = encoder.signature, {}
         if has_sums:
-            sums = Sums(encoder, encoder.query(obligation, evidence).formulas, attempt.sums)
+            formulas = encoder.query(obligation, evidence).formulas
+            sums = Sums(encoder, formulas, attempt.sums, goal=obligation.goal)
             evidence, fixed = replace(evidence, laws=tuple(sums.laws)), sums.fixed
         query = encoder.query(obligation, evidence)
         ground, laws = Ground(signature, query.formulas), Ground(signature, query.laws)

@@ -7,7 +7,8 @@ from itertools import combinations, islice, permutations, product
 from typing import Final
 
 from accordant.certify.joins import subterms
-from accordant.model.term import INT, Number, Sum, Term
+from accordant.model.compared_sums import mixed_comparisons, regrouped, shared_positions
+from accordant.model.term import INT, TRUE, Number, Sum, Term
 from accordant.proofcheck import laws, smtlib
 from accordant.proofcheck.certificate import Comparison, Regrouping, SumLaw
 from accordant.proofcheck.encoding import Encoder
@@ -32,8 +33,12 @@ class Sums:
         stage: int,
         ignored: Set[str] = frozenset(),
         folds: Set[str] = frozenset(),
+        goal: Term = TRUE,
     ) -> None:
-        """The `ignored` sums are not compared, and the `folds` also with themselves."""
+        """The `ignored` sums are not compared, and the `folds` also with themselves.
+
+        Sums over different sorts are compared only as the `goal` does.
+        """
         self._encoder, self._ignored, self._folds = encoder, ignored, folds
         self.laws: list[SumLaw] = []
         self.fixed: dict[str, dict[int, Expr]] = {}
@@ -43,13 +48,35 @@ class Sums:
             for outer in ((i,) for i in range(count)) if count > 1 else ():
                 self.laws.append(Regrouping(name, outer))
                 formulas = (*formulas, encoder.formula(closed(laws.regrouping(one, outer))))
+        for compared in mixed_comparisons(goal) if stage else ():
+            formulas = (*formulas, *self._aligned(compared))
         sums = self._sums(formulas)
         for factors, names in islice(self._combinations(sums, stage), _LAWS):
-            keys = self._keys([sums[name] for name in names])
-            for sign in (1, -1):
-                parts = tuple((sign * f, name) for f, name in zip(factors, names, strict=True))
-                self.laws.append(Comparison(parts, len(keys)))
-                self._fix(laws.comparison([(f, sums[name]) for f, name in parts], len(keys)), keys)
+            self._compare(factors, names)
+
+    def _compare(self, factors: Sequence[int], names: Sequence[str]) -> list[Term]:
+        """Ask for the laws about a linear combination of sums, and return them."""
+        sums = {name: one for name in names if isinstance(one := self._encoder.binders[name], Sum)}
+        keys, found = self._keys([sums[name] for name in names]), list[Term]()
+        for sign in (1, -1):
+            parts = tuple((sign * f, name) for f, name in zip(factors, names, strict=True))
+            self.laws.append(Comparison(parts, len(keys)))
+            found.append(laws.comparison([(f, sums[name]) for f, name in parts], len(keys)))
+            self._fix(found[-1], keys)
+        return found
+
+    def _aligned(self, compared: Sequence[tuple[int, Sum]]) -> list[Expr]:
+        """Compare sums over the sorts that they share. Return the laws, which name inner sums."""
+        own = [one for _, one in compared]
+        if not (positions := shared_positions(own)):
+            return []
+        self.laws += map(Regrouping, map(self._name, own), positions)
+        names = [self._name(regrouped(*pair)) for pair in zip(own, positions, strict=True)]
+        found = self._compare([factor for factor, _ in compared], names)
+        return [self._encoder.formula(closed(law)) for law in found]
+
+    def _name(self, one: Sum) -> str:
+        return next(iter(smtlib.atoms(self._encoder.formula(one))))
 
     def _sums(self, formulas: Sequence[Expr]) -> dict[str, Sum]:
         found = ((name, self._encoder.binders.get(name)) for name in smtlib.atoms(tuple(formulas)))

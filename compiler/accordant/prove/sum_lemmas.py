@@ -33,6 +33,7 @@ from itertools import chain, combinations, count, islice, permutations, product
 from math import prod
 from typing import Final, TypeAlias
 
+from accordant.model.compared_sums import factors, mixed_comparisons, regrouped, shared_positions
 from accordant.model.forms import instantiate, negation_normal, numbered, rename
 from accordant.model.pending import POSITIONS
 from accordant.model.term import (
@@ -147,8 +148,8 @@ class _Lemmas:
             for sum_ in varying[:_SUPPORTS]:
                 self._support(sum_)
             mine, others = self._ground(own), self._ground(hypotheses)  # at the new keys too
-            mine += self._iterated(mine)
-            others += self._iterated(others)
+            mine += self._iterated(mine) + self._aligned(own)
+            others += self._iterated(others) + self._aligned(hypotheses)
         self._relate(mine, others, depth)
         for sum_ in _sums([*mine, *others]):
             self._counts_each(sum_)
@@ -228,6 +229,24 @@ class _Lemmas:
                 inner = Sum(tuple(v for v in sum_.variables if v != variable), sum_.body)
                 made.append(((1, Sum((variable,), inner)),))
                 self._add(equal(sum_, made[-1][0][1]))
+        return made
+
+    def _aligned(self, terms: Sequence[Term]) -> list[Combination]:
+        """Return the comparisons of sums over different sorts, as sums over the sorts they share.
+
+        The other variables go into inner sums, which changes no value: see `_iterated`.
+        """
+        made: list[Combination] = []
+        for combination in dict.fromkeys(chain.from_iterable(map(mixed_comparisons, terms))):
+            for values in self._instances(*(sum_ for _, sum_ in combination)):
+                parts = ((factor, self._instance(sum_, values)) for factor, sum_ in combination)
+                ground = [(factor, sum_) for factor, sum_ in parts if isinstance(sum_, Sum)]
+                aligned: list[tuple[int, Sum]] = []
+                for index, outer in enumerate(shared_positions([sum_ for _, sum_ in ground])):
+                    factor, sum_ = ground[index]
+                    aligned.append((factor, regrouped(sum_, outer)))
+                    self._add(equal(sum_, aligned[-1][1]))
+                made += [tuple(aligned)] if aligned else []
         return made
 
     def _instance(self, sum_: Sum, values: Mapping[Var, Term]) -> Term:
@@ -441,7 +460,7 @@ def _written(term: Term) -> tuple[Combination, ...]:
     found = [one for child in children(term) for one in _written(child)]
     if len(found) > 1 and isinstance(term, AtMost | Equal) and term.left.sort == INT:
         groups: dict[tuple[str, ...], list[tuple[int, Sum]]] = {}
-        for factor, sum_ in _factors(Arithmetic("-", term.left, term.right), 1):
+        for factor, sum_ in factors(Arithmetic("-", term.left, term.right)):
             sorts = tuple(sorted(variable.sort.name for variable in sum_.variables))
             groups.setdefault(sorts, []).append((factor, sum_))
         for group in groups.values():
@@ -449,19 +468,6 @@ def _written(term: Term) -> tuple[Combination, ...]:
                 sign = 1 if group[0][0] > 0 else -1
                 found.append(tuple((sign * factor, sum_) for factor, sum_ in group))
     return tuple(found)
-
-
-def _factors(term: Term, factor: int) -> Iterator[tuple[int, Sum]]:
-    match term:
-        case Sum():
-            yield factor, term
-        case Arithmetic(operator="+" | "-" as operator, left=left, right=right):
-            yield from _factors(left, factor)
-            yield from _factors(right, factor if operator == "+" else -factor)
-        case Arithmetic(operator="*", left=left, right=Number(value=value)):
-            yield from _factors(left, factor * value)
-        case _:
-            pass
 
 
 def _sums(found: Iterable[Combination]) -> list[Sum]:
