@@ -69,7 +69,7 @@ class Values(Reader):
                     yield f"{element}.{name}", stored[name], (element,), spec.type(one.type), read
                 for task in (one for one in model.tasks if one.role == role.name):
                     who = Code(spec.named(role.name), lambda _, node=node: node)
-                    for name in (*task.variables, *task.mailbox):
+                    for name in (*task.variables, *task.mailbox, *task.ghosts):
                         own, member = spec.tasks[role.name][task.name], name.rpartition(".")[2]
                         code, kept = of_task(spec, who, own, member), stored.get(name)
                         if code.type.kind != "any":
@@ -176,6 +176,8 @@ class Walk:
         self.start = first_state(model, random.choice((1, 1, 2)))
         self.values, self.engine = Values(machine, model, self.start), evaluator(model)
         self.claims, self.false = list(machine.claims()), dict[str, Trace]()
+        waiting = {one.waiting for one in model.outlines if one.waiting}
+        assert waiting <= {claim.name for claim in self.claims}
         hidden = {getattr(c, kind) for c in model.calls for kind in (*OF_CALLS, "lands")}
         self.calls = [a for a in model.actions if getattr(a.trigger, "request", "") in hidden]
         self.others: dict[tuple[type, str], list[Action]] = defaultdict(list)
@@ -441,7 +443,9 @@ class Walk:
     def _claims(self) -> None:
         now = self.states[-1]
         for claim in self.claims:
-            holds = bool(self.engine.properties[claim.name](now))
+            # The model has no claim for an outline whose awaits no path reaches.
+            is_dead = "while waiting" in claim.name and claim.name not in self.engine.properties
+            holds = is_dead or bool(self.engine.properties[claim.name](now))
             if claim.holds(self.state) != holds:
                 raise Disagreement(f"{claim.name} is {holds} in the model")
             if not holds and claim.name not in self.false:

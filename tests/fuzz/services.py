@@ -1,6 +1,6 @@
 """Compare the engines on tiny random specs with services, tasks and sequential loops:
 
-    python -m tests.fuzz.services FIRST COUNT
+    python -m tests.fuzz.services FIRST COUNT [--outlines]
 
 Model and code come from one rewrite of the tasks, and the interpreter runs them as written. For
 each seed, the interpreter and the model checker's transition relation take random executions in
@@ -11,6 +11,8 @@ seeds get further checks, as `SHARES` says:
 - `prover`: no proved claim may be false in an execution, or in the interpreter's own search.
 - `search`: the interpreter must confirm what the model checker's search finds.
 - `validator`: the module must not differ from the model.
+
+With `--outlines` the specs have true and false outlines, which must also leave the code as it is.
 
 The exit code is 1 if there is a finding.
 """
@@ -25,6 +27,7 @@ import traceback
 from collections import Counter
 from collections.abc import Collection
 from contextlib import suppress
+from difflib import unified_diff
 from functools import partial
 from itertools import count
 from random import Random
@@ -49,6 +52,7 @@ from tests.end_to_end.many import limited
 from tests.fuzz.cases import Crash, compiled
 from tests.fuzz.lockstep import Disagreement
 from tests.fuzz.opinions import Outcome
+from tests.fuzz.outline_specs import OutlinedSpec
 from tests.fuzz.proofs import Quick, hasty
 from tests.fuzz.service_specs import ServiceSpec, Stuck
 from tests.fuzz.service_steps import Values, Walk, differences
@@ -80,11 +84,13 @@ FEATURES = {
 }
 
 
-def spec_of_seed(seed: int, counts: Counter[str]) -> Compiled:
+def spec_of_seed(
+    seed: int, counts: Counter[str], kind: type[ServiceSpec] = ServiceSpec
+) -> Compiled:
     """Return the first spec of a seed that compiles and has a call."""
     for attempt in count():
         try:
-            text = ServiceSpec(Random(f"services {seed} {attempt}")).text
+            text = kind(Random(f"services {seed} {attempt}")).text
             if re.search(r"await \w+\.", text) and text.count("\n") < 62:
                 return compiled(text)
         except SpecError as error:
@@ -111,6 +117,7 @@ class Comparison:
             events = "\n".join(f"  {e.node} {e.kind} {e.name}{e.arguments}" for e in walk.taken)
             raise Disagreement(f"{error}\n{events}") from None
         self.false = walk.false
+        self.counts["outlines false while waiting"] += sum("waiting" in one for one in walk.false)
         for name, trace in list(walk.false.items())[-1:]:
             if name:
                 self._replay(Reachable(name, trace))
@@ -130,6 +137,7 @@ class Comparison:
             results = Quick(self.model, None).report().properties
         proved = {one.property.name for one in results if one.status == "proved"}
         self.counts.update({"claims proved": len(proved), "claims violated": len(self.false)})
+        self.counts["outlines proved"] += sum(name.startswith("invariant at") for name in proved)
         if wrong := proved & self.false.keys():
             raise Disagreement(f"false proof: an execution violates {wrong}")
         asserts = all(r.status == "proved" for r in results if r.property.kind == "assertion")
@@ -178,6 +186,14 @@ class Comparison:
             raise Disagreement(f"the code ends in another state: {why[0]}")
         self.counts["steps of code that the interpreter takes"] += len(steps)
 
+    def unchanged(self) -> None:
+        plain = compiled(re.sub(r"(?m)^( +)invariant .*", r"\1pass", self.spec.source.text))
+        texts = [emit(one.protocol, spec_path="fuzz", proved=False) for one in (self.spec, plain)]
+        ours, theirs = (re.sub("LEGACY_SHA256.*", "", text).splitlines() for text in texts)
+        if ours != theirs:
+            changes = "\n".join(unified_diff(theirs, ours, lineterm=""))
+            raise Disagreement(f"outlines change the code:\n{changes}")
+
     def validator(self) -> None:
         text = emit(self.spec.protocol, spec_path="fuzz.accord", proved=False)
         found = validate(text, self.spec.protocol, self.model, seconds=60)
@@ -186,14 +202,15 @@ class Comparison:
             raise Disagreement(f"the validator objects: {wrong[0]}")
 
 
-def examine(seed: int, checks: Collection[str] | None = None) -> Outcome:
+def examine(seed: int, checks: Collection[str] | None = None, outlines: bool = False) -> Outcome:
     """Return the outcome of a seed, with its share of the further checks or with these."""
     outcome = Outcome(seed)
     if checks is None:
         checks = [name for name, share in SHARES.items() if seed % share == 0]
+        checks += ["unchanged"] if outlines else []
     try:
         with outcome.timed("compiler"):
-            spec = spec_of_seed(seed, outcome.counts)
+            spec = spec_of_seed(seed, outcome.counts, OutlinedSpec if outlines else ServiceSpec)
         outcome.text, comparison = spec.source.text, Comparison(spec, outcome)
         for name in ("lockstep", *checks):
             with outcome.timed(name):
@@ -215,11 +232,12 @@ def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("first", type=int, help="the first seed")
     parser.add_argument("count", type=int, help="how many specs")
+    parser.add_argument("--outlines", action="store_true", help="give the specs outlines")
     given, counts = parser.parse_args(arguments), Counter[str]()
     for done, seed in enumerate(range(given.first, given.first + given.count), 1):
         outcome = Outcome(seed, counts=Counter({"given up": 1}))
         with suppress(TimeoutError), limited(_LONGEST):  # the limit can strike after the end
-            outcome = examine(seed)
+            outcome = examine(seed, outlines=given.outlines)
         counts.update({**outcome.counts, "specs": 1, "findings": len(outcome.findings)})
         counts.update(
             f"with {f}" for f, re_ in FEATURES.items() if re.search(re_, outcome.text, re.M)

@@ -8,6 +8,7 @@ import textwrap
 import pytest
 from accordant.emit import emit
 from accordant.typecheck.tasks import services
+from accordant.typecheck.tasks.outlines import covering
 from accordant.typecheck.tasks.rewrite import TaskRewrite
 from accordant.typecheck.tasks.segments import Segments
 from accordant.validation.validator import validate
@@ -52,6 +53,21 @@ MUTANTS = {
 }
 """A function of the rewrite, a part of its source, and what replaces that."""
 
+OUTLINE_MUTANTS = {
+    "an outline ends at an inner block": (
+        covering,
+        "covering(inner, outlines,",
+        "covering(inner, (),",
+    ),
+    "an outline covers only its task's first await": (
+        TaskRewrite.outlines,
+        "site.arguments) for site in sites)",
+        "site.arguments) for site in sites[:1])",
+    ),
+    "a local of an outline is kept in the node": (TaskRewrite._locals, '"ghost")', '"volatile")'),
+}
+OUTLINE_SEEDS = (35, 9, 112)
+
 SEEDS = (1, 6, 7, 32, 85)
 
 
@@ -82,6 +98,23 @@ def test_a_mutant_of_the_rewrite_is_caught(name, monkeypatch):
     mutate(monkeypatch, *MUTANTS[name])
     findings = (finding for seed in SEEDS for finding in examine(seed, ()).findings)
     assert next(findings, "none").startswith(("the model lacks", "the interpreter lacks"))
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("seed", OUTLINE_SEEDS)
+def test_the_engines_agree_on_true_and_false_outlines(seed):
+    outcome = examine(seed, ("prover", "unchanged"), outlines=True)
+    assert not outcome.findings, "\n".join([outcome.text, *outcome.findings])
+    assert outcome.counts["outlines false while waiting"]
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name", OUTLINE_MUTANTS)
+def test_a_mutant_of_outlines_is_caught(name, monkeypatch):
+    mutate(monkeypatch, *OUTLINE_MUTANTS[name])
+    outcomes = (examine(seed, ["unchanged"], outlines=True) for seed in OUTLINE_SEEDS)
+    finding = next((finding for outcome in outcomes for finding in outcome.findings), "none")
+    assert finding.startswith(("invariant at line", "outlines change the code"))
 
 
 def test_an_output_keeps_the_value_of_a_local_that_the_next_pass_binds_again():

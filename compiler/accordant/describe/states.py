@@ -201,7 +201,8 @@ class Painter:
         """Return the variable of a task that has a place, such as `Publish.awaits`."""
         node, *path = place.partition("[")[0].split(".")
         for task in self.model.tasks:
-            if (name := ".".join(path[:2])) in task.variables and node in self._nodes[task.role]:
+            name = ".".join(path[:2])
+            if name in (*task.variables, *task.ghosts) and node in self._nodes[task.role]:
                 return name
         return None
 

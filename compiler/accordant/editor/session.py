@@ -251,8 +251,7 @@ class Session:
         if report is not None and self._shows_documents():
             page = types.Command("report", REPORT, arguments=[uri])
             lenses.append(types.CodeLens(text.span(protocol.name.span), page))
-        for claim in claims(protocol):
-            name = claim.name.text
+        for name, span in claims(protocol, found):
             verdict = found.get(name)
             if verdict is None:
                 command = overall
@@ -260,7 +259,7 @@ class Session:
                 command = types.Command(verdict.title, VERIFY, arguments=[uri])
             else:
                 command = types.Command(f"{verdict.title}: show how", SHOW, arguments=[uri, name])
-            lenses.append(types.CodeLens(text.span(claim.name.span), command))
+            lenses.append(types.CodeLens(text.span(span), command))
         return lenses
 
     async def _report(self, uri: str, text: Text) -> Data | None:

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
+from accordant.diagnostics import Span
 from accordant.report.text.assumptions import topics
 from accordant.report.text.instances import listed
 from accordant.syntax import tree
+from accordant.typecheck.mentions import nodes
 
 Data: TypeAlias = Mapping[str, Any]
 """The report on one spec, as `accordant verify --json` prints it."""
@@ -91,12 +94,25 @@ def _execution(result: Data, title: str) -> str | None:
     return None if why is None else f"{result['name']}: {title}\n\n{why}\n"
 
 
-def claims(
-    protocol: tree.Protocol,
-) -> Iterator[tree.PropertyDeclaration | tree.ScenarioDeclaration]:
-    """Yield what a spec claims, and `verify` gives a verdict on."""
+def claims(protocol: tree.Protocol, found: Mapping[str, Verdict]) -> Iterator[tuple[str, Span]]:
+    """Yield the name and place of each claim on which `verify` gives a verdict.
+
+    An outline has several verdicts. Of those that were `found`, the most telling one stands for it.
+    """
     for declaration in protocol.declarations:
         if isinstance(declaration, tree.ScenarioDeclaration) or (
             isinstance(declaration, tree.PropertyDeclaration) and declaration.kind != "assume"
         ):
-            yield declaration
+            yield declaration.name.text, declaration.name.span
+    for node in nodes(protocol.declarations):
+        if isinstance(node, tree.Assert) and node.outline:
+            own = [
+                name for name in found if re.match(rf"invariant at line {node.span.line}\b", name)
+            ]
+            if own:
+                yield min(own, key=lambda name: _rank(found[name])), node.span
+
+
+def _rank(verdict: Verdict) -> tuple[bool, bool]:
+    """Order verdicts: refuted, then otherwise not proved, then proved."""
+    return not verdict.title.startswith("refuted"), verdict.title.startswith("proved")

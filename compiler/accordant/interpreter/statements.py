@@ -380,6 +380,8 @@ def _assert(node: tree.Assert, scope: Scope) -> Effect:
         names = {}
 
     def check(frame: Frame) -> None:
+        if node.outline and frame.state.mixed is not None:  # it is a lemma about one version
+            return
         try:
             run(frame)
         except Undecided as reason:

@@ -205,6 +205,15 @@ def advice(token: Token, line: Sequence[Token], kinds: Sequence[str]) -> str | N
         return "liveness needs its own declaration: `eventually NAME: P leads to Q`"
     if str(last) in _TEMPORAL and first.type in {"SAFETY", "INVARIANT"}:
         return _TEMPORAL[str(last)]
+    if first.type == "INVARIANT" and len(line) == 2 and first.column != 1 and token == ":":
+        return "in a handler, write `invariant F` without a name; a named one begins in column one"
+    if (
+        first.type == "INVARIANT"
+        and len(line) <= 2
+        and first.column == 1
+        and token.type != "_NEWLINE"
+    ):
+        return "write `invariant NAME: F`; only in a handler or procedure it has no name"
     if token.type == "NAME" and str(last) in {"size", "len", "count"}:
         return "write `size(s)`, with parentheses"
     if token == "all" and last == "for":

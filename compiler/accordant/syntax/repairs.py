@@ -544,6 +544,11 @@ def _misplaced(token: Token) -> str | None:
             return f"`{token}` belongs in the body of a role"
         case "ELIF" | "ELSE":
             return f"`{token}` follows the body of an `if`, with the same indentation as the `if`"
+        case "INVARIANT":
+            return (
+                "`invariant NAME: F` belongs in the first column, and `invariant F` in the body "
+                "of a handler or procedure"
+            )
         case "PROTOCOL":
             return "a file holds one protocol"
         case _:

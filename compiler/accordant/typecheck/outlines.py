@@ -73,13 +73,14 @@ def _only_claims(body: tuple[Statement, ...]) -> bool:
         if isinstance(statement, checked.Assert) and statement.outline:
             found = True
         elif not isinstance(statement, checked.If | checked.Let | checked.Perform) or any(
-            _asks(part) for part in walk.own_expressions(statement)
+            asks(part) for part in walk.own_expressions(statement)
         ):
             return False
     return found
 
 
-def _asks(node: Expression) -> bool:
+def asks(node: Expression) -> bool:
+    """Whether an expression puts a question to the application."""
     return any(isinstance(part, checked.AskValue) for part in walk.everything(node))
 
 

@@ -125,7 +125,7 @@ def _ages(p: checked.Protocol) -> Iterator[tuple[str, Span, str]]:
         is_invariant = isinstance(owner, checked.Property) and owner.kind == "invariant"
         if not is_invariant or any(getattr(part, "old", False) for part in parts):
             for part in (one for one in parts if isinstance(one, checked.Age)):
-                yield "`age` can stand only in an `invariant` without `old`", part.span, _AGE
+                yield "`age` can stand only in a named `invariant` without `old`", part.span, _AGE
         else:
             assert isinstance(owner, checked.Property)
             for whole in (one for one in walk.everything(owner.body) if not any(ages_in(one))):

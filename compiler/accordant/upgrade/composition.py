@@ -20,7 +20,7 @@ Why it is sound: every run of a real cluster is an execution of the composed mod
   both. Whatever else differs in what is assumed is refused: see `conflicts`.
 
 What is checked is the new version's safety, read through `views`, its claims of linearizability,
-and all assertions. `claims` finds those for which that is not enough.
+and all assertions, but not `outlines`. `claims` finds those for which that is not enough.
 """
 
 from __future__ import annotations

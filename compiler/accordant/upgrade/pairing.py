@@ -42,7 +42,7 @@ class Pair:
 def is_stored(protocol: checked.Protocol, variable: checked.Variable) -> bool:
     """Whether a variable survives the restart of its node. Those of tasks never do."""
     for task in protocol.tasks:
-        own = task.variables if owner_of(variable) == task.role else ()
+        own = (*task.variables, *task.ghosts) if owner_of(variable) == task.role else ()
         if variable.name in (own if variable.role else task.mailbox):
             return False
     roles = (role for role in protocol.roles if role.type == variable.role)

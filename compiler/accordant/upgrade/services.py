@@ -25,6 +25,7 @@ from accordant.typecheck import checked, terms, types, walk
 from accordant.typecheck.protocol import check
 from accordant.typecheck.tasks.operations import operations
 from accordant.upgrade.handlers import canonical, without_ghosts
+from accordant.upgrade.outlines import without_outlines
 from accordant.upgrade.pairing import Pairing, same_start, variables_of
 from accordant.upgrade.programs import reset
 from accordant.upgrade.renaming import Translation
@@ -51,7 +52,10 @@ def with_same_buckets(specs: Sequence[Spec]) -> Iterator[Spec]:
         declared = tuple(fuller.get(id(one)) or one for one in spec.tree.declarations)
         whole, own = replace(spec.tree, declarations=declared, imports=()), spec.protocol
         found = check(whole, own.source, Diagnostics()) if any(fuller.values()) else None
-        yield spec if found is None else Spec(replace(found, imports=own.imports), whole)
+        if found is None:
+            yield spec
+        else:
+            yield Spec(without_outlines(replace(found, imports=own.imports)), whole)
 
 
 def with_sites_of(old: checked.Protocol, new: Spec) -> Spec:
@@ -147,12 +151,14 @@ def tasks(pairing: Pairing) -> tuple[checked.Task, ...]:
     for before in pairing.old.tasks:
         variables = tuple(renamed[before.role, name].name for name in before.variables)
         mailbox = tuple(renamed["", name].name for name in before.mailbox)
+        ghosts = tuple(renamed[before.role, name].name for name in before.ghosts)
         key = before.role, variables[0]
-        task = found.get(key) or replace(before, variables=(), mailbox=())
+        task = found.get(key) or replace(before, variables=(), mailbox=(), ghosts=())
         found[key] = replace(
             task,
             variables=tuple(dict.fromkeys((*task.variables, *variables))),
             mailbox=tuple(dict.fromkeys((*task.mailbox, *mailbox))),
+            ghosts=tuple(dict.fromkeys((*task.ghosts, *ghosts))),
         )
     return tuple(found.values())
 
@@ -181,13 +187,15 @@ def caller(sites: Sequence[checked.CallSite], handler: checked.Handler) -> check
 
 
 def emptied(pairing: Pairing, role: checked.Role) -> Iterator[checked.Statement]:
-    """Yield the statements that empty a node's mailboxes, of all versions."""
+    """Yield the statements that empty a node's mailboxes and ghost locals, of all versions."""
     node = checked.SelfNode(role.type, role.span)
     for task in (task for task in tasks(pairing) if task.role == role.type.name):
         for ghost in (pairing.variables["", name] for name in task.mailbox):
             assert isinstance(ghost.type, types.MapType)
             empty = terms.default_of(ghost.type.value, role.span)
             yield checked.Assign(ghost, (node,), "set", empty, role.span)
+        for name in task.ghosts:
+            yield reset(pairing.variables[task.role, name], pairing.from_new)
 
 
 def ended(pairing: Pairing, role: checked.Role) -> Iterator[checked.Statement]:

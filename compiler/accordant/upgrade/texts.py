@@ -19,11 +19,13 @@ from accordant.typecheck.expressions import Expressions
 from accordant.typecheck.extremes import check_extremes
 from accordant.typecheck.imports import resolve
 from accordant.typecheck.loops import resolve_loops
+from accordant.typecheck.mentions import nodes
 from accordant.typecheck.mode import Mode
 from accordant.typecheck.neighbours import check_handler_counting
 from accordant.typecheck.protocol import vocabulary
 from accordant.typecheck.statements import Statements
 from accordant.upgrade.extension import named_types
+from accordant.upgrade.outlines import stripped, without_outlines
 from accordant.upgrade.pairing import Place, is_stored, state_variable
 from accordant.upgrade.renaming import OTHER, owner_of
 
@@ -49,9 +51,8 @@ class Spec:
         parsed = parse(compiled.source, Diagnostics())
         assert parsed is not None
         imports = compiled.protocol.imports
-        return Spec(
-            compiled.protocol, resolve(parsed, compiled.source, Diagnostics(), imports).protocol
-        )
+        whole = resolve(parsed, compiled.source, Diagnostics(), imports).protocol
+        return Spec(without_outlines(compiled.protocol), whole)
 
 
 def migration(
@@ -90,7 +91,11 @@ def migration(
     symbols.earlier = old
     code = Expressions(symbols, symbols.scope(own), Mode.CODE, role)
     nobody = code.scope.anonymous("_", ERROR, written.span)
-    body = Statements(symbols, role, code, nobody).block(written.body)
+    body = stripped(Statements(symbols, role, code, nobody).block(written.body))
+    for node in nodes(written.body):
+        if isinstance(node, tree.Assert) and node.outline:
+            help_ = "write `assert`, or an `upgrade invariant` at the top level"
+            errors.error(Code.BAD_MIGRATION, "a migration can't have an outline", node.span, help_)
     if not errors.has_errors:
         _check_body(body, target.protocol, own, errors)
     if not errors.has_errors:

@@ -51,7 +51,10 @@ class TaskNames:
             if ghost.name in operations and isinstance(ghost.stored, StoredSet)
         }
         self.sites = {Sort(f"{task.role}.{task.name}") for task in model.tasks}
-        own = {*self.mailbox, *(name for task in model.tasks for name in task.variables)}
+        own = {
+            *self.mailbox,
+            *(name for task in model.tasks for name in (*task.variables, *task.ghosts)),
+        }
         self._nouns = {
             symbol: "delayed_" * (symbol in self.delayed) + variable.name.rpartition(".")[2]
             for role in (*model.roles, model.ghosts)

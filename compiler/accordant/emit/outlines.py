@@ -1,0 +1,38 @@
+"""A module's tables and helpers depend on the types and literals of a spec, but not of outlines."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from msgspec.structs import replace
+
+from accordant.typecheck import checked, walk
+from accordant.typecheck.outlines import without_outlines
+
+
+def without_proof_outline(protocol: checked.Protocol) -> checked.Protocol:
+    """Return a protocol without its outlines, their claims, and the updates of their ghosts."""
+    if not protocol.outlines:
+        return protocol
+    ghosts = {(task.role, name) for task in protocol.tasks for name in task.ghosts}
+    claims = {outline.waiting for outline in protocol.outlines}
+
+    def updates_ghost(part: object) -> bool:
+        if not isinstance(part, checked.Assign):
+            return False
+        return (str(part.variable.role), part.variable.name) in ghosts
+
+    def rule(node: Any) -> Any:
+        return tuple(one for one in node if not updates_ghost(one)) if type(node) is tuple else node
+
+    def plain(role: checked.Role) -> checked.Role:
+        bodies = (walk.rewritten(without_outlines(one.body), rule) for one in role.handlers)
+        handlers = tuple(replace(h, body=b) for h, b in zip(role.handlers, bodies, strict=True))
+        return replace(role, handlers=handlers, on_crash=rule(role.on_crash))
+
+    return replace(
+        protocol,
+        roles=tuple(map(plain, protocol.roles)),
+        properties=tuple(one for one in protocol.properties if one.name not in claims),
+        outlines=(),
+    )

@@ -1,0 +1,127 @@
+"""What each tool says of true and false outlines."""
+
+from pathlib import Path
+
+import accordant
+import pytest
+from accordant.editor.verdicts import claims, verdicts
+from accordant.interpreter import Machine, search
+from accordant.pipeline.interpreted import spec_of
+from accordant.upgrade.texts import Spec
+
+from tests.command.running import run
+from tests.compiling import compile_text
+from tests.upgrade.verified import edited
+
+BUSY = """protocol Busy
+request Go(key: bool)
+request Reset
+request Arm
+role Node:
+    busy: set bool
+    armed: bool
+    async on request Go(key) by key:
+        let before = armed
+        busy += key
+        invariant key in busy and (before implies armed)
+        await sleep(10)
+        busy -= key
+    on request Arm: armed := true
+    on request Reset when false: unreachable
+"""
+AT_ITS_LINE = "invariant at line 11"
+WAITING = "invariant at line 11 while waiting"
+RESET = "when false: unreachable"
+
+FALSE = {
+    "at its line": ([("        busy += key\n", "        pass\n")], AT_ITS_LINE),
+    "after the next statement": (
+        [("await sleep(10)", "busy := {}\n        await sleep(10)")],
+        WAITING,
+    ),
+    "after another handler": ([(RESET, "when armed: armed := false")], WAITING),
+    "after a task of another key": ([("busy -= key", "busy := {}")], WAITING),
+    "at a later await": ([("busy -= key", "busy -= key\n        await sleep(10)")], WAITING),
+    "after another node": (
+        [
+            ("let before = armed", "assume forall n: Node: not n.armed"),
+            ("(before implies armed)", "forall n: Node: n = self or not n.armed"),
+        ],
+        WAITING,
+    ),
+}
+
+
+@pytest.fixture(autouse=True)
+def _here(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def verified(text, **options):
+    Path("p.accord").write_text(text)
+    return accordant.verify("p.accord", jobs=1, infer=False, search=3, **options)
+
+
+def statuses(result):
+    return {name: result.claim(name).status for name in (AT_ITS_LINE, WAITING)}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("failure", ["", " stops"])
+def test_a_true_outline_is_proved_and_has_a_certificate(failure):
+    text = edited(BUSY, ("role Node", f"role Node{failure}"))
+    if failure:  # the tasks of a node that has stopped do not wait
+        text = edited(text, ("key in busy", "self is up and key in busy"))
+    result = verified(text, certificate="p.cert")
+    assert (result.status, statuses(result)) == (
+        "proved",
+        {AT_ITS_LINE: "proved", WAITING: "proved"},
+    )
+    assert accordant.check_proof("p.cert", spec="p.accord", jobs=1).exit_code == 0
+
+
+@pytest.mark.parametrize("name", FALSE)
+def test_the_interpreter_refutes_a_false_outline(name):
+    edits, claim = FALSE[name]
+    violation = search(Machine(spec_of(compile_text(edited(BUSY, *edits))))).violation
+    assert violation.claim == claim or (claim == AT_ITS_LINE and "line 11" in violation.claim)
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name", FALSE)
+def test_a_false_outline_is_refuted_by_an_execution_that_the_interpreter_confirms(name):
+    edits, claim = FALSE[name]
+    result = verified(edited(BUSY, *edits), check=True)
+    assert result.exit_code == 1
+    assert statuses(result)[claim] == "refuted"
+    assert (statuses(result)[AT_ITS_LINE] == "refuted") == (claim == AT_ITS_LINE)
+    assert "of the report replayed" in result.text
+    assert "  line 11     invariant key in busy and" in result.text
+    found = verdicts(result.data)
+    (shown,) = claims(Spec.of(compile_text(edited(BUSY, *edits))).tree, found)
+    assert (found[shown[0]].title, shown[1].line) == ("refuted", 11)
+
+
+@pytest.mark.ci
+def test_an_outline_that_is_not_inductive_is_reported_with_the_step_that_breaks_it():
+    text = edited(BUSY, (RESET, "when odd != even: armed := false"))
+    text += "    on request Flip:\n        odd := not odd\n        even := not even\n"
+    result = verified(f"{text}    odd: bool\n    even: bool\nrequest Flip\n")
+    assert statuses(result)[WAITING] == "unknown"
+    assert f"Node.on_request_reset does not preserve {WAITING}:\n  line 11 " in result.text
+    assert "n1: on request Reset  (line 15)" in result.text
+
+
+@pytest.mark.ci
+def test_the_simulator_checks_an_outline_while_its_task_waits():
+    Path("p.accord").write_text(edited(BUSY, *FALSE["after a task of another key"][0]))
+    result = accordant.simulate("p.accord", jobs=1, seeds=5)
+    assert result.exit_code == 1
+    assert f"`{WAITING}` does not hold" in result.text
+
+
+def test_the_export_has_both_claims():
+    Path("p.accord").write_text(BUSY)
+    run("export", "--tla", "p.accord")
+    assert f'"{AT_ITS_LINE}"' in Path("Busy.tla").read_text()
+    assert "INVARIANT invariant_at_line_11_while_waiting" in Path("Busy.cfg").read_text()
