@@ -452,7 +452,7 @@ class Inferred(Struct, frozen=True):
     lemmas found until then. `lemmas` are the name and text of each, whether they suffice or not.
     `nearly` are those of unproved lemmas that are worth stating, after the declarations that they
     need. `exhausted`: more time would not help inference. `facts`: those of proved quorum facts
-    that close an open obligation.
+    that close an open obligation. `derived`: those of the `names` that were read off the code.
     """
 
     names: tuple[str, ...] = ()
@@ -464,6 +464,7 @@ class Inferred(Struct, frozen=True):
     nearly: tuple[tuple[str, str], ...] = ()
     exhausted: bool = False
     facts: tuple[tuple[str, str], ...] = ()
+    derived: tuple[str, ...] = ()
 
 
 class Profiled(Struct, frozen=True):

@@ -18,7 +18,7 @@ from typing import TypeAlias, TypeVar
 from accordant.cache.keys import key_of, program_key
 from accordant.cache.store import Store, default_directory
 
-__all__ = ["ENCODER", "Cache", "default_directory", "key_of", "solver_version"]
+__all__ = ["ENCODER", "Cache", "RunCache", "default_directory", "key_of", "solver_version"]
 
 ENCODER = "4"
 """The version of the format of entries."""
@@ -82,6 +82,10 @@ class Cache:
         entry = [(sorted(core), sealed) for core, sealed in list(kept)[:_PROOFS]]
         self._store.write("proofs", f"{ENCODER} {digest}", json.dumps(entry).encode())
 
+    def is_new(self, digest: str) -> bool:
+        """Whether a proof is known to have been made in this run; see `RunCache`."""
+        return False
+
     def get(self, key: str, kind: type[_Value]) -> _Value | None:
         """Return the result that this program has `put` under a key, or None."""
         import msgspec
@@ -98,3 +102,43 @@ class Cache:
     def _read(self, digest: str) -> list[tuple[frozenset[str], str]]:
         content = self._store.read("proofs", f"{ENCODER} {digest}")
         return [(frozenset(core), sealed) for core, sealed in json.loads(content or "[]")]
+
+
+class RunCache(Cache):
+    """The proofs of one run, in memory, in front of the `lasting` cache if there is one."""
+
+    def __init__(self, lasting: Cache | None) -> None:
+        self._lasting = lasting
+        self._proofs: dict[str, list[tuple[frozenset[str], str]]] = {}
+
+    def find(self, digest: str, hypotheses: Set[str], seal: Seal = _same) -> frozenset[str] | None:
+        """See `Cache`."""
+        for core, sealed in self._proofs.get(digest, ()):
+            if core <= hypotheses and sealed == seal(core):
+                return core
+        return self._lasting and self._lasting.find(digest, hypotheses, seal)
+
+    def near(self, digest: str) -> tuple[frozenset[str], ...]:
+        """See `Cache`."""
+        return self._lasting.near(digest) if self._lasting else ()
+
+    def store(self, digest: str, core: Iterable[str], seal: Seal = _same) -> None:
+        """See `Cache`."""
+        new = frozenset(core)
+        sealed = seal(new)
+        self._proofs.setdefault(digest, []).insert(0, (new, sealed))
+        if self._lasting:
+            self._lasting.store(digest, new, lambda _: sealed)
+
+    def is_new(self, digest: str) -> bool:
+        """See `Cache`."""
+        return digest in self._proofs
+
+    def get(self, key: str, kind: type[_Value]) -> _Value | None:
+        """See `Cache`."""
+        return self._lasting.get(key, kind) if self._lasting else None
+
+    def put(self, key: str, result: object) -> None:
+        """See `Cache`."""
+        if self._lasting:
+            self._lasting.put(key, result)

@@ -11,11 +11,13 @@ class Declaration:
     """The name and source text of an invariant.
 
     `supports`: the names of the claims and actions whose proofs used it, if they are known.
+    `derived`: it can be read off the code, so a spec need not state it.
     """
 
     name: str
     text: str
     supports: tuple[tuple[str, str], ...] = field(default=(), compare=False, repr=False)
+    derived: bool = field(default=False, compare=False, repr=False)
 
     @property
     def is_auxiliary(self) -> bool:

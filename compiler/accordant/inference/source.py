@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import chain, islice, product
 
@@ -13,6 +13,7 @@ from msgspec import structs
 from accordant.cache import Cache
 from accordant.deadline import GRACE, Deadline, OutOfTime, time_left
 from accordant.inference.declaration import Declaration
+from accordant.inference.derived.seeds import seeds
 from accordant.inference.ledger import Ledger
 from accordant.inference.lemma import Lemma
 from accordant.inference.logs.schema import Schema
@@ -119,6 +120,11 @@ class Problem:
         model = structs.replace(model, facts=(*model.facts, *(found.fact for found in self.facts)))
         return structs.replace(model, axioms=(*model.axioms, *usable(model, results)))
 
+    @cached_property
+    def derived(self) -> list[Lemma]:
+        """The candidates that can be read off the code."""
+        return seeds(self.plain, self.deadline)
+
     @property
     def taken(self) -> set[str]:
         """The names that no lemma can have."""
@@ -175,11 +181,12 @@ class Source(ABC):
         """Return what is proved and what is open, if it has candidates but no proof."""
 
     def _known(self) -> list[Lemma]:
-        """Return the inductive lemmas of the other sources, except those about their histories."""
+        """Return the derived lemmas, and the other sources' inductive ones without histories."""
         symbols = {*self.problem.model.symbols}
         others = (source.inductive() or () for source in self.problem.sources if source is not self)
         lemmas = (claim for claims in others for claim in claims if isinstance(claim, Lemma))
-        return [one for one in dict.fromkeys(lemmas) if symbols >= symbols_of(one.formula)]
+        every = dict.fromkeys((*self.problem.derived, *lemmas))
+        return [one for one in every if symbols >= symbols_of(one.formula)]
 
     def _facts(self, used: Collection[str]) -> list[Declaration]:
         """Return the facts about quorums that are among some axioms, and that the spec lacks."""
@@ -199,12 +206,28 @@ class Source(ABC):
         lemmas = [claim for claim in needs if isinstance(claim, Lemma)]
         if (simple := self.problem.simple) is not None:
             return (*facts, *self._carried(simple, lemmas, supports))
+        if self.schema is None and (self.model.tasks or self.model.outlines):
+            return (*facts, *self._apart(lemmas, supports))
         if self.schema is None:
             return (*facts, *declarations(self.model, lemmas, self.problem.taken, supports))
         histories, implied = self.schema.histories, self.schema.implied
         used = histories.declarations({s for lemma in lemmas for s in symbols_of(lemma.formula)})
         own = declarations(histories.model, lemmas, self.problem.taken, supports, [*used], implied)
         return (*facts, *own)
+
+    def _apart(self, lemmas: Sequence[Lemma], supports: Supports) -> tuple[Declaration, ...]:
+        """Return the derived ones among some lemmas as declarations of their own, then the rest."""
+        taken, derived = self.problem.taken, dict[Lemma | str, Declaration]()
+        for lemma in (lemma for lemma in self.problem.derived if lemma in lemmas):
+            (declaration,) = declarations(self.model, [lemma], taken)
+            derived[lemma] = replace(declaration, derived=True)
+            taken.add(declaration.name)
+        users = {
+            lemma: [(derived[user].name if user in derived else user, step) for user, step in uses]
+            for lemma, uses in supports.items()
+        }
+        rest = [lemma for lemma in lemmas if lemma not in derived]
+        return (*derived.values(), *declarations(self.model, rest, taken, users))
 
     def _carried(
         self, simple: Simplified, lemmas: Sequence[Lemma], supports: Supports

@@ -165,6 +165,8 @@ class _Verification:
         self.after_refutation = _AFTER_REFUTATION
         self.patience = Deadline(options.timeout)
         """The limit for obligations that the first attempt leaves open."""
+        self.first_look = min(_FIRST_LOOK, options.counterexample_seconds)
+        self.looked_at: Obligation | None = None  # if an early look has found no counterexample
         self.abstraction: _Abstraction | None = None  # if it proves everything
         self.proofs: dict[tuple[str, str, str | None], Answer] = {}  # or else, what it does prove
 
@@ -176,6 +178,15 @@ class _Verification:
         from accordant.prove.counterexample import Context, CounterexampleFinder
 
         return CounterexampleFinder(Context(self.model, self.model.properties, self.axioms))
+
+    @cached_property
+    def likely_finder(self) -> CounterexampleFinder:
+        """What looks for counterexamples that satisfy the `likely` invariants too."""
+        from accordant.prove.counterexample import Context, CounterexampleFinder
+
+        given = (*self.model.properties, *self.options.likely)
+        model = structs.replace(self.model, properties=given)
+        return CounterexampleFinder(Context(model, given, self.axioms))
 
     @cached_property
     def search(self) -> Search:
@@ -314,6 +325,7 @@ class _Verification:
         """
         cache, notes, of = self.options.cache, self.options.search, self.abstraction or self
         shown = self._shown() if covered is None else frozenset[str]()
+        derived = self.options.derived
         own: tuple[Finding, ...] = ()
         if of is not self:
             usable = {*names_of(self.model)} if covered is None else covered
@@ -324,7 +336,7 @@ class _Verification:
             shown |= self.search.walks.taken  # each execution here is one of the abstraction
         if covered is None:
             found = vacuity_of_whole(
-                of.work, of.search, of.finder, cache, proved, self.left, shown, notes=notes
+                of.work, of.search, of.finder, cache, proved, self.left, shown, notes, derived
             )
         else:
             found = vacuity_of_part(of.work, of.search, covered, self.left, shown)
@@ -350,7 +362,8 @@ class _Verification:
 
     def _answers_with(self, abstract: Model) -> tuple[list[Answer], list[ObligationResult]]:
         """Return the answers for the abstraction if they are all proofs, and else the model's."""
-        options = replace(self.options, timeout=_ABSTRACT_SHARE * self.left)
+        seconds = _ABSTRACT_SHARE * self.left
+        options = replace(self.options, timeout=seconds, likely=(), on_failure=None)
         other = _Abstraction(abstract, options, self.progress, self.on_verdict, {})
         answers, results = other._answers()
         if _unproved(results):
@@ -451,6 +464,7 @@ class _Verification:
             done += 1
             if noted:
                 self._note(answer.task, _settled(answer), answer.seconds)
+                self._look_early(answer)
             self.progress(done, len(work.tasks), answer.obligation.name)
 
         return solve(
@@ -465,6 +479,13 @@ class _Verification:
             most=max(0.1, limit.work_left),
         )
 
+    def _look_early(self, answer: Answer) -> None:
+        """Take the first look for a counterexample at once, if the caller waits for a failure."""
+        is_open = not isinstance(answer.outcome, Proved) and self._of_the_spec(answer.obligation)
+        is_due = self.options.on_failure is not None and is_open and self.looked_at is None
+        if is_due and self._counterexample(answer, self.first_look) is None:
+            self.looked_at = answer.obligation
+
     def _results(self, answers: list[Answer]) -> list[ObligationResult]:
         """Return the verdict on each obligation; `answers` is brought up to date in place.
 
@@ -475,7 +496,7 @@ class _Verification:
         found: dict[int, Verdict] = {}
         self._derive(answers, found, "quick")
         work = self.options.counterexample_seconds
-        self._refute(answers, found, min(_FIRST_LOOK, work), None)
+        self._refute(answers, found, self.first_look, None)
         self._derive(answers, found, "short")
         hard = sorted({*range(len(answers))} - {*found}, key=lambda i: (_size(answers[i]), i))
         for group, longer in [(hard[:1], _LONGER), (hard[1:], 1)] if hard[3:] else [(hard, 1)]:
@@ -509,6 +530,8 @@ class _Verification:
                 continue
             if not self._of_the_spec(answer.obligation):
                 continue
+            if among is None and answer.obligation == self.looked_at:
+                return
             self.progress(i, len(answers), f"a counterexample to {answer.obligation.name}")
             refuted = self._counterexample(answer, work)
             if refuted is not None:
@@ -596,8 +619,13 @@ class _Verification:
     def _counterexample(self, answer: Answer, work: float) -> Refuted | None:
         if work <= 0 or self.patience.remaining <= 0:
             return None
-        found = self.finder.find(answer.obligation, min(work, self.patience.work_left))
-        return None if found is None else Refuted(found)
+        work = min(work, self.patience.work_left)
+        found = self.likely_finder.find(answer.obligation, work) if self.options.likely else None
+        if (found := found or self.finder.find(answer.obligation, work)) is None:
+            return None
+        if self.options.on_failure is not None:
+            self.options.on_failure(answer.obligation)
+        return Refuted(found)
 
     def _larger_counterexample(self, answer: Answer) -> Refuted | None:
         """Try further sizes for an obligation that no small structure refutes."""
@@ -632,12 +660,15 @@ class _Verification:
         found: list[PropertyResult] = []
         claims = [p for p in self._claims() if covered is None or p.name in covered]
         reached = {claim.name: closure({claim.name}, depends) for claim in claims}
+        # A derived lemma that fails stands for the claims that need it.
+        hopes = failing & self.options.derived
+        suspects = failing.union(name for name, used in depends.items() if hopes & used) - hopes
         asked = [
             claim.name
             for claim in claims
             if self.options.search
             and not failing.isdisjoint(reached[claim.name])
-            and (claim.kind != "invariant" or claim.name in failing)
+            and (claim.kind != "invariant" or claim.name in suspects)
         ]
         self._look(asked)
         for property_ in claims:
@@ -652,7 +683,7 @@ class _Verification:
                 execution = None
                 if name in asked:
                     refuted = any(result.status == "refuted" for result in found)
-                    execution = self._execution(property_, name in failing, refuted)
+                    execution = self._execution(property_, name in suspects, refuted)
                     confirmed(self.model, execution)
                 result = PropertyResult(
                     property_,

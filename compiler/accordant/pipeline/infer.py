@@ -11,7 +11,7 @@ from pathlib import Path
 from msgspec import structs
 
 from accordant import library
-from accordant.cache import Cache, default_directory
+from accordant.cache import Cache, RunCache, default_directory
 from accordant.deadline import Deadline, budget
 from accordant.describe.infer import inference
 from accordant.diagnostics import Source
@@ -26,6 +26,8 @@ from accordant.options.kinds import PathLike, path_of
 from accordant.options.settings import InferSettings
 from accordant.pipeline.calls import Call, Extras, Warnings, processes
 from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.derived import verify_with_derived
+from accordant.pipeline.derived_selection import select
 from accordant.pipeline.lemmas import (
     attempt_with,
     compiling,
@@ -58,7 +60,11 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
         again = VerifyOptions(
             time, jobs, cache=proofs, search=False, instances=False, objects=False
         )
-        for simplify in (True, False):  # the lemmas of a simplified model may not carry over
+        # The derived lemmas of tasks are bookkeeping. Only a liveness proof needs them written.
+        is_short = bool(one.model.tasks or one.model.outlines) and not one.model.eventualities
+        suffice = is_short and not found.invariants and _derived_suffice(one, again, call)
+        # The lemmas of a simplified model may not carry over.
+        for simplify in () if suffice else (True, False):
             if not found.invariants or found.simplified:
                 name = os.path.abspath(path)
                 options = Options(
@@ -66,12 +72,13 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
                 )
                 found = find_in_parallel(one.model, options, jobs - 1, partial(call.advance, 0, 1))
                 found = compiling(one, found)
-            if found.complete and (why := _objection(extended(one, found.invariants), again)):
+            if found.complete and (why := _objection(_with(one, found, again))):
                 found = Found(found.invariants, False, why, simplified=found.simplified)
             if found.complete or not found.simplified or end.remaining <= 0:
                 break
         if found.complete:
             keep(one.model, found.invariants, proofs)
+            found = _without_derived(one, found, again) if is_short else found
         failed = None if found.complete else _failed(one, found, again, call)
         if failed is not None:  # what the search says of its own success is no verdict
             proved = {r.property.name for r in failed.properties if r.status == "proved"}
@@ -97,9 +104,33 @@ def _failed(one: Compiled, found: Found, options: VerifyOptions, call: Call) -> 
     return structs.replace(attempt, inferred=unfinished(one, found, attempt, options))
 
 
-def _objection(one: Compiled, options: VerifyOptions) -> str | None:
-    """Return why the ordinary verifier does not prove a spec; None if it does."""
-    report = verify(one.model, options)
+def _with(one: Compiled, found: Found, options: VerifyOptions) -> Report:
+    return verify(extended(one, found.invariants).model, options)
+
+
+def _derived_suffice(one: Compiled, options: VerifyOptions, call: Call) -> bool:
+    """Whether a spec is proved with no more than derived lemmas."""
+    options = dataclasses.replace(options, cache=RunCache(options.cache))
+    if not select(one, options, call.advance, None).suffice:
+        return False
+    return _objection(verify_with_derived(one, options)) is None
+
+
+def _without_derived(one: Compiled, found: Found, options: VerifyOptions) -> Found:
+    """Return a proof without the lemmas that the verifier derives, if it proves the spec so."""
+    own = tuple(declaration for declaration in found.invariants if not declaration.derived)
+    if own == found.invariants:
+        return found
+    source = Source(one.source.path, f"{one.source.text.rstrip()}\n\n{text_of(own)}")
+    written = compile_source(source, one.protocol.imports)
+    written = dataclasses.replace(written, model=written.model.with_marks)
+    if _objection(verify_with_derived(written, options)) is not None:
+        return found
+    return dataclasses.replace(found, invariants=own)
+
+
+def _objection(report: Report) -> str | None:
+    """Return why the report of the ordinary verifier is no proof; None if it is one."""
     if any(result.status != "proved" for result in report.properties):
         return "the inferred invariants could not be proved again"
     faults = [

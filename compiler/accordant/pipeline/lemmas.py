@@ -1,4 +1,4 @@
-"""The proof of a spec with inferred invariants, and the cache of these.
+"""The proof of a spec with inferred invariants.
 
 An inferred invariant is a declaration of the language. The spec is compiled with it and verified
 like any other, so inference is not trusted.
@@ -10,8 +10,7 @@ import math
 import os
 import re
 import time
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence, Set
-from contextlib import suppress
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence, Set
 from dataclasses import replace
 from functools import partial
 from itertools import count
@@ -19,22 +18,25 @@ from typing import TYPE_CHECKING
 
 from msgspec import structs
 
-from accordant.cache import Cache, key_of
 from accordant.deadline import Deadline, allowance, budget, time_left
 from accordant.describe.failure import lacks_fact
 from accordant.describe.infer import exhausted_note, postponed_notes, unfinished_notes
-from accordant.diagnostics import Source, SpecError
+from accordant.diagnostics import SpecError
 from accordant.finite.successors import apply
-from accordant.frontend import Compiled, abstracted, compile_source
+from accordant.frontend import Compiled
 from accordant.inference.declaration import Declaration, claims, text_of
-from accordant.inference.printing.spec_names import spec_words
 from accordant.model.claims import selects_all
-from accordant.model.history import invariant_name
 from accordant.model.system import Model
 from accordant.modelcheck.background import Beside, Question
 from accordant.modelcheck.confirm import confirm_step, confirmed
 from accordant.modelcheck.needs import counterexample_sizes
 from accordant.pipeline.claims import FIRST_CHECK, Progress, VerifyOptions, verify
+from accordant.pipeline.declarations import claim_names
+from accordant.pipeline.declarations import extended as extended
+from accordant.pipeline.declarations import keep as keep
+from accordant.pipeline.declarations import remembered as remembered
+from accordant.pipeline.declarations import stored as stored
+from accordant.pipeline.derived import verify_with_derived
 from accordant.pipeline.linearizable import Tell, with_objects
 from accordant.pipeline.time_limit import report_in_time
 from accordant.verdict import (
@@ -56,12 +58,6 @@ from accordant.verdict import (
 
 if TYPE_CHECKING:
     from accordant.inference.find import Found
-
-_ONE = (
-    r"(#[^\r\n]*\n)?((invariant|fact) {name}:|(history|definition) {name}[(:]|quorum {name} of )"
-    r"[^\r\n]*\n( [^\r\n]*\n)*"
-)
-"""One declaration, and nothing else."""
 
 INFER_SECONDS = 240.0
 """Seconds for which invariants are looked for if only the search for executions is limited."""
@@ -97,33 +93,6 @@ _ATTEMPT_SECONDS = 60.0
 """Seconds at most for verifying a spec with the lemmas of a search that failed."""
 
 
-def extended(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
-    """Return the spec as it is with some invariants more; these have no place in its file.
-
-    Raises `ValueError` unless each is one invariant, fact, history or definition: other text could
-    change its claims. So could a name that the spec uses, such as that of a built-in function.
-    """
-    _check_single(invariants)
-    auxiliary = [declaration.name for declaration in invariants if declaration.is_auxiliary]
-    if auxiliary and (clashes := spec_words(one.model, one.source.text) & {*auxiliary}):
-        raise ValueError(f"the spec already uses the name {min(clashes)}")
-    text = f"{one.source.text.rstrip()}\n\n{text_of(invariants)}"
-    more = compile_source(Source(one.source.path, text), one.protocol.imports)
-    names = {*_claim_names(invariants)}
-    asked = names | {p.name for p in one.model.properties}  # the marks' only if `one` has it
-    supports = dict(zip(_claim_names(invariants), (d.supports for d in invariants), strict=True))
-    properties = tuple(
-        structs.replace(p, span=None, supports=supports.get(p.name, ())) if p.name in names else p
-        for p in more.model.with_marks.properties
-        if p.name in asked
-    )
-    wanted = {scenario.name for scenario in one.model.scenarios}
-    scenarios = tuple(scenario for scenario in more.model.scenarios if scenario.name in wanted)
-    facts = tuple(structs.replace(f, span=None) if f.name in names else f for f in more.model.facts)
-    model = structs.replace(more.model, properties=properties, facts=facts, scenarios=scenarios)
-    return Compiled(one.source, one.protocol, model, one.warnings)
-
-
 def compiling(one: Compiled, found: Found) -> Found:
     """Return a result, or a failure if the spec does not compile with its declarations."""
     try:
@@ -133,53 +102,6 @@ def compiling(one: Compiled, found: Found) -> Found:
         reason = "the spec cannot state the lemmas that were found"
         return replace(found, invariants=(), complete=False, reason=reason, proved=(), nearly=())
     return found
-
-
-def _claim_names(declarations: Sequence[Declaration]) -> tuple[str, ...]:
-    """Return the names that the properties and facts of declarations have in the model."""
-    return tuple(invariant_name(d.name) if d.is_auxiliary else d.name for d in declarations)
-
-
-def _check_single(invariants: Sequence[Declaration]) -> None:
-    for declaration in invariants:
-        if not re.fullmatch(_ONE.format(name=re.escape(declaration.name)), declaration.text):
-            raise ValueError(f"{declaration.name} is not one invariant")
-
-
-# --- what is remembered -------------------------------------------------------------------------
-
-
-def remembered(one: Compiled, cache: Cache | None) -> tuple[Declaration, ...]:
-    """Return the invariants that were found for a spec before, if it compiles with them."""
-    for found in stored(one.model, cache):
-        with suppress(SpecError, ValueError):
-            extended(one, found)
-            return found
-    return ()
-
-
-def stored(model: Model, cache: Cache | None) -> Iterator[tuple[Declaration, ...]]:
-    """Yield the sets of invariants that are remembered for a model."""
-    for entries in () if cache is None else cache.near(_key(model)):
-        with suppress(ValueError):
-            parts = sorted(entry.split("/", 2) for entry in entries)
-            found = tuple(Declaration(name, text) for _, name, text in parts)
-            _check_single(found)
-            yield found
-
-
-def keep(model: Model, invariants: Sequence[Declaration], cache: Cache | None) -> None:
-    """Remember the invariants of a model."""
-    if cache is not None and invariants:
-        numbered = enumerate(invariants)
-        cache.store(_key(model), (f"{i:04}/{d.name}/{d.text}" for i, d in numbered))
-
-
-def _key(model: Model) -> str:
-    return key_of("inferred invariants", model.without_instances)
-
-
-# --- the proof with them ------------------------------------------------------------------------
 
 
 def verify_with_found(
@@ -239,7 +161,7 @@ def _verify_with_found(
     wanted = sum(p.kind == "safety" for p in one.model.properties)
     claimed = wanted or any(action.assertions for action in one.model.actions)
     if not (claimed and selects_all(one.model, options.only)):
-        return verify(one.model, options, progress, on_verdict, abstracted(one.protocol, one.model))
+        return verify_with_derived(one, options, progress, on_verdict)
     quick = options  # these differ only for a spec that is not proved
     if seconds >= _LEAST:
         quick = replace(options, claim_search_seconds=max(_LEAST, _FIRST_SEARCH / max(1, wanted)))
@@ -248,7 +170,8 @@ def _verify_with_found(
             if _is_proved(report):
                 return _report_rest(report, on_verdict)
     waiting = _Waiting(on_verdict, reached)
-    report = verify(one.model, quick, progress, waiting, abstracted(one.protocol, one.model))
+    report = verify_with_derived(one, quick, progress, waiting)
+    derived = report.inferred
     is_hurried = quick.before_inference and all(r.status != "refuted" for r in report.properties)
     facts = missing_facts_of(one, (), report, options)
     if facts and seconds >= _LEAST:
@@ -306,6 +229,11 @@ def _verify_with_found(
         report = _with_liveness_again(report, options, progress)
     if report.status == "refuted":
         inferred = Inferred(notes=postponed_notes(report) if seconds >= _LEAST else ())
+    # The report is still about the model with the derived lemmas.
+    lemmas = (*derived.lemmas, *(pair for pair in inferred.lemmas if pair not in derived.lemmas))
+    inferred = structs.replace(
+        inferred, names=derived.names, text=derived.text, lemmas=lemmas, derived=derived.derived
+    )
     return _report_rest(structs.replace(report, inferred=inferred), on_verdict, waiting.reported)
 
 
@@ -426,12 +354,12 @@ def unrefuted(one: Compiled, found: Found, seed: int) -> Found:
 
     if not (pasted := _to_paste(one, found)):
         return replace(found, nearly=())
-    model, names = extended(one, pasted).model, {*_claim_names(found.nearly)}
+    model, names = extended(one, pasted).model, {*claim_names(found.nearly)}
     model = structs.replace(model, properties=tuple(p for p in model.properties if p.name in names))
     search, end = Search(model, SearchOptions(shorter=0.01, seed=seed)), Deadline(time_left() / 2)
     kept = tuple(
         lemma
-        for lemma, name in zip(found.nearly, _claim_names(found.nearly), strict=True)
+        for lemma, name in zip(found.nearly, claim_names(found.nearly), strict=True)
         if end.remaining >= _LEMMA_WORK
         and isinstance(search.find_violation(name, _LEMMA_WORK), NotReached)
     )
@@ -648,7 +576,7 @@ def _verify_with(
     names = tuple(declaration.name for declaration in claims(invariants))
     number = sum(property_.name in names for property_ in report.model.properties)
     there = {property_.name for property_ in report.model.properties}
-    names += tuple(n for n in _claim_names(invariants) if n in there and n not in names)
+    names += tuple(n for n in claim_names(invariants) if n in there and n not in names)
     properties = tuple(
         structs.replace(result, found=number)
         if result.property.kind == "safety" and result.status == "proved"

@@ -31,7 +31,7 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.prove.counted import with_quorum_tests
-from accordant.prove.obligations import Obligations, Task, obligations
+from accordant.prove.obligations import Generator, Obligations, Task, generator
 from accordant.prove.relational import relationalise
 
 
@@ -44,6 +44,13 @@ def work_of(
     only: Container[str] | None = None,
 ) -> Obligations:
     """Return all that is to be shown of a model; see `obligations`, and `counted` for that flag."""
+    return generator_of(model, facts, lemmas=lemmas, counted=counted)(only)
+
+
+def generator_of(
+    model: Model, facts: Sequence[Axiom], *, lemmas: bool = True, counted: bool = False
+) -> Generator:
+    """Return what gives `work_of` for any value of `only`."""
     switched = _with_named_guards(_switched(model))
     # A proof whose properties mention no quorum needs its sizes as numbers, unless it has facts
     # about quorums that no handler uses: those can only be meant for the sizes.
@@ -52,9 +59,12 @@ def work_of(
     stated = {s for fact in model.facts if fact.formula for s in symbols_of(fact.formula)}
     mixed = mixed or bool((members & stated).difference(*map(symbols_of, mentioned(model))))
     read = with_quorum_tests(switched) if counted and mixed else switched
-    work = obligations(switched, relationalise(read), facts, lemmas=lemmas, read=read, only=only)
-    if switched is model:
-        return work
+    generate = generator(switched, relationalise(read), facts, lemmas=lemmas, read=read)
+    return generate if switched is model else lambda only: _of_the_model(model, generate(only))
+
+
+def _of_the_model(model: Model, work: Obligations) -> Obligations:
+    """Return some work with the actions of a model in place of those with switches."""
     originals = {action.name: action for action in model.actions}
 
     def of_the_model(task: Task) -> Task:

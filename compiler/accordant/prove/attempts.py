@@ -71,6 +71,8 @@ class Attempt(NamedTuple):
         return effort in self.efforts
 
 
+ALONE: Final[tuple[Effort, ...]] = ("alone",)
+BRIEF: Final[tuple[Effort, ...]] = ("brief",)
 TRIAGE: Final[tuple[Effort, ...]] = ("triage",)
 FIRST: Final[tuple[Effort, ...]] = ("quick", "short", "long")
 SHORT: Final[tuple[Effort, ...]] = ("short", "long", "short only")
@@ -83,6 +85,9 @@ _MODEL_BASED: Final[tuple[Engine, ...]] = ("model-based", "blocking")
 
 
 def _first_order() -> Iterator[Attempt]:
+    yield Attempt(ALONE, "alone", "z3", TINY)
+    yield Attempt(BRIEF, "all", "model-based", WORK // 10)
+    yield Attempt(BRIEF, "all", "both ways", SMALL, total=True)
     yield Attempt(TRIAGE, "cached", "model-based", WORK // 6)
     yield Attempt(TRIAGE, "stratified", "z3", TINY)
     yield Attempt(TRIAGE, "all", "model-based", WORK // 10)
@@ -122,6 +127,8 @@ def _first_order() -> Iterator[Attempt]:
 
 def _integers() -> Iterator[Attempt]:
     """Rows with more lemmas about `sums` are made only where there are sums."""
+    yield Attempt(ALONE, "alone", "z3", TINY)
+    yield Attempt(BRIEF, "all", "both ways", SMALL, total=True)
     yield Attempt(FIRST, "cached", "z3", MEDIUM, total=True)
     yield Attempt(FIRST, "stratified", "z3", SMALL)
     yield Attempt(FIRST, "near", "both ways", MEDIUM)
@@ -152,6 +159,7 @@ def _maps() -> Iterator[Attempt]:
 
 def _direct() -> Iterator[Attempt]:
     reaches = (Reach.NARROW, Reach.NORMAL)
+    yield Attempt(BRIEF, "all", "direct", MEDIUM)
     for reach in reaches:
         yield Attempt(FIRST, "cached", "direct", LARGE, reach=reach)
     yield Attempt(FIRST, "light", "direct", MEDIUM, when="heavy")

@@ -21,7 +21,7 @@ import hashlib
 from collections.abc import Callable, Container, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
-from typing import assert_never
+from typing import TypeAlias, assert_never
 
 from msgspec import structs
 
@@ -143,6 +143,10 @@ class Obligations:
     members: Mapping[Sort, tuple[Element, ...]] = field(repr=False)
 
 
+Generator: TypeAlias = Callable[[Container[str] | None], Obligations]
+"""Gives the obligations of all assertions, and of the properties with some names; None: of all."""
+
+
 def obligations(
     model: Model,
     encoded: Model,
@@ -160,6 +164,13 @@ def obligations(
     is not `model` but one with all its steps; see `counted`. With `only`, the other properties are
     hypotheses that the caller has proved.
     """
+    return generator(model, encoded, facts, lemmas=lemmas, read=read)(only)
+
+
+def generator(
+    model: Model, encoded: Model, facts: Iterable[Axiom], *, lemmas: bool, read: Model | None
+) -> Generator:
+    """Return what gives the `obligations` for any value of `only`, and shares their common part."""
     enums = members(encoded)
     given = [one for a in (*encoded.axioms, *facts) for one in with_known_bases(encoded, a)]
     totals = tuple(axioms_about_totals(model)) if uses_sums(model) else ()
@@ -167,39 +178,47 @@ def obligations(
     if model.clocks is not None:  # true in every reachable state, whatever the handlers do
         axioms += tuple(hypothesis(*named, enums) for named in model.clocks.invariants())
     properties = tuple(hypothesis(p.name, p.formula, enums) for p in encoded.properties)
-    wanted = [p for p in encoded.properties if only is None or p.name in only]
-    symbols = {p.name: symbols_of(p.formula) for p in wanted}
-    lifted = {p.name: lift_conditionals(_apart(p.formula)) for p in wanted}
-    originals = {action.name: action for action in model.actions}
-    tasks: list[Task] = []
-    untouched: list[Obligation] = []
-    initial = Transition(None, encoded.initial, enums)
-    for property_ in wanted:
-        obligation = Obligation("initial", property_.name, None)
-        tasks.append(initial.task(obligation, initial.after(property_.formula)))
-    for action in encoded.actions:
-        step = Transition(action, action.updates, enums)
-        for assertion in action.assertions:
-            obligation = Obligation("assertion", assertion.name, originals[action.name])
-            tasks.append(step.task(obligation, step.before(assertion.formula)))
-            if lemmas:
-                step.give(assertion.name, assertion.formula)
-        for property_ in wanted:
-            obligation = Obligation("preserved", property_.name, originals[action.name])
-            after = None
-            if action.changed & symbols[property_.name]:
-                after = step.after(property_.formula)
-            if after is None or after == lifted[property_.name]:
-                untouched.append(obligation)
-            else:
-                tasks.append(step.task(obligation, after))
     graphs = zip(model.symbols, encoded.symbols, strict=True)
     total = (
         *model.counters.values(),
         *(after for before, after in graphs if before != after),
     )
-    work = Obligations(encoded, axioms, properties, tuple(tasks), tuple(untouched), total, enums)
-    return _with_sources(read or model, work) if model.sorts_of(ListSort) else work
+    originals = {action.name: action for action in model.actions}
+    initial = Transition(None, encoded.initial, enums)
+    steps: list[tuple[Action, Transition, list[Task]]] = []
+    for action in encoded.actions:
+        step, asserted = Transition(action, action.updates, enums), []
+        for assertion in action.assertions:
+            obligation = Obligation("assertion", assertion.name, originals[action.name])
+            asserted.append(step.task(obligation, step.before(assertion.formula)))
+            if lemmas:
+                step.give(assertion.name, assertion.formula)
+        steps.append((action, step, asserted))
+
+    def of(only: Container[str] | None) -> Obligations:
+        wanted = [p for p in encoded.properties if only is None or p.name in only]
+        symbols = {p.name: symbols_of(p.formula) for p in wanted}
+        lifted = {p.name: lift_conditionals(_apart(p.formula)) for p in wanted}
+        tasks: list[Task] = []
+        untouched: list[Obligation] = []
+        for property_ in wanted:
+            obligation = Obligation("initial", property_.name, None)
+            tasks.append(initial.task(obligation, initial.after(property_.formula)))
+        for action, step, asserted in steps:
+            tasks += asserted
+            for property_ in wanted:
+                obligation = Obligation("preserved", property_.name, originals[action.name])
+                after = None
+                if action.changed & symbols[property_.name]:
+                    after = step.after(property_.formula)
+                if after is None or after == lifted[property_.name]:
+                    untouched.append(obligation)
+                else:
+                    tasks.append(step.task(obligation, after))
+        work = Obligations(encoded, axioms, properties, (*tasks,), (*untouched,), total, enums)
+        return _with_sources(read or model, work) if model.sorts_of(ListSort) else work
+
+    return of
 
 
 def _with_sources(model: Model, work: Obligations) -> Obligations:

@@ -12,7 +12,9 @@ from accordant.modelcheck import LIVENESS_STATES
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
 
+    from accordant.model.system import Property
     from accordant.prove.advice import Advisor
+    from accordant.verdict import Obligation
 
 Progress: TypeAlias = Callable[[int, int, str], None]
 """Called with how much is done, of how much, and a description of the current work."""
@@ -37,6 +39,9 @@ class VerifyOptions:
     `endless`: whether the search beside inference may use all of inference's time, if that is more
     than `search_seconds`, and continue with ever larger instances.
     `advisor`: who suggests hypotheses for the obligations that the first attempts leave open.
+    `derived`: the names of the properties that were read off the code, on which there are no notes.
+    `likely`: unproved invariants, which a counterexample to induction satisfies if it can.
+    `on_failure` is called when an obligation has turned out to be false.
     """
 
     timeout: float = 300.0
@@ -56,6 +61,9 @@ class VerifyOptions:
     vacuity: bool = True
     endless: bool = False
     advisor: Advisor | None = None
+    derived: frozenset[str] = frozenset()
+    likely: tuple[Property, ...] = ()
+    on_failure: Callable[[Obligation], None] | None = None
 
     @property
     def before_inference(self) -> bool:

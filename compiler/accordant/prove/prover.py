@@ -60,19 +60,24 @@ class Prover:
         return "integers" if integers else "first-order"
 
     def prove(
-        self, task: Task, effort: Effort, near: Iterable[frozenset[str]], deadline: Deadline
+        self,
+        task: Task,
+        effort: Effort,
+        near: Iterable[frozenset[str]],
+        deadline: Deadline,
+        without: frozenset[str] = frozenset(),
     ) -> Finding:
-        """Try to prove `task` until `deadline`.
+        """Try to prove `task` until `deadline`, `without` the properties of some names.
 
         `near` are cores of earlier proofs of the same formulas, possibly with other hypotheses.
         """
         start, cores = time.monotonic(), tuple(near)
         if self._without_maps and (part := self._without_maps[0].task(task)):
-            found = self._without_maps[1].prove(part, effort, cores, deadline)
+            found = self._without_maps[1].prove(part, effort, cores, deadline, without)
             if found.status == "unsat":
                 return found
         for left_out in dict.fromkeys((self._selector.unhinted(task), frozenset[str]())):
-            found = self._prove(task, effort, cores, left_out, deadline)
+            found = self._prove(task, effort, cores, left_out, without, deadline)
             if found.status in ("unsat", "late"):
                 break
         return replace(found, seconds=time.monotonic() - start)
@@ -83,9 +88,10 @@ class Prover:
         effort: Effort,
         cores: Sequence[frozenset[str]],
         left_out: frozenset[str],
+        without: frozenset[str],
         deadline: Deadline,
     ) -> Finding:
-        usable = tuple(h for h in self._selector.usable(task) if h.name not in left_out)
+        usable = tuple(h for h in self._selector.usable(task, without) if h.name not in left_out)
         table, engines = self.table(task), self._engines
         sums = table != "first-order" and (
             engines.has_sums(task.formulas) or engines.summing(usable)

@@ -19,6 +19,7 @@ Selection: TypeAlias = Literal[
     "cached",  # each core of an earlier proof of the same formulas
     "stratified",  # those that add no cycle to the alternation graph, nearest first
     "acyclic",  # those that are on no cycle by themselves
+    "alone",  # the axioms and the task's own property
     "near",  # those that read one variable at most that the task does not
     # A witness is an `exists` inside a `forall`. Such hypotheses feed each other without end, and a
     # proof needs few of them. The task's own property counts as universal.
@@ -55,10 +56,11 @@ class Selector:
         self._direct = {h.digest for h in own}
         self._heavy = {h.digest for h in own if _has_exists(h)}
 
-    def usable(self, task: Task) -> Hypotheses:
-        """Return all that a task may use, formulas that say the same once."""
+    def usable(self, task: Task, without: frozenset[str] = frozenset()) -> Hypotheses:
+        """Return all that a task may use but some properties, formulas that say the same once."""
         theory = self._theory
-        usable = (*theory.axioms, *theory.properties) if task.inductive else theory.axioms
+        properties = (h for h in theory.properties if h.name not in without)
+        usable = (*theory.axioms, *properties) if task.inductive else theory.axioms
         return tuple({hypothesis.digest: hypothesis for hypothesis in usable}.values())
 
     def unhinted(self, task: Task) -> frozenset[str]:
@@ -92,6 +94,8 @@ class Selector:
         match selection:
             case "all":
                 yield usable
+            case "alone":
+                yield tuple(h for h in usable if h.digest in self._axioms or h.name == name)
             case "cached":
                 yield from (tuple(h for h in usable if h.digest in core) for core in cores)
             case "stratified":
@@ -176,7 +180,8 @@ class Selector:
         )
 
     def _one_of_many(self, task: Task, usable: Hypotheses) -> Iterator[Hypotheses]:
-        rest = [h for h in self._theory.properties if self._alternations[h.digest]]
+        given = (h for h in self._theory.properties if h in usable)
+        rest = [h for h in given if self._alternations[h.digest]]
         if not task.inductive or len(rest) < _MANY:
             return
         universal = tuple(h for h in usable if h not in rest)

@@ -146,7 +146,9 @@ def solve(
         if core is None:
             open_tasks.append(index)
         else:
-            record(index, Answer(task, Proved("cache"), _named(core, names), 0.0))
+            assert cache is not None
+            by = Proved("solver" if cache.is_new(task.digest) else "cache")
+            record(index, Answer(task, by, _named(core, names), 0.0))
 
     def near(index: int) -> tuple[frozenset[str], ...]:
         return cache.near(work.tasks[index].digest) if cache is not None else ()

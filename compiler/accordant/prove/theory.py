@@ -10,10 +10,13 @@ from accordant.model.sorts import DeclaredSort
 from accordant.model.term import Element, Sort, Symbol
 from accordant.prove.obligations import Hypothesis, Obligations
 
-Effort = Literal["triage", "quick", "short", "long", "short only", "long only", "z3 only"]
+Effort = Literal[
+    "alone", "brief", "triage", "quick", "short", "long", "short only", "long only", "z3 only"
+]
 """How much is tried, least first. `short only` and `long only` leave out the attempts of the effort
 before, which have failed. `triage` sorts out the obligations for which hints are worth asking.
-`z3 only` is `quick` without model-based instantiation."""
+`z3 only` is `quick` without model-based instantiation. `brief` is for hypotheses that may well be
+too few, and `alone` for an obligation that may need no other property."""
 
 
 @dataclass(frozen=True, slots=True)

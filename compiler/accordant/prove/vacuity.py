@@ -193,13 +193,14 @@ def vacuity_of_whole(
     seconds: float,
     shown: frozenset[str] = frozenset(),
     notes: bool = True,
+    derived: Set[str] = frozenset(),
 ) -> tuple[Finding, ...]:
     """Return what would make the proof of a model vacuous, and what a reader should know.
 
     `shown`: the actions that an execution, known already, has shown to be possible. `proved`: all
     obligations are. Only then is it asked which invariants follow from others, and only then do the
     properties say that an action can never happen. Without `notes` it is not asked what is only
-    good to know, and nothing is kept. `seconds` is a time limit.
+    good to know, and nothing is kept. `seconds` is a time limit. `derived` properties get no note.
     """
     model = search.model
     marked = _implied(model)
@@ -213,7 +214,7 @@ def vacuity_of_whole(
             looked=looked or "nothing",
             inconsistent=not search.scopes and _inconsistent(work),
             dead=frozenset(name for name in sorted(unseen) if proved and _excluded(work, name)),
-            redundant=_followers(work, finder) if proved and notes else frozenset(),
+            redundant=_followers(work, finder, derived) if proved and notes else frozenset(),
         )
         found = findings(model, search, evidence, inf)
     if proved and notes:
@@ -288,13 +289,16 @@ def _excluded(work: Obligations, name: str) -> bool:
     return _holds(replace(work, tasks=(exclusion(work, action),)))
 
 
-def _followers(work: Obligations, finder: CounterexampleFinder) -> frozenset[str]:
+def _followers(
+    work: Obligations, finder: CounterexampleFinder, derived: Set[str]
+) -> frozenset[str]:
     """Return invariants that follow from the other properties, without the step.
 
     A small structure in which all others hold and the one does not settles most of them.
     """
     deadline = allowance(_PROOF_WORK)
-    names = [p.name for p in finder.context.model.properties if p.kind == "invariant"]
+    invariants = (p.name for p in finder.context.model.properties if p.kind == "invariant")
+    names = [name for name in invariants if name not in derived]
     try:
         independent = limited(None, lambda: finder.independent(names, _PROOF_WORK))
     except OutOfTime:  # these are only notes, and the finder is not used after them

@@ -1,0 +1,1 @@
+"""Candidate lemmas that are read off a model by dataflow, with no search. None is trusted."""

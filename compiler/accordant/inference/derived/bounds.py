@@ -1,0 +1,127 @@
+"""Difference bounds, `low + gap <= high`, between integers or values of an ordered type.
+
+In an ordered type a gap of one or more means `<`. Only a counter's successor gives a negative gap.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple, TypeAlias
+
+from accordant.model.operations import length
+from accordant.model.system import Model
+from accordant.model.term import (
+    INT,
+    ZERO,
+    Apply,
+    Arithmetic,
+    AtMost,
+    Equal,
+    Not,
+    Number,
+    Operation,
+    Sort,
+    Term,
+    arithmetic,
+    at_most,
+    negation,
+)
+
+Gaps: TypeAlias = dict[tuple[Term, Term], int]
+"""The greatest known gap between a lower and a higher term."""
+
+
+class Bound(NamedTuple):
+    """`low + gap <= high`."""
+
+    low: Term
+    high: Term
+    gap: int
+
+
+def offset_of(term: Term) -> tuple[Term, int]:
+    """Return a term without the literal that is added to it, and that literal."""
+    match term:
+        case Number(value=value):
+            return ZERO, value
+        case Arithmetic(operator="+" | "-" as sign, left=left, right=Number(value=value)):
+            base, offset = offset_of(left)
+            return base, offset + value if sign == "+" else offset - value
+        case Arithmetic(operator="+", left=Number(value=value), right=right):
+            base, offset = offset_of(right)
+            return base, offset + value
+        case Operation(operator="length", arguments=(Operation(operator="empty"),)):
+            return ZERO, 0
+        case Operation(
+            operator="length",
+            arguments=(Operation(operator="+", arguments=(start, Operation(operator="unit"))),),
+        ):
+            base, offset = offset_of(length(start))
+            return base, offset + 1
+        case _:
+            return term, 0
+
+
+def between(low: Term, high: Term, gap: int) -> Bound:
+    """Return a bound between two terms, with their literals moved into the gap."""
+    lower, added = offset_of(low)
+    higher, taken = offset_of(high)
+    return Bound(lower, higher, gap + added - taken)
+
+
+def closed(bounds: Iterable[Bound]) -> Gaps:
+    """Return all that follows from some bounds by transitivity (Floyd and Warshall)."""
+    above: dict[Term, dict[Term, int]] = {}
+    for low, high, gap in bounds:
+        own = above.setdefault(low, {})
+        own[high] = max(gap, own.get(high, gap))
+    for middle, further in above.items():
+        for own in above.values():
+            if own is not further and (first := own.get(middle)) is not None:
+                for high, second in further.items():
+                    own[high] = max(first + second, own.get(high, first + second))
+    return {(low, high): g for low, own in above.items() for high, g in own.items() if low != high}
+
+
+class Orders:
+    """Translates between the comparisons of a model and bounds."""
+
+    def __init__(self, model: Model) -> None:
+        self._less, self._next = model.orders, {*model.counters.values()}
+
+    def has(self, sort: Sort) -> bool:
+        """Whether the values of a sort are ordered."""
+        return sort == INT or sort in self._less
+
+    def is_comparison(self, literal: Term) -> bool:
+        """Whether a literal says no more than its bounds."""
+        atom = literal.operand if isinstance(literal, Not) else literal
+        return isinstance(atom, AtMost) or (isinstance(atom, Apply) and atom.symbol.kind == "less")
+
+    def bounds(self, literal: Term) -> Iterator[Bound]:
+        """Yield the bounds that a literal states."""
+        match literal:
+            case AtMost(left=low, right=high):
+                yield between(low, high, 0)
+            case Not(operand=AtMost(left=high, right=low)):
+                yield between(low, high, 1)
+            case Apply(symbol=symbol, arguments=(low, high)) if symbol.kind == "less":
+                yield Bound(low, high, 1)
+            case Not(operand=Apply(symbol=symbol, arguments=(high, low))) if symbol.kind == "less":
+                yield Bound(low, high, 0)
+            case Apply(symbol=symbol, arguments=(low, high)) if symbol in self._next:
+                yield from (Bound(low, high, 1), Bound(high, low, -1))
+            case Equal(left=left, right=right) if self.has(left.sort):
+                yield from (between(left, right, 0), between(right, left, 0))
+            case _:
+                pass
+
+    def formula(self, bound: Bound) -> Term:
+        """Return a bound as a formula. In an ordered type, its gap must not be negative."""
+        low, high, gap = bound
+        if low.sort != INT:
+            less = self._less[low.sort]
+            return Apply(less, (low, high)) if gap else negation(Apply(less, (high, low)))
+        if high == ZERO or (gap < 0 and low != ZERO):
+            return at_most(low, arithmetic("+", high, Number(-gap)))
+        return at_most(arithmetic("+", low, Number(gap)), high)

@@ -1,0 +1,78 @@
+"""Formulas about locals, restated for the row of a message or a late call that was made of them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence, Set
+
+from accordant.inference.derived.candidate import rule
+from accordant.inference.derived.clauses import clauses
+from accordant.inference.derived.holders import columns
+from accordant.inference.derived.literals import (
+    canonical,
+    isolated,
+    literals_of,
+    simplified,
+    solved,
+    substituted,
+    table_of,
+)
+from accordant.model.system import Model
+from accordant.model.term import (
+    TRUE,
+    Apply,
+    Term,
+    Var,
+    conjunction,
+    equal,
+    exists,
+    forall,
+    free_variables,
+    implication,
+)
+
+
+def carried(
+    model: Model, row: Apply, links: Sequence[Term], formulas: Sequence[Term]
+) -> Iterator[Term]:
+    """Yield that wherever there is such a row, some formulas hold of values that it was made of.
+
+    The `links` are known of these values. Each formula is stated alone, since another may be false.
+    Those that share an unknown value are also stated together.
+    """
+    named = [
+        column if free_variables(value) else value
+        for column, value in zip(columns(model, row.symbol.arguments), row.arguments, strict=True)
+    ]
+    own = set[Var]().union(*map(free_variables, named))
+    given = [*map(canonical, map(equal, named, row.arguments)), *links]
+    unknown = sorted(set[Var]().union(*map(free_variables, (*given, *formulas))) - own, key=repr)
+    equations = (isolated(unknown, one) for one in literals_of(conjunction(given)))
+    values, ties = solved(unknown, equations)
+    said = [part for formula in formulas for part in parts(substituted(formula, values))]
+    groups: dict[tuple[Term, ...], None] = {}
+    for part in said:
+        groups[part,] = None
+        groups[tuple(_connected([part], said, own))] = None
+    for group in groups:
+        whole = conjunction(_connected(group, ties, own))
+        hidden = sorted(free_variables(whole) - own, key=repr)
+        yield rule([Apply(row.symbol, tuple(named))], exists(hidden, whole))
+
+
+def parts(formula: Term) -> Iterator[Term]:
+    """Yield the conjuncts of a formula, without the variables that their premises define."""
+    for clause in clauses(formula):
+        values, premises = solved(clause.variables, clause.premises)
+        conclusion = simplified(substituted(clause.conclusion, values), table_of(premises))
+        if (body := implication(conjunction(premises), conclusion)) != TRUE:
+            yield canonical(forall(clause.variables, body))
+
+
+def _connected(start: Sequence[Term], others: Sequence[Term], known: Set[Var]) -> list[Term]:
+    """Return some formulas, and those others to which unknown variables lead from them."""
+    found, count = {*start}, 0
+    while count != len(found):
+        count = len(found)
+        unknown = set[Var]().union(*map(free_variables, found)) - known
+        found.update(one for one in others if not unknown.isdisjoint(free_variables(one)))
+    return [one for one in dict.fromkeys((*others, *start)) if one in found]

@@ -1,0 +1,233 @@
+"""The facts of each holder, by forward dataflow.
+
+A holder has the facts that are common to all its creations. A step that finds a holder in its guard
+knows these facts, and passes them on to the holders that it makes.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from functools import reduce
+from typing import TypeAlias
+
+from accordant.deadline import Deadline
+from accordant.inference.derived.bounds import Bound, Orders, between
+from accordant.inference.derived.holders import Holder, holders_of, tasks_of
+from accordant.inference.derived.literals import (
+    applications,
+    is_contradictory,
+    matched,
+    solved,
+    substituted,
+)
+from accordant.inference.derived.paths import Path, paths_of
+from accordant.inference.derived.stability import Stability
+from accordant.inference.derived.transfer import Creation, Facts, Transfer, made
+from accordant.model.clocks import rounded
+from accordant.model.forms import instantiate, rebuild
+from accordant.model.system import Model
+from accordant.model.term import (
+    BOOL,
+    TRUE,
+    ZERO,
+    Apply,
+    Symbol,
+    Term,
+    Var,
+    free_variables,
+)
+
+_Premise: TypeAlias = tuple[Holder, dict[Var, Term], list[Term]]
+"""A holder, values for its variables, and its premise with these."""
+
+_VISITS = 4
+"""After so many changes the facts of a holder can only become fewer, so that the analysis ends."""
+
+
+class Flow:
+    """The analysis of one model. Raises `OutOfTime` at the `deadline`.
+
+    `facts` has no entry for a holder that no step makes. `cases` has those of each creation.
+    `always` has for the holder of a variable's value the facts that hold of its initial value too.
+    `steps` are the paths through the code of each task, with the labels at which they may end.
+    """
+
+    def __init__(self, model: Model, deadline: Deadline) -> None:
+        self.model, self.orders, self.deadline = model, Orders(model), deadline
+        self.tasks = tasks_of(model)
+        self.paths: list[Path] = []
+        for action in (action for action in model.actions if not action.raises):
+            deadline.check()
+            self.paths += paths_of(model, action)
+        self.steps = {
+            task: {path: task.ends(path) for path in self.paths if task.is_continued_by(path)}
+            for task in self.tasks
+        }
+        self.holders = [*holders_of(model, self.tasks)]
+        self._about: dict[Symbol, list[Holder]] = {}
+        for holder in self.holders:
+            self._about.setdefault(holder.row.symbol, []).append(holder)
+        self._premises: dict[Term, list[_Premise]] = {}
+        self._instances: dict[tuple[Facts, tuple[tuple[Var, Term], ...]], list[Term]] = {}
+        self._creations = {holder: [*self._creations_of(holder)] for holder in self.holders}
+        self.facts: dict[Holder, Facts] = {}
+        self.cases: dict[Holder, list[Facts]] = {}
+        self.always: dict[Holder, Facts] = {}
+        self.stability = Stability(self.orders, self.paths, self.known)
+        self._solve()
+        # That a variable only grows may follow from a fact, such as that it is below a clock.
+        better = Stability(self.orders, self.paths, self.known)
+        if better.moves != self.stability.moves:
+            self.stability = better
+            self._solve()
+
+    def _creations_of(self, holder: Holder) -> Iterator[Creation]:
+        task, renaming = holder.task, {variable: made(variable) for variable in holder.variables}
+        for path in self._paths_to(holder):
+            self.deadline.check()
+            values: dict[Var, Term] = {**renaming}
+            if task is not None:
+                who = zip(task.who, task.instance(path) or (), strict=True)
+                values |= {column: term for column, term in who if isinstance(column, Var)}
+            premise = [substituted(literal, values) for literal in holder.premise]
+            for own, rest in path.making([*renaming.values()], premise, kept=task is not None):
+                further, literals = solved(path.action.parameters[::-1], (*path.literals, *rest))
+                whole = {
+                    made(variable): substituted(substituted(value, own), further)
+                    for variable, value in values.items()
+                }
+                if not is_contradictory({*literals}):
+                    yield Creation(holder, path, further | whole, literals)
+
+    def _paths_to(self, holder: Holder) -> Iterator[Path]:
+        """Yield the paths that may make a holder."""
+        task = holder.task
+        if task is None:
+            yield from (path for path in self.paths if holder.row.symbol in path.updates)
+        elif holder.answered:
+            answering = (path for path in self.paths if task.flags[0] in path.updates)
+            own = (path for path in answering if path.gains[task.flags[0]])
+            yield from (path for path in own if task.origin(path) == holder.label)
+        else:
+            yield from (path for path, ends in self.steps[task].items() if holder.label in ends)
+
+    def _solve(self) -> None:
+        transfer = Transfer(self.model, self.orders, self.stability)
+        self.facts, self.cases, self.always = {}, {}, {}
+        last: dict[int, tuple[list[Term], Facts]] = {}
+        changes, before = Counter[Holder](), -1
+        while before != changes.total():
+            before = changes.total()
+            for holder in self.holders:
+                self.deadline.check()
+                cases = []
+                for creation in self._creations[holder]:
+                    if (known := self._before(creation)) is None:
+                        continue
+                    if id(creation) not in last or last[id(creation)][0] != known:
+                        self.deadline.check(1e-4 * len(known))
+                        last[id(creation)] = known, transfer.facts(creation, known)
+                    cases.append(last[id(creation)][1])
+                if cases and self._update(holder, cases, widens=changes[holder] >= _VISITS):
+                    changes[holder] += 1
+
+    def _update(self, holder: Holder, cases: list[Facts], *, widens: bool) -> bool:
+        """Give a holder the facts of some cases; return whether that is a change."""
+        old, new = self.facts.get(holder), reduce(Facts.meet, cases)
+        if old is not None and widens:
+            same = {
+                pair: gap for pair, gap in old.gaps.items() if new.gaps.get(pair, gap - 1) >= gap
+            }
+            new = Facts(old.meet(new).literals, same)
+        self.cases[holder] = cases
+        if old is not None and ({*old.literals}, old.gaps) == ({*new.literals}, new.gaps):
+            return False
+        self.facts[holder] = new
+        if holder.subject is not None:
+            gaps = {
+                pair: gap
+                for pair, whole in new.gaps.items()
+                if holder.subject in pair
+                for gap in dict.fromkeys((min(whole, 0), whole))
+                if self._holds_initially(Bound(*pair, gap))
+            }
+            self.always[holder] = Facts((), gaps)
+        return True
+
+    def _holds_initially(self, bound: Bound) -> bool:
+        """Whether a bound holds in the initial state, with the clocks at zero."""
+        initial = {update.symbol: update for update in self.model.initial}
+
+        def value(term: Term) -> Term:
+            if rounded(term) is not None:
+                return ZERO
+            if isinstance(term, Apply) and (update := initial.get(term.symbol)):
+                return instantiate(
+                    update.value, dict(zip(update.formals, term.arguments, strict=True))
+                )
+            return rebuild(term, value)
+
+        low, high = value(bound.low), value(bound.high)
+        is_least = low == high or (isinstance(low, Apply) and low.symbol.kind == "zero")
+        if is_least and bound.gap <= 0:
+            return True
+        return self.orders.formula(between(low, high, bound.gap)) == TRUE
+
+    def _before(self, creation: Creation) -> list[Term] | None:
+        """Return what is known before a creation; None if it needs a holder that nothing makes."""
+        if any(holder not in self.facts for holder, _ in self._found(creation.literals)):
+            return None
+        written = (
+            term for writes in creation.path.gains.values() for w in writes for term in w.row
+        )
+        read = [substituted(term, creation.values) for term in written if term.sort != BOOL]
+        known = self.known([*creation.literals, *read])
+        return None if is_contradictory({*known}) else known
+
+    def known(self, terms: Sequence[Term]) -> list[Term]:
+        """Return the literals among some terms, and the facts of the holders in them."""
+        self.deadline.check(3e-5 * len(terms))
+        known = dict.fromkeys(term for term in terms if term.sort == BOOL)
+        for _ in range(2):  # the facts of a task name the locals that have facts of their own
+            for holder, values in [*self._found([*known])]:
+                if holder in self.facts:
+                    known |= dict.fromkeys(self._instance(self.facts[holder], values))
+        known |= dict.fromkeys(self.always_of([*terms, *known]))
+        return [literal for literal in known if literal != TRUE]
+
+    def always_of(self, terms: Sequence[Term]) -> Iterator[Term]:
+        """Yield what always holds of the values of variables that some terms read."""
+        free = set[Var]().union(*map(free_variables, terms))
+        for applied in applications(terms):
+            for holder in self._about.get(applied.symbol, ()):
+                if holder in self.always and free_variables(applied) <= free:
+                    own = matched(holder.row, applied, holder.variables)
+                    if own is not None:
+                        yield from self._instance(self.always[holder], own)
+
+    def _instance(self, facts: Facts, values: dict[Var, Term]) -> list[Term]:
+        if (key := (facts, (*values.items(),))) not in self._instances:
+            self._instances[key] = [substituted(one, values) for one in facts.formulas(self.orders)]
+        return self._instances[key]
+
+    def _found(self, literals: Sequence[Term]) -> Iterator[tuple[Holder, dict[Var, Term]]]:
+        """Yield the holders whose premises are among some literals, each with its values."""
+        known = {*literals}
+        for literal in literals:
+            if literal not in self._premises:
+                self._premises[literal] = [*self._ending_with(literal)]
+            for holder, values, premise in self._premises[literal]:
+                if known.issuperset(premise):
+                    yield holder, values
+
+    def _ending_with(self, literal: Term) -> Iterator[_Premise]:
+        """Yield the premises of which a literal can be the last part."""
+        for applied in applications([literal]):
+            for holder in self._about.get(applied.symbol, ()):
+                found = matched(holder.row, applied, free_variables(holder.row))
+                if found is not None:
+                    values = {v: term for v, term in found.items() if v in holder.variables}
+                    premise = [substituted(part, values) for part in holder.premise]
+                    if premise[-1] == literal:
+                        yield holder, values, premise

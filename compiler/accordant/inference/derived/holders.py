@@ -1,0 +1,236 @@
+"""What can hold a fact over time: a waiting task, an answer, a message, a late call, a variable."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import chain, islice, product
+
+from accordant.inference.derived.literals import applications, canonical, is_set, substituted
+from accordant.inference.derived.paths import Path, with_singles
+from accordant.inference.printing.tasks import waits_at
+from accordant.inference.shapes import argument_shapes, cases_of
+from accordant.model.layout import symbols_in
+from accordant.model.system import Crashed, Model, Task
+from accordant.model.term import (
+    BOOL,
+    FALSE,
+    TRUE,
+    Apply,
+    Element,
+    Equal,
+    Sort,
+    Term,
+    Var,
+    conjunction,
+    equal,
+    free_variables,
+    negation,
+)
+
+_CASES = 32
+"""The most combinations of the cases of the unions in one row."""
+
+
+def columns(model: Model, sorts: Sequence[Sort], prefix: str = "column") -> tuple[Term, ...]:
+    """Return a variable for each sort, or the node of a single role."""
+    return tuple(with_singles(model, Var(f"{prefix} {n}", sort)) for n, sort in enumerate(sorts))
+
+
+class TaskState:
+    """The symbols of a task. `who` stands for its node and keys.
+
+    `locals` and `answers` have for each symbol the labels at which it has a value.
+    """
+
+    def __init__(self, model: Model, task: Task) -> None:
+        role = next(role for role in model.roles if role.name == task.role)
+        variables = (*role.variables, *model.ghosts.variables)
+        stored = {variable.name: [*symbols_in(variable.stored)] for variable in variables}
+        scopes = dict(task.scopes)
+        scoped = {s: labels for name, labels in scopes.items() for s in stored.get(name, ())}
+        self._model, self.task = model, task
+        self.awaits = stored[task.variables[0]][0]
+        self.flags = [s for name in task.mailbox if name not in scopes for s in stored[name]]
+        self.answers = {s: labels for s, labels in scoped.items() if not s.holder}
+        self.locals = {s: labels for s, labels in scoped.items() if s.holder}
+        self.symbols = {self.awaits, *self.flags, *scoped}
+        self.idle, *self.labels = model.enums[self.awaits.result]
+        self.who = columns(model, self.awaits.arguments)
+        self.sites = {c.label: c for c in model.calls if (c.role, c.task) == (task.role, task.name)}
+
+    def at(self, labels: Sequence[str]) -> Term:
+        """Return that the task waits at one of some labels."""
+        return waits_at(Apply(self.awaits, self.who), labels, (self.idle, *self.labels))
+
+    def has_value(self, applied: Apply) -> Term:
+        """Return that a local is in scope, or that an answer has come."""
+        who, symbol = applied.arguments[: len(self.who)], applied.symbol
+        labels = self.locals.get(symbol) or self.answers[symbol]
+        there = waits_at(Apply(self.awaits, who), labels, (self.idle, *self.labels))
+        return there if symbol in self.locals else conjunction((there, Apply(self.flags[0], who)))
+
+    def instance(self, path: Path) -> tuple[Term, ...] | None:
+        """Return the node and keys of the task for which a path is taken, if there is one."""
+        for literal in path.literals:
+            match literal:
+                case Equal(left=Apply(symbol=self.awaits, arguments=who), right=Element()):
+                    return who
+                case _:
+                    pass
+        starts = self.awaits in path.updates and not isinstance(path.action.trigger, Crashed)
+        return (path.node,) if starts and len(self.who) == 1 else None
+
+    def origin(self, path: Path) -> str:
+        """Return the label at which the task of a path waits before it."""
+        found = path.table.get(Apply(self.awaits, self.instance(path) or ()))
+        return found.name if isinstance(found, Element) else self.idle
+
+    def ends(self, path: Path) -> Sequence[str]:
+        """Return the labels at which the task may wait after a path through its code."""
+        found = path.after(Apply(self.awaits, self.instance(path) or ()))
+        return [found.name] if isinstance(found, Element) else self.labels
+
+    def is_continued_by(self, path: Path) -> bool:
+        """Whether a path runs code of this task."""
+        trigger = path.action.trigger
+        if path.action.role != self.task.role or isinstance(trigger, Crashed):
+            return False
+        return self.instance(path) is not None and not path.action.skips
+
+
+def tasks_of(model: Model) -> list[TaskState]:
+    """Return the tasks of which a model, which may be a slice, has kept all symbols."""
+    roles = {role.name: {v.name for v in role.variables} for role in model.roles}
+    ghosts = {variable.name for variable in model.ghosts.variables}
+    return [
+        TaskState(model, task)
+        for task in model.tasks
+        if task.variables[0] in roles.get(task.role, ())
+        and ghosts.issuperset({*task.mailbox} - dict(task.scopes).keys())
+    ]
+
+
+@dataclass(frozen=True, eq=False)
+class Holder:
+    """The values of some variables for which the literals of a `premise` hold.
+
+    It has the facts of its `parent` too. A holder of a `task` is about one `label`, and may be
+    about the state in which the call there is `answered`. `subject`: the function whose value the
+    holder is about.
+    """
+
+    name: str
+    premise: tuple[Term, ...]
+    parent: Holder | None = None
+    task: TaskState | None = None
+    label: str = ""
+    answered: bool = False
+    subject: Apply | None = None
+
+    @cached_property
+    def row(self) -> Apply:
+        """The application that the last literal of the premise is about."""
+        return applications(self.premise[-1:])[0]
+
+    @property
+    def is_case(self) -> bool:
+        """Whether it is one case of the unions in its parent's row."""
+        return self.parent is not None and len(self.parent.premise) == len(self.premise)
+
+    @cached_property
+    def variables(self) -> tuple[Var, ...]:
+        """The free variables of the premise."""
+        return tuple(sorted(set[Var]().union(*map(free_variables, self.premise)), key=repr))
+
+    @cached_property
+    def node(self) -> Term | None:
+        """The node in whose state it is."""
+        if self.task is not None:
+            return self.task.who[0]
+        return self.row.arguments[0] if self.row.symbol.holder else None
+
+    def owns(self, applied: Apply) -> bool:
+        """Whether a value is part of the holder, so that it does not change while that lasts."""
+        task = self.task
+        if task is None:
+            return applied == self.subject
+        answer = task.answers.get(applied.symbol, ()) if self.answered else ()
+        in_scope = self.label in task.locals.get(applied.symbol, answer)
+        return in_scope and applied.arguments[: len(task.who)] == task.who
+
+
+class Rows:
+    """Splits rows by the cases of the unions and options in them."""
+
+    def __init__(self, model: Model) -> None:
+        self._shapes = argument_shapes(model)
+        signatures = (*model.messages, *model.requests, *model.outputs)
+        self._histories = {h.symbol: (one, h) for one in signatures for h in one.histories}
+
+    def cases(self, row: Apply) -> list[tuple[Term, ...]]:
+        """Return the arguments of a row with each combination of tags, and blanks where unused."""
+        if row.symbol in self._shapes:
+            return cases_of(self._shapes[row.symbol], row.arguments)
+        if row.symbol not in self._histories:
+            return [row.arguments]
+        signature, history = self._histories[row.symbol]
+        parts = [[row.arguments[: 1 + (history.receiver is not None)]]]
+        for field, tag, payload in signature.split(history, row.arguments):
+            own = cases_of(field.shape, payload) if payload else [()]
+            if not isinstance(tag, bool):
+                own = [(FALSE, *field.blanks), *((TRUE, *one) for one in own)]
+            parts.append(own)
+        return [tuple(chain(*one)) for one in islice(product(*parts), _CASES)]
+
+
+def holders_of(model: Model, tasks: Sequence[TaskState]) -> Iterator[Holder]:
+    """Yield the holders of a model, each after its parent."""
+    rows = Rows(model)
+    for task in tasks:
+        for label in task.labels:
+            yield from _of_site(model, rows, task, label)
+    of_tasks = {symbol for task in tasks for symbol in task.symbols}
+    for update in model.initial:
+        symbol = update.symbol
+        if symbol in of_tasks or not (symbol.is_history or symbol.kind == "variable"):
+            continue
+        row = Apply(symbol, columns(model, symbol.arguments))
+        name = f"{symbol.kind} {symbol.declared}" if symbol.is_history else symbol.name
+        initial = substituted(update.value, dict(zip(update.formals, row.arguments, strict=True)))
+        if symbol.result == BOOL:
+            if initial == FALSE:
+                yield from _with_cases(rows, Holder(name, (row,)))
+        elif symbol.result in model.enums:
+            members = (Element(member, symbol.result) for member in model.enums[symbol.result])
+            yield from (Holder(name, (Equal(row, one),)) for one in members if one != initial)
+        else:
+            yield Holder(name, (negation(canonical(equal(row, initial))),), subject=row)
+
+
+def _of_site(model: Model, rows: Rows, task: TaskState, label: str) -> Iterator[Holder]:
+    name = f"{task.task.role}.{task.task.name}"
+    site = Holder(name, (task.at([label]),), None, task, label)
+    parents = [(site, task.locals)]
+    if label in task.sites:
+        premise = (*site.premise, Apply(task.flags[0], task.who))
+        parents.append((Holder(f"{name} answer", premise, site, task, label, True), task.answers))
+    for parent, scopes in parents:
+        yield parent
+        for symbol in (s for s, labels in scopes.items() if label in labels and s.result == BOOL):
+            row = Apply(symbol, columns(model, symbol.arguments))
+            yield from _with_cases(rows, _child(parent, (*parent.premise, row)))
+            if len(row.arguments) == len(task.who) + symbol.unique:  # an option or a flag
+                yield _child(parent, (*parent.premise, negation(is_set(row))))
+
+
+def _child(parent: Holder, premise: tuple[Term, ...]) -> Holder:
+    return Holder(parent.name, premise, parent, parent.task, parent.label, parent.answered)
+
+
+def _with_cases(rows: Rows, holder: Holder) -> Iterator[Holder]:
+    yield holder
+    for case in rows.cases(holder.row):
+        if case != holder.row.arguments:
+            yield _child(holder, (*holder.premise[:-1], Apply(holder.row.symbol, case)))

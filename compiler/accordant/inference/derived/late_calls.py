@@ -1,0 +1,125 @@
+"""What is claimed of a task at an await, as a candidate for the late calls that it makes there.
+
+A late call has only its arguments. The caller and the other locals are quantified existentially,
+together with the derived facts that tie them to the arguments.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from accordant.inference.derived.candidate import Candidate, Kind
+from accordant.inference.derived.carried import carried
+from accordant.inference.derived.clauses import Clause, clauses
+from accordant.inference.derived.flow import Flow
+from accordant.inference.derived.holders import TaskState
+from accordant.inference.derived.literals import (
+    applications,
+    canonical,
+    is_set,
+    matched,
+    simplified,
+    substituted,
+)
+from accordant.inference.derived.paths import Path, with_singles
+from accordant.model.forms import transform
+from accordant.model.term import (
+    TRUE,
+    Apply,
+    Symbol,
+    Term,
+    Var,
+    conjunction,
+    equal,
+    forall,
+    implication,
+    symbols_of,
+)
+
+
+def of_late_calls(flow: Flow) -> Iterator[Candidate]:
+    """Yield the candidates for outlines, and for other invariants that say where a task waits."""
+    claims = [
+        clause
+        for claim in flow.model.properties
+        for clause in clauses(with_singles(flow.model, claim.formula))
+    ]
+    for task in flow.tasks:
+        for path in (
+            path for path in flow.paths if task.flags[1:] and path.gains.get(task.flags[1])
+        ):
+            said = [one for clause in claims if (one := _at(task, path, clause)) != TRUE]
+            if said:
+                yield from _of_call(flow, task, path, said)
+
+
+def _at(task: TaskState, path: Path, clause: Clause) -> Term:
+    """Return what a clause says of the task whose call a path delays."""
+    position = Apply(task.awaits, task.instance(path) or ())
+    for applied in applications(clause.premises):
+        if (values := matched(applied, position, clause.variables)) is not None:
+            # The call of a node that has stopped can still land.
+            given = [p for p in clause.premises if not _is_phase(p, applied.arguments[0])]
+            body = substituted(implication(conjunction(given), clause.conclusion), values)
+            return canonical(forall(clause.variables, simplified(body, path.table)))
+    return TRUE
+
+
+def _is_phase(premise: Term, node: Term) -> bool:
+    found = applications([premise])
+    return [(one.symbol.kind, one.arguments) for one in found] == [("phase", (node,))]
+
+
+def _of_call(flow: Flow, task: TaskState, path: Path, said: Sequence[Term]) -> Iterator[Candidate]:
+    who = task.instance(path) or ()
+    state = _Locals(task, who, flow.known(path.literals))
+    known = flow.known([*path.literals, *state.rows.values()])
+    links = [
+        link
+        for link in (state.named(literal) for literal in known)
+        if task.symbols.isdisjoint(symbols_of(link)) and flow.stability.is_stable(link)
+    ]
+    formulas = [one for one in map(state.named, said) if task.symbols.isdisjoint(symbols_of(one))]
+    for symbol, writes in path.gains.items():
+        for write in writes if symbol not in task.symbols else ():
+            row = Apply(symbol, tuple(map(state.named, write.row)))
+            for formula in carried(flow.model, row, links, formulas):
+                yield Candidate(Kind.CARRIED, f"late {symbol.declared}", formula)
+
+
+class _Locals:
+    """Variables for the locals of one task. `rows` has those of the options that are set."""
+
+    def __init__(self, task: TaskState, who: tuple[Term, ...], known: Sequence[Term]) -> None:
+        self._task, self._who = task, who
+        self.rows: dict[Symbol, Apply] = {}
+        for symbol in (symbol for symbol in task.locals if symbol.unique):
+            if len(symbol.arguments) == len(who) + symbol.unique:
+                row = Apply(symbol, (*who, *self._content(symbol)))
+                same = (
+                    one for one in known if matched(row, one, self._content(symbol)) is not None
+                )
+                given = next(same, row if is_set(row) in known else None)
+                if isinstance(given, Apply):
+                    self.rows[symbol] = given
+
+    def _content(self, symbol: Symbol) -> tuple[Var, ...]:
+        sorts = symbol.arguments[len(self._who) :]
+        return tuple(Var(f"local {symbol.name} {n}", sort) for n, sort in enumerate(sorts))
+
+    def named(self, term: Term) -> Term:
+        """Return a term with variables in place of the locals."""
+        return canonical(transform(term, self._variable))
+
+    def _variable(self, applied: Apply) -> Term:
+        symbol, width = applied.symbol, len(self._who)
+        if symbol not in self._task.locals or applied.arguments[:width] != self._who:
+            return applied
+        rest, variable = applied.arguments[width:], Var(f"local {symbol.name}", symbol.result)
+        if symbol in self.rows:
+            return conjunction(map(equal, rest, self.rows[symbol].arguments[width:]))
+        if not rest:
+            return variable
+        if len(rest) == symbol.unique:
+            return conjunction((variable, *map(equal, rest, self._content(symbol))))
+        return applied

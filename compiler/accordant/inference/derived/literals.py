@@ -1,0 +1,235 @@
+"""Conjunctions of literals: simplifying under them, solving their equations, splitting cases."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from functools import lru_cache
+from itertools import islice, product
+
+from accordant.model.forms import instantiate, lift_conditionals, quantified, rebuild
+from accordant.model.term import (
+    FALSE,
+    TRUE,
+    And,
+    Apply,
+    Arithmetic,
+    Element,
+    Equal,
+    Iff,
+    Implies,
+    Ite,
+    Not,
+    Or,
+    Quantified,
+    Term,
+    Truth,
+    Var,
+    arithmetic,
+    children,
+    conjunction,
+    disjunction,
+    exists,
+    free_variables,
+    negation,
+    subterms,
+)
+
+_CACHED = 50_000
+
+_CASES = 32
+"""The most cases of one formula. With more, it stays whole."""
+
+
+@lru_cache(_CACHED)
+def rank(term: Term) -> tuple[int, str]:
+    """Return a key that sorts terms, the smallest first, and is the same in every run."""
+    return sum(1 for _ in subterms(term)), repr(term)
+
+
+@lru_cache(_CACHED)
+def canonical(term: Term) -> Term:
+    """Return a term with bound variables named by their nesting, and with equations oriented."""
+    if not children(term):
+        return term
+    term = rebuild(term, canonical)
+    if isinstance(term, Quantified):
+        height = sum(isinstance(part, Quantified) for part in subterms(term))
+        order = dict.fromkeys(part for part in subterms(term.body) if part in term.variables)
+        names = {
+            old: Var(f"bound {height}.{number}", old.sort)
+            for number, old in enumerate(order)
+            if isinstance(old, Var)
+        }
+        if tuple(names.values()) != term.variables:
+            body = canonical(instantiate(term.body, dict(names)))
+            return quantified(term.kind, names.values(), body)
+    if isinstance(term, Equal):
+        left, right = sorted(children(term), key=lambda side: (type(side) is Element, rank(side)))
+        return Equal(left, right)
+    return term
+
+
+def substituted(term: Term, values: Mapping[Var, Term]) -> Term:
+    """Return a canonical term with values for some of its variables."""
+    return canonical(instantiate(term, values) if values else term)
+
+
+def literals_of(formula: Term) -> Iterator[Term]:
+    """Yield the conjuncts of a formula, also those under a negation."""
+    match formula:
+        case Truth(value=True):
+            pass
+        case And(operands=operands):
+            for operand in operands:
+                yield from literals_of(operand)
+        case Not(operand=Or(operands=operands)):
+            for operand in operands:
+                yield from literals_of(negation(operand))
+        case Not(operand=Implies(left=left, right=right)):
+            yield from literals_of(left)
+            yield from literals_of(negation(right))
+        case _:
+            yield formula
+
+
+def table_of(literals: Iterable[Term]) -> dict[Term, Term]:
+    """Return the values that some canonical literals give to atoms, and to terms of an enum."""
+    table: dict[Term, Term] = {}
+    for literal in literals:
+        match literal:
+            case Not(operand=atom):
+                table[atom] = FALSE
+            case Equal(left=left, right=Element() as member):
+                table[left] = member
+            case _:
+                table[literal] = TRUE
+    return table
+
+
+def simplified(term: Term, table: Mapping[Term, Term]) -> Term:
+    """Return a canonical term with the values of a table for its subterms."""
+    if term in table:
+        return table[term]
+    if not children(term):
+        return term
+    changed = rebuild(term, lambda child: simplified(child, table))
+    if changed == term:
+        return term
+    changed = canonical(changed)
+    return table.get(changed, changed)
+
+
+def solved(
+    variables: Sequence[Var], literals: Iterable[Term]
+) -> tuple[dict[Var, Term], tuple[Term, ...]]:
+    """Eliminate variables by equations, the first ones first; return values and other literals."""
+    values: dict[Var, Term] = {}
+    left = [*dict.fromkeys(literals)]
+    while solutions := {v: t for one in left for v, t in _solutions(one) if v in variables}:
+        variable = min(solutions, key=variables.index)
+        step = {variable: solutions[variable]}
+        values = {old: substituted(value, step) for old, value in values.items()} | step
+        left = [*literals_of(conjunction(substituted(one, step) for one in left))]
+    return values, tuple(left)
+
+
+def _solutions(literal: Term) -> Iterator[tuple[Var, Term]]:
+    match literal:
+        case Var():
+            yield literal, TRUE
+        case Not(operand=Var() as variable):
+            yield variable, FALSE
+        case Equal(left=left, right=right) | Iff(left=left, right=right):
+            for side, other in ((left, right), (right, left)):
+                if isinstance(side, Var) and side not in free_variables(other):
+                    yield side, other
+        case _:
+            pass
+
+
+def isolated(variables: Collection[Var], literal: Term) -> Term:
+    """Return `x + a = b` as `x = b - a`, if `x` is one of some variables."""
+    if isinstance(literal, Equal):
+        for side, other in (children(literal), children(literal)[::-1]):
+            if isinstance(side, Arithmetic) and side.operator in "+-" and side.left in variables:
+                inverse = arithmetic("-" if side.operator == "+" else "+", other, side.right)
+                return Equal(side.left, inverse)
+    return literal
+
+
+def cases(formula: Term) -> list[tuple[Term, ...]]:
+    """Return conjunctions of canonical literals whose disjunction is a formula."""
+    whole = canonical(lift_conditionals(formula))
+    found = _cases(whole)
+    return found if len(found) <= _CASES else [tuple(literals_of(whole))]
+
+
+def _cases(formula: Term) -> list[tuple[Term, ...]]:
+    match formula:
+        case Truth(value=value):
+            return [()] if value else []
+        case And(operands=operands):
+            every = islice(product(*map(_cases, operands)), _CASES + 1)
+            return [tuple(literal for part in parts for literal in part) for parts in every]
+        case Or(operands=operands):
+            return [case for operand in operands for case in _cases(operand)]
+        case Implies(left=left, right=right):
+            return _cases(negation(left)) + _cases(right)
+        case Ite(condition=test, then=then, otherwise=otherwise):
+            return _cases(And((test, then))) + _cases(And((negation(test), otherwise)))
+        case Not(operand=And(operands=operands)):
+            return _cases(disjunction(map(negation, operands)))
+        case Not(operand=Or() | Implies()):
+            return _cases(conjunction(literals_of(formula)))
+        case Not(operand=Ite(condition=test, then=then, otherwise=otherwise)):
+            return _cases(Ite(test, negation(then), negation(otherwise)))
+        case _:
+            return [(formula,)]
+
+
+def matched(pattern: Term, term: Term, variables: Collection[Var]) -> dict[Var, Term] | None:
+    """Return the values of some variables that make a pattern equal to a term, if there are any."""
+    values: dict[Var, Term] = {}
+    pairs = [(pattern, term)]
+    for one, other in pairs:
+        if isinstance(one, Var) and one in variables:
+            if one.sort != other.sort or values.setdefault(one, other) != other:
+                return None
+        elif isinstance(one, Apply) and isinstance(other, Apply) and one.symbol == other.symbol:
+            pairs += zip(one.arguments, other.arguments, strict=True)
+        elif one != other:
+            return None
+    return values
+
+
+def is_contradictory(literals: Collection[Term]) -> bool:
+    """Whether one literal plainly denies another."""
+    for literal in literals:
+        match literal:
+            case Truth(value=False):
+                return True
+            case Not(operand=atom) if atom in literals:
+                return True
+            case Not(operand=Quantified(kind="exists", variables=variables, body=Apply() as row)):
+                if any(matched(row, other, variables) is not None for other in literals):
+                    return True
+            case _:
+                pass
+    return False
+
+
+def is_set(row: Apply) -> Term:
+    """Return that the option of which this is a row has some content."""
+    first = len(row.arguments) - row.symbol.unique
+    content = [Var(f"content {n}", sort) for n, sort in enumerate(row.symbol.arguments[first:])]
+    return canonical(exists(content, Apply(row.symbol, (*row.arguments[:first], *content))))
+
+
+def applications(terms: Iterable[Term]) -> list[Apply]:
+    """Return the applications of mutable symbols in some terms, each once."""
+    return [*dict.fromkeys(applied for term in terms for applied in _applications(term))]
+
+
+@lru_cache(_CACHED)
+def _applications(term: Term) -> tuple[Apply, ...]:
+    return tuple(part for part in subterms(term) if isinstance(part, Apply) and part.symbol.mutable)

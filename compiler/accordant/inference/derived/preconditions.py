@@ -1,0 +1,102 @@
+"""The weakest preconditions of claims, at the steps in which a task continues.
+
+While an answer is under way, the task can no longer prevent what it will do with it. So whatever
+that step must keep has to hold already, in terms of the answer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+
+from accordant.inference.derived.candidate import Candidate, Kind, rule
+from accordant.inference.derived.clauses import clauses
+from accordant.inference.derived.flow import Flow
+from accordant.inference.derived.literals import (
+    canonical,
+    is_contradictory,
+    literals_of,
+    simplified,
+    solved,
+    substituted,
+    table_of,
+)
+from accordant.inference.derived.paths import Path, with_singles
+from accordant.inference.derived.stability import threats
+from accordant.model.forms import lift_conditionals
+from accordant.model.term import (
+    TRUE,
+    Equal,
+    Term,
+    Var,
+    children,
+    conjunction,
+    conjuncts,
+    free_variables,
+    implication,
+    negation,
+    subterms,
+)
+
+_SPLITS = 6
+"""The most equations on which one clause is split."""
+
+
+def preconditions(flow: Flow, carried: Iterable[Candidate]) -> Iterator[Candidate]:
+    """Yield those of the model's assertions and properties, and of some candidates."""
+    model = flow.model
+    goals: list[tuple[str | Candidate, Term]] = [(p.name, p.formula) for p in model.properties]
+    goals += ((candidate, candidate.formula) for candidate in carried)
+    split = [(goal, [*clauses(with_singles(model, formula))]) for goal, formula in goals]
+    for path in flow.paths:
+        if model.resumes(path.action) is None:
+            continue
+        flow.deadline.check()
+        found: list[tuple[str | Candidate, Term]] = [
+            (assertion.name, path.read(assertion.formula)) for assertion in path.action.assertions
+        ]
+        for goal, own in split:
+            for clause in own:
+                moves = threats(clause.body)
+                if any(flow.stability.can_move(path, a.symbol, move) for a, move in moves):
+                    before = simplified(canonical(clause.body), path.table)
+                    changed = _changed(path, clause.variables, before, path.after(clause.body))
+                    found += ((goal, body) for body in changed)
+        for goal, body in found:
+            for formula in _before(path, body):
+                name = path.action.name
+                yield Candidate(Kind.PRECONDITION, f"before {name}", formula, goal, name)
+
+
+def _changed(
+    path: Path, variables: Collection[Var], before: Term, after: Term, splits: int = _SPLITS
+) -> Iterator[Term]:
+    """Yield the instances of a clause that a step changes, as they are `after` it."""
+    if after in (before, TRUE):
+        return
+    old, free = {*subterms(before)}, free_variables(after)
+    for test in (part for part in subterms(after) if isinstance(part, Equal) and part not in old):
+        for variable, value in (children(test), children(test)[::-1]):
+            is_row = isinstance(variable, Var) and variable in variables
+            if splits and is_row and free_variables(value) <= free.difference([variable]):
+                assert isinstance(variable, Var)
+                same = (substituted(term, {variable: value}) for term in (before, after))
+                known = (simplified(term, path.table) for term in same)
+                yield from _changed(path, variables, next(known), next(known), splits - 1)
+                other = simplified(after, table_of([negation(test)]))
+                for body in _changed(path, variables, before, other, splits - 1):
+                    yield implication(negation(test), body)
+                return
+    yield after
+
+
+def _before(path: Path, body: Term) -> Iterator[Term]:
+    """Yield that a formula holds wherever a path is enabled."""
+    guard = [*path.literals, *path.contents_for([body])]
+    assumed = {*map(path.read, conjuncts(path.action.above))}
+    guard = [one for one in guard if one not in assumed or not children(one)[1:]]
+    for clause in clauses(canonical(lift_conditionals(body))):
+        given = literals_of(conjunction((*guard, *clause.premises)))
+        values, premises = solved((*clause.variables, *path.action.parameters[::-1]), given)
+        conclusion = simplified(substituted(clause.conclusion, values), table_of(premises))
+        if conclusion != TRUE and not is_contradictory({*premises}):
+            yield rule(premises, conclusion)

@@ -1,0 +1,50 @@
+"""The derived candidates as lemmas, from which every search of inference starts."""
+
+from __future__ import annotations
+
+from accordant.deadline import Deadline, OutOfTime
+from accordant.inference.derived.candidate import Kind
+from accordant.inference.derived.carried import parts
+from accordant.inference.derived.derivation import candidates
+from accordant.inference.derived.stating import Writer
+from accordant.inference.lemma import Lemma
+from accordant.inference.printing.declare import declarations
+from accordant.inference.printing.formulas import Inexpressible
+from accordant.model.system import Model
+from accordant.model.term import INT, Apply, Quantified, Term, subterms
+
+_WORK = 3.0
+"""The most work for deriving them."""
+
+
+def seeds(model: Model, deadline: Deadline) -> list[Lemma]:
+    """Return the facts of a model, and what its outlines expand to. They are not proved.
+
+    The other candidates depend on claims that are not inductive yet, or are large.
+    """
+    try:
+        found = candidates(model, deadline.after_work(_WORK))
+    except OutOfTime:
+        deadline.check()
+        return []
+    kinds = (Kind.FACT, Kind.CARRIED, Kind.PRECONDITION) if model.outlines else (Kind.FACT,)
+    writer = Writer(model)
+    formulas = (part for c in found if c.kind in kinds for part in parts(writer.plain(c.formula)))
+    lemmas = (Lemma.saying(one) for one in dict.fromkeys(formulas) if _is_guarded(one))
+    return [lemma for lemma in lemmas if _can_declare(model, lemma)]
+
+
+def _is_guarded(formula: Term) -> bool:
+    """Whether each integer that is said to exist is a column of a row."""
+    return all(
+        isinstance(part.body, Apply) or all(v.sort != INT for v in part.variables)
+        for part in subterms(formula)
+        if isinstance(part, Quantified) and part.kind == "exists"
+    )
+
+
+def _can_declare(model: Model, lemma: Lemma) -> bool:
+    try:
+        return bool(lemma.parts and declarations(model, [lemma]))
+    except Inexpressible:
+        return False

@@ -1,0 +1,170 @@
+"""Which steps can make a fact false: how each path moves each variable.
+
+A relation rises when it gains a row, and a list when it is appended to. A value of any other type
+without an order both rises and falls when it is written.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from enum import Flag, auto
+
+from accordant.inference.derived.bounds import Orders, between, closed
+from accordant.inference.derived.holders import Holder
+from accordant.inference.derived.literals import simplified, substituted
+from accordant.inference.derived.paths import Path, Write
+from accordant.model.system import Crashed
+from accordant.model.term import (
+    BOOL,
+    FALSE,
+    ONE,
+    TRUE,
+    ZERO,
+    And,
+    Apply,
+    Arithmetic,
+    AtMost,
+    Implies,
+    Ite,
+    Not,
+    Number,
+    Operation,
+    Or,
+    Quantified,
+    Sum,
+    Symbol,
+    Term,
+    Var,
+    children,
+)
+
+
+class Move(Flag):
+    """The directions in which a value may change."""
+
+    RISE = auto()
+    FALL = auto()
+
+
+_STILL, _EITHER = Move(0), Move.RISE | Move.FALL
+_OPPOSITE = {Move.RISE: Move.FALL, Move.FALL: Move.RISE, _EITHER: _EITHER}
+
+
+def threats(term: Term, move: Move = Move.FALL) -> Iterator[tuple[Apply, Move]]:
+    """Yield the changes of the state that can move a term; a formula falls by becoming false."""
+    parts = [(child, _EITHER) for child in children(term)]
+    match term:
+        case Apply(symbol=symbol, arguments=(low, high)) if symbol.kind == "less":
+            parts = [(low, _OPPOSITE[move]), (high, move)]
+        case Apply(symbol=symbol) if symbol.mutable:
+            yield term, move
+        case And() | Or() | Quantified() | Sum() | Arithmetic(operator="+"):
+            parts = [(child, move) for child in children(term)]
+        case Not(operand=operand):
+            parts = [(operand, _OPPOSITE[move])]
+        case Implies(left=low, right=high) | AtMost(left=low, right=high):
+            parts = [(low, _OPPOSITE[move]), (high, move)]
+        case Arithmetic(operator="-", left=high, right=low):
+            parts = [(low, _OPPOSITE[move]), (high, move)]
+        case Arithmetic(operator="*" | "//", left=left, right=Number(value=factor)):
+            parts = [(left, move if factor > 0 else _OPPOSITE[move])]
+        case Ite(condition=test, then=then, otherwise=otherwise) if (then, otherwise) == (
+            ONE,
+            ZERO,
+        ):
+            parts = [(test, move)]
+        case Operation(operator="length" | "contains", arguments=(whole, *_)):
+            parts[0] = (whole, move)
+        case Operation(operator="prefix", arguments=(_, whole)):
+            parts[1] = (whole, move)
+        case Operation(operator="at" | "slice", arguments=(whole, *_)):
+            parts[0] = (whole, Move.FALL)  # if it is in range, as code has mostly checked
+        case _:
+            pass
+    for part, own in parts:
+        yield from threats(part, own)
+
+
+class Stability:
+    """The moves of all paths. `known` adds to some literals what is known to follow from them."""
+
+    def __init__(
+        self,
+        orders: Orders,
+        paths: Sequence[Path],
+        known: Callable[[Sequence[Term]], Sequence[Term]],
+    ) -> None:
+        self._orders, self._known = orders, known
+        self.moves: dict[Symbol, dict[Path, Move]] = {}
+        for path in paths:
+            for symbol in path.updates:
+                self.moves.setdefault(symbol, {})[path] = self._move(path, symbol)
+        self._stable: dict[tuple[Holder | None, Term], bool] = {}
+        self._replaced: dict[tuple[Holder, Path], bool] = {}
+
+    def _move(self, path: Path, symbol: Symbol) -> Move:
+        if symbol.kind == "clock":
+            return Move.RISE
+        if symbol.result == BOOL:
+            rises = Move.RISE if path.gains[symbol] else _STILL
+            return rises | Move.FALL if path.losses[symbol] else rises
+        found = _STILL
+        for write in path.gains[symbol]:
+            found |= self._direction(path, Apply(symbol, write.row[:-1]), write)
+        return found
+
+    def _direction(self, path: Path, old: Term, write: Write) -> Move:
+        new = write.row[-1]
+        if not self._orders.has(new.sort):
+            while isinstance(new, Operation) and new.operator == "+":
+                new = new.arguments[0]
+            return Move.RISE if new == old else _EITHER
+        known = self._known([*path.literals, *write.literals, old, new])
+        gaps = closed(bound for literal in known for bound in self._orders.bounds(literal))
+        for move, (low, high, gap) in (
+            (Move.RISE, between(old, new, 0)),
+            (Move.FALL, between(new, old, 0)),
+        ):
+            if gaps.get((low, high), 0 if low == high else gap - 1) >= gap:
+                return move
+        return _EITHER
+
+    def can_move(self, path: Path, symbol: Symbol, move: Move) -> bool:
+        """Whether a path can move a symbol in one of some directions."""
+        return bool(self.moves.get(symbol, {}).get(path, _STILL) & move)
+
+    def is_stable(self, fact: Term, holder: Holder | None = None) -> bool:
+        """Whether a fact stays true for as long as its holder lasts; without one, for ever."""
+        if (holder, fact) not in self._stable:
+            self._stable[holder, fact] = all(
+                holder is not None and self._spares(path, holder, fact, applied)
+                for applied, move in threats(fact)
+                if holder is None or not holder.owns(applied)
+                for path, own in self.moves.get(applied.symbol, {}).items()
+                if own & move
+            )
+        return self._stable[holder, fact]
+
+    def _spares(self, path: Path, holder: Holder, fact: Term, applied: Apply) -> bool:
+        """Whether a path that changes a value either keeps a fact about it or ends its holder."""
+        if holder.task is not None and applied.symbol in holder.task.symbols:
+            return False
+        if not applied.symbol.holder or applied.arguments[0] != holder.node:
+            return False
+        own = {holder.node: path.node} if isinstance(holder.node, Var) else {}
+        if (holder, path) not in self._replaced:
+            self._replaced[holder, path] = _replaces(path, holder, own)
+        if self._replaced[holder, path]:
+            return True
+        fact = substituted(fact, own)
+        return simplified(fact, path.table) == FALSE or path.after(fact) == TRUE
+
+
+def _replaces(path: Path, holder: Holder, own: dict[Var, Term]) -> bool:
+    """Whether all of a holder that a path's node has afterwards is new."""
+    if (task := holder.task) is not None:
+        is_crash = isinstance(path.action.trigger, Crashed)
+        return is_crash or (len(task.who) == 1 and task.is_continued_by(path))
+    premise = [substituted(literal, own) for literal in holder.premise]
+    every = path.making(holder.variables, premise, kept=True)
+    return [*every] == [*path.making(holder.variables, premise)]

@@ -1,0 +1,119 @@
+"""Candidates as declarations of the language, which is how the prover and the checker get them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
+from itertools import count
+
+from accordant.inference.declaration import Declaration
+from accordant.inference.derived.candidate import Candidate
+from accordant.inference.derived.holders import Rows
+from accordant.inference.derived.literals import canonical, substituted
+from accordant.inference.printing.declare import folded
+from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible
+from accordant.model.forms import lift_conditionals, members, quantified, rebuild
+from accordant.model.system import Crashed, Model, Recovered, Started
+from accordant.model.term import (
+    BOOL,
+    Apply,
+    Element,
+    Equal,
+    Iff,
+    Ite,
+    Quantified,
+    Sort,
+    Term,
+    Truth,
+    Var,
+    conjunction,
+    disjunction,
+    forall,
+    implication,
+    is_larger,
+    negation,
+    subterms,
+)
+
+_SIZE, _DEPTH = 1500, 40
+"""A larger or deeper formula is not stated."""
+
+
+class Writer:
+    """Rewrites formulas of a model into equivalent ones that its printer can express."""
+
+    def __init__(self, model: Model) -> None:
+        self.printer, self._rows, self._members = FormulaPrinter(model), Rows(model), members(model)
+        self._phases: dict[Sort, dict[str, None]] = {}
+        for action in model.actions:
+            if isinstance(action.trigger, Started):
+                self._phases.setdefault(action.node.sort, {})["Fresh"] = None
+            elif action.trigger in (Recovered(), Crashed(stops=True)):
+                self._phases.setdefault(action.node.sort, {})["Down"] = None
+
+    def plain(self, formula: Term) -> Term:
+        """Return a formula without conditionals, and with a case for each tag of a union."""
+        return self._visit(canonical(lift_conditionals(formula)))
+
+    def _visit(self, term: Term) -> Term:
+        match term:
+            case Ite(condition=test, then=then, otherwise=otherwise) if term.sort == BOOL:
+                both = implication(test, then), implication(negation(test), otherwise)
+                return self._visit(conjunction(both))
+            case Equal(left=Apply() as phase, right=Element(name="Up", sort=sort)) if (
+                phase.symbol.kind == "phase"
+            ):
+                others = self._phases.get(phase.arguments[0].sort, ())
+                return conjunction(negation(Equal(phase, Element(name, sort))) for name in others)
+            case Quantified(kind="forall", body=Iff(left=left, right=right)):  # each has a guard
+                both = implication(left, right), implication(right, left)
+                return self._visit(conjunction(forall(term.variables, one) for one in both))
+            case Quantified():
+                return self._by_cases(term)
+            case _:
+                return rebuild(term, self._visit)
+
+    def _by_cases(self, term: Quantified) -> Term:
+        if isinstance(term.body, Apply) and self.printer.can_express(term):
+            return term  # as in `x is some`
+        for row in (part for part in subterms(term.body) if isinstance(part, Apply)):
+            cases = [*self._instances(row, term.variables)]
+            if any(cases):
+                bodies = (substituted(term.body, values) for values in cases)
+                each = (self._visit(quantified(term.kind, term.variables, body)) for body in bodies)
+                return conjunction(each) if term.kind == "forall" else disjunction(each)
+        return rebuild(term, self._visit)
+
+    def _instances(self, row: Apply, variables: Collection[Var]) -> Iterator[dict[Var, Term]]:
+        """Yield the values of some variables in each case that a row can be."""
+        for case in self._rows.cases(row):
+            changed = [
+                (old, new) for old, new in zip(row.arguments, case, strict=True) if old != new
+            ]
+            if not any(isinstance(old, Element | Truth) for old, _ in changed):
+                yield {
+                    old: new for old, new in changed if isinstance(old, Var) and old in variables
+                }
+
+
+def declarations(
+    model: Model, candidates: Iterable[Candidate], taken: Collection[str] = ()
+) -> dict[Candidate, Declaration]:
+    """Return a declaration for each candidate that can be written. Equal ones share it."""
+    writer, found = Writer(model), dict[Candidate, Declaration]()
+    names = {*writer.printer.reserved, *taken, *(claim.name for claim in model.properties)}
+    texts: dict[str, Declaration] = {}
+    for candidate in candidates:
+        formula = writer.plain(candidate.formula)
+        if isinstance(formula, Truth) or is_larger(formula, _SIZE, _DEPTH):
+            continue
+        with suppress(Inexpressible):
+            text = writer.printer.render(formula, {})
+            if text not in texts:
+                words = re.findall(r"[a-z0-9]+", candidate.subject.lower().replace("ghost.", ""))
+                numbered = (f"derived_{'_'.join(words)}_{number}" for number in count(1))
+                names.add(name := next(name for name in numbered if name not in names))
+                texts[text] = Declaration(name, f"invariant {name}:\n{folded(f'    {text}')}\n")
+            found[candidate] = texts[text]
+    return found

@@ -1,0 +1,315 @@
+"""The transfer function: from what is known before a step to the facts of a holder that it makes.
+
+The literals are first restated in the state after the step, with the earlier values of variables as
+terms without a name. Then each is written with the holder's own values and the present state, as
+far as equations and bounds allow. What another step could make false is left out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import combinations, islice, permutations, product
+
+from msgspec import structs
+
+from accordant.inference.derived.bounds import Bound, Gaps, Orders, closed
+from accordant.inference.derived.holders import Holder
+from accordant.inference.derived.literals import (
+    canonical,
+    is_set,
+    rank,
+    simplified,
+    substituted,
+    table_of,
+)
+from accordant.inference.derived.paths import Path
+from accordant.inference.derived.stability import Move, Stability, threats
+from accordant.model.forms import rebuild, transform
+from accordant.model.operations import length, operation
+from accordant.model.sorts import ListSort
+from accordant.model.system import Model
+from accordant.model.term import (
+    BOOL,
+    FALSE,
+    INT,
+    TRUE,
+    ZERO,
+    Apply,
+    Equal,
+    Iff,
+    Ite,
+    Join,
+    Not,
+    Number,
+    Sum,
+    Symbol,
+    Term,
+    Truth,
+    Var,
+    children,
+    equal,
+    exists,
+    free_variables,
+    is_larger,
+    negation,
+    subterms,
+    symbols_of,
+)
+
+_VARIANTS = 8
+"""The most ways of writing one term."""
+
+_SIZE, _DEPTH = 80, 12
+"""A larger or deeper literal is no fact."""
+
+
+@dataclass(frozen=True, slots=True)
+class Creation:
+    """One way in which a `path` makes a holder: with `values` for its variables and parameters."""
+
+    holder: Holder
+    path: Path
+    values: dict[Var, Term]
+    literals: tuple[Term, ...]
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Facts:
+    """What holds of a holder: `literals`, and the `gaps` between ordered values."""
+
+    literals: tuple[Term, ...]
+    gaps: Gaps
+
+    def meet(self, other: Facts) -> Facts:
+        """Return what holds if either does."""
+        common = {*other.literals}
+        gaps = {
+            pair: min(g, other.gaps[pair]) for pair, g in self.gaps.items() if pair in other.gaps
+        }
+        return Facts(tuple(literal for literal in self.literals if literal in common), gaps)
+
+    def formulas(self, orders: Orders) -> list[Term]:
+        """Return all of them as formulas."""
+        bounds = (Bound(low, high, gap) for (low, high), gap in self.gaps.items())
+        return [*self.literals, *map(orders.formula, bounds)]
+
+
+def made(variable: Var) -> Var:
+    """Return what stands in a `Creation` for a variable of its holder."""
+    return Var(f"made {variable.name}", variable.sort)
+
+
+class Transfer:
+    """Computes the facts of creations."""
+
+    def __init__(self, model: Model, orders: Orders, stability: Stability) -> None:
+        self._orders, self._stability = orders, stability
+        self._symbols = {*model.symbols}
+        self._lists = {declaration.sort for declaration in model.sorts_of(ListSort)}
+        self._blanks = {declaration.blank for declaration in model.sorts}
+
+    def facts(self, creation: Creation, known: Sequence[Term]) -> Facts:
+        """Return the facts of a new holder, if some literals are `known` before the step."""
+        holder = creation.holder
+        after = [*dict.fromkeys(map(canonical, self._after(creation, known)))]
+        naming = _Naming(holder, after, self._symbols)
+        literals = dict.fromkeys(
+            canonical(fact)
+            for literal in after
+            if not self._orders.is_comparison(literal) and not is_larger(literal, _SIZE, _DEPTH)
+            for fact in self._restated(literal, naming)
+        )
+        literals |= dict.fromkeys(self._equations(naming))
+        kept = (
+            literal
+            for literal in literals
+            if not isinstance(literal, Truth)
+            and literal not in holder.premise
+            and not self._is_about_blank(literal)
+            and self._stability.is_stable(literal, holder)
+        )
+        return Facts(tuple(kept), self._gaps(holder, after, naming))
+
+    def _after(self, creation: Creation, known: Sequence[Term]) -> Iterator[Term]:
+        """Yield literals that hold after the step."""
+        path, values, table = creation.path, creation.values, table_of(known)
+        earlier: list[Apply] = []
+
+        def aged(term: Term) -> Term:
+            """Return a term of the state before as one that can stand beside the present state."""
+            return transform(substituted(term, values), age)
+
+        def age(applied: Apply) -> Term:
+            if applied.symbol not in path.updates:
+                return applied
+            if applied.sort != BOOL and applied not in earlier:
+                earlier.append(applied)
+            return Apply(_earlier(applied.symbol), applied.arguments)
+
+        def updated(term: Term) -> Term:
+            return simplified(substituted(path.after(term), values), table)
+
+        def is_spared(literal: Term) -> bool:
+            moves = (self._stability.can_move(path, a.symbol, m) for a, m in threats(literal))
+            return not any(moves)
+
+        for literal in known:
+            yield aged(literal)
+            if is_spared(literal):
+                yield literal
+        for variable in creation.holder.variables:
+            yield equal(variable, aged(made(variable)))
+        for symbol, writes in path.gains.items():
+            for write in writes:
+                if all(substituted(one, values) in known for one in write.literals):
+                    row = tuple(map(aged, write.row))
+                    if write.open:
+                        continue
+                    if symbol.result == BOOL:
+                        yield Apply(symbol, row)
+                    else:
+                        yield equal(Apply(symbol, row[:-1]), row[-1])
+        for symbol, writes in path.losses.items():
+            for write in (write for write in writes if not write.literals):
+                yield negation(exists(write.open, Apply(symbol, tuple(map(aged, write.row)))))
+        for applied in earlier:  # the list grows meanwhile
+            old = Apply(_earlier(applied.symbol), applied.arguments)
+            if any(isinstance(v, Var) and v.name.startswith("bound") for v in applied.arguments):
+                continue
+            if not symbols_of(applied) <= self._symbols:
+                continue
+            if not isinstance(value := updated(applied), Ite):
+                yield equal(applied, aged(value))
+                if applied.sort in self._lists:
+                    yield equal(length(applied), length(aged(value)))
+            elif self._orders.has(applied.sort) and not self._stability.can_move(
+                path, applied.symbol, Move.FALL
+            ):
+                yield self._orders.formula(Bound(old, applied, 0))
+
+    def _restated(self, literal: Term, naming: _Naming) -> Iterator[Term]:
+        """Yield a literal in a holder's terms. A row may leave open the columns without a name."""
+        if isinstance(literal, Equal):
+            return
+        yield from naming.variants(literal)
+        if not isinstance(literal, Apply) or not literal.symbol.mutable:
+            return
+        if literal.symbol not in self._symbols:
+            return
+        if literal.symbol.unique:
+            yield from naming.variants(is_set(literal))
+        hidden = {
+            argument: Var(f"hidden {number}", argument.sort)
+            for number, argument in enumerate(literal.arguments)
+            if not naming.names(argument)
+        }
+        if hidden and (literal.symbol.is_history or literal.arguments[0] not in hidden):
+            row = Apply(literal.symbol, tuple(hidden.get(a, a) for a in literal.arguments))
+            yield from naming.variants(canonical(exists(hidden.values(), row)))
+
+    def _equations(self, naming: _Naming) -> Iterator[Term]:
+        for names in map(naming.names, naming.classes):
+            yield from (canonical(equal(*pair)) for pair in combinations(names, 2))
+            if names and names[0].sort in self._lists:
+                for pair in permutations(names, 2):
+                    yield operation("prefix", pair, BOOL, 0)
+
+    def _is_about_blank(self, literal: Term) -> bool:
+        equations = (part for part in subterms(literal) if isinstance(part, Equal))
+        sides = (side for equation in equations for side in children(equation))
+        return any(isinstance(side, Apply) and side.symbol in self._blanks for side in sides)
+
+    def _gaps(self, holder: Holder, after: Iterable[Term], naming: _Naming) -> Gaps:
+        bounds = [bound for literal in after for bound in self._orders.bounds(literal)]
+        found: Gaps = {}
+        every = [*closed(bounds).items()]
+        every += (((one, one), 0) for one in naming.classes if self._orders.has(one.sort))
+        for (lower, higher), gap in every:
+            if lower.sort != INT and gap < 0:
+                continue
+            gap = gap if lower.sort == INT else min(gap, 1)
+            for low, high in product(naming.bases(lower), naming.bases(higher)):
+                if low == high or (
+                    isinstance(low, Apply) and low.symbol.kind == "zero" and not gap
+                ):
+                    continue
+                if self._stability.is_stable(self._orders.formula(Bound(low, high, 0)), holder):
+                    found[low, high] = max(gap, found.get((low, high), gap))
+        return found
+
+
+def _earlier(symbol: Symbol) -> Symbol:
+    """Return a symbol for the value that another had before the step."""
+    return structs.replace(symbol, name=f"earlier {symbol.name}", mutable=False, kind="other")
+
+
+def _equated(literal: Term) -> tuple[Term, ...]:
+    """Return the two values that a literal says are equal, if it does."""
+    match literal:
+        case Equal() | Iff(left=Var()):
+            return children(literal)
+        case Var():
+            return literal, TRUE
+        case Not(operand=Var() as flag):
+            return flag, FALSE
+        case _:
+            return ()
+
+
+class _Naming:
+    """The ways to write a term with the variables of a holder and the `symbols` of the model."""
+
+    def __init__(self, holder: Holder, literals: Iterable[Term], symbols: set[Symbol]) -> None:
+        self._holder, self._symbols = holder, symbols
+        self._equal: dict[Term, list[Term]] = {}
+        for literal in literals:
+            if pair := _equated(literal):
+                sides = (self._equal.get(side, [side]) for side in pair)
+                merged = [*dict.fromkeys(term for side in sides for term in side)]
+                self._equal |= dict.fromkeys(merged, merged)
+        self.classes = [*dict.fromkeys(members[0] for members in self._equal.values())]
+        self._names: dict[Term, list[Term]] = {}
+
+    def names(self, term: Term) -> list[Term]:
+        """Return the ways to write a term or one that equals it."""
+        members = self._equal.get(term, [term])
+        if members[0] not in self._names:
+            plain = [name for one in members if not children(one) for name in self.variants(one)]
+            self._names[members[0]] = plain  # for terms that contain an equal one
+            found = dict.fromkeys(name for one in members for name in self.variants(one))
+            small = (name for name in found if not is_larger(name, _SIZE // 4, _DEPTH // 3))
+            self._names[members[0]] = sorted(small, key=rank)[:_VARIANTS]
+        return self._names[members[0]]
+
+    def bases(self, term: Term) -> Iterator[Term]:
+        """Yield the names of a term that are not sums with a literal; gaps say that."""
+        for name in self.names(term):
+            has_literal = any(isinstance(part, Number) for part in (name, *children(name)))
+            is_sum = getattr(name, "operator", "+") in ("+", "-") and not isinstance(name, Apply)
+            if name == ZERO or not (has_literal and is_sum):
+                yield name
+
+    def variants(self, term: Term) -> list[Term]:
+        """Return the ways to write a term with other names for its parts."""
+        if isinstance(term, Var):
+            is_bound = term.name.startswith("bound")
+            return [term] if is_bound or term in self._holder.variables else []
+        if isinstance(term, Apply) and term.symbol not in self._symbols:
+            return []
+        if isinstance(term, Sum | Join):
+            return [*self._of_sum(term)]
+        parts = children(term)
+        are_values = isinstance(term, Apply)
+        choices = [
+            self.names(p) if are_values or p.sort != BOOL else self.variants(p) for p in parts
+        ]
+        found = []
+        for chosen in islice(product(*choices), _VARIANTS):
+            found.append(rebuild(term, dict(zip(parts, chosen, strict=True)).__getitem__))
+        return found
+
+    def _of_sum(self, term: Sum | Join) -> Iterator[Term]:
+        free = {variable: self.names(variable) for variable in free_variables(term)}
+        if all(free.values()) and symbols_of(term) <= self._symbols:
+            yield substituted(term, {variable: names[0] for variable, names in free.items()})

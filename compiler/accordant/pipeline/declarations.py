@@ -1,0 +1,108 @@
+"""A spec with invariants that nobody wrote, and the cache of these."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+from msgspec import structs
+
+from accordant.cache import Cache, key_of
+from accordant.diagnostics import Source, SpecError
+from accordant.frontend import Compiled, compile_source
+from accordant.inference.declaration import Declaration, text_of
+from accordant.inference.printing.spec_names import spec_words
+from accordant.model.history import invariant_name
+from accordant.model.system import Model
+
+_ONE = (
+    r"(#[^\r\n]*\n)?((invariant|fact) {name}:|(history|definition) {name}[(:]|quorum {name} of )"
+    r"[^\r\n]*\n( [^\r\n]*\n)*"
+)
+"""One declaration, and nothing else."""
+
+_INFERRED = "inferred invariants"
+"""What they are called in the cache."""
+
+
+def extended(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
+    """Return the spec as it is with some invariants more in its model; see `compiled_with`."""
+    return replace(compiled_with(one, invariants), protocol=one.protocol)
+
+
+def compiled_with(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
+    """Return the spec as it is with some invariants more; these have no place in its file.
+
+    Raises `ValueError` unless each is one invariant, fact, history or definition: other text could
+    change its claims. So could a name that the spec uses, such as that of a built-in function.
+    """
+    if not invariants:
+        return one
+    _check_single(invariants)
+    auxiliary = [declaration.name for declaration in invariants if declaration.is_auxiliary]
+    if auxiliary and (clashes := spec_words(one.model, one.source.text) & {*auxiliary}):
+        raise ValueError(f"the spec already uses the name {min(clashes)}")
+    text = f"{one.source.text.rstrip()}\n\n{text_of(invariants)}"
+    more = compile_source(Source(one.source.path, text), one.protocol.imports)
+    names = {*claim_names(invariants)}
+    asked = names | {p.name for p in one.model.properties}  # the marks' only if `one` has it
+    supports = dict(zip(claim_names(invariants), (d.supports for d in invariants), strict=True))
+    properties = tuple(
+        structs.replace(p, span=None, supports=supports.get(p.name, ())) if p.name in names else p
+        for p in more.model.with_marks.properties
+        if p.name in asked
+    )
+    wanted = {scenario.name for scenario in one.model.scenarios}
+    scenarios = tuple(scenario for scenario in more.model.scenarios if scenario.name in wanted)
+    facts = tuple(structs.replace(f, span=None) if f.name in names else f for f in more.model.facts)
+    model = structs.replace(more.model, properties=properties, facts=facts, scenarios=scenarios)
+    return Compiled(one.source, more.protocol, model, one.warnings)
+
+
+def claim_names(declarations: Sequence[Declaration]) -> tuple[str, ...]:
+    """Return the names that the properties and facts of declarations have in the model."""
+    return tuple(invariant_name(d.name) if d.is_auxiliary else d.name for d in declarations)
+
+
+def _check_single(invariants: Sequence[Declaration]) -> None:
+    for declaration in invariants:
+        if not re.fullmatch(_ONE.format(name=re.escape(declaration.name)), declaration.text):
+            raise ValueError(f"{declaration.name} is not one invariant")
+
+
+def remembered(
+    one: Compiled, cache: Cache | None, kind: str = _INFERRED
+) -> tuple[Declaration, ...]:
+    """Return the invariants that were found for a spec before, if it compiles with them."""
+    for found in stored(one.model, cache, kind):
+        with suppress(SpecError, ValueError):
+            extended(one, found)
+            return found
+    return ()
+
+
+def stored(
+    model: Model, cache: Cache | None, kind: str = _INFERRED
+) -> Iterator[tuple[Declaration, ...]]:
+    """Yield the sets of invariants that are remembered for a model."""
+    for entries in () if cache is None else cache.near(_key(model, kind)):
+        with suppress(ValueError):
+            parts = sorted(entry.split("/", 2) for entry in entries)
+            found = tuple(Declaration(name, text) for _, name, text in parts)
+            _check_single(found)
+            yield found
+
+
+def keep(
+    model: Model, invariants: Sequence[Declaration], cache: Cache | None, kind: str = _INFERRED
+) -> None:
+    """Remember the invariants of a model."""
+    if cache is not None and invariants:
+        numbered = enumerate(invariants)
+        cache.store(_key(model, kind), (f"{i:04}/{d.name}/{d.text}" for i, d in numbered))
+
+
+def _key(model: Model, kind: str) -> str:
+    return key_of(kind, model.without_instances)

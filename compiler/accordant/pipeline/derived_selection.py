@@ -1,0 +1,165 @@
+"""Selecting the derived lemmas that the claims of a spec need."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence, Set
+from dataclasses import dataclass, replace
+from functools import partial
+
+from msgspec import structs
+
+from accordant.deadline import Deadline, OutOfTime, time_left
+from accordant.diagnostics import Span, SpecError
+from accordant.frontend import Compiled, abstracted
+from accordant.inference.declaration import Declaration
+from accordant.inference.derived.candidate import Candidate, Kind
+from accordant.inference.derived.derivation import candidates
+from accordant.inference.derived.stating import declarations
+from accordant.inference.printing.spec_names import spec_words
+from accordant.model.claims import assertions_of, selects_all
+from accordant.model.system import Model, Property
+from accordant.pipeline.claims import Progress, VerifyOptions
+from accordant.pipeline.declarations import compiled_with
+from accordant.pipeline.sent_outlines import of_messages
+from accordant.prove.facts import prove_facts, usable
+from accordant.prove.on_demand import OnDemand
+from accordant.verdict import Obligation
+
+_SHARE = 0.7
+"""Of the time that is left, so much may go into the selection."""
+
+_DERIVATION = 10.0
+"""The most work for reading the candidates off the code."""
+
+_COMPILATIONS = 4
+"""How often the candidates are compiled, each time without those that had an error."""
+
+
+@dataclass(frozen=True, slots=True)
+class Selected:
+    """A `spec` that is compiled with the `lemmas`. Other candidates are `likely` to hold.
+
+    A lemma with a span in the model is not proved: it shows why the outline there fails.
+    """
+
+    spec: Compiled
+    lemmas: tuple[Declaration, ...] = ()
+    likely: tuple[Property, ...] = ()
+    suffice: bool = False
+
+
+def select(
+    one: Compiled, options: VerifyOptions, progress: Progress, first: Obligation | None
+) -> Selected:
+    """Return the proved lemmas that the claims use. The claim that failed is the `first`."""
+    assert options.cache is not None
+    deadline = Deadline(_SHARE * min(options.timeout, time_left()))
+    advance = partial(progress, 0, 1)
+    advance("deriving lemmas from the code")
+    try:
+        found = candidates(one.model, deadline.after_work(_DERIVATION), of_messages(one))
+    except OutOfTime:
+        return Selected(one)
+    written = declarations(one.model, found, spec_words(one.model, one.source.text))
+    whole, lemmas = _compiling(one, [*dict.fromkeys(written.values())])
+    if not lemmas:
+        return Selected(one)
+    order = [lemma.name for lemma in lemmas]
+    names = {*order}
+    offers = _Offers({c: d.name for c, d in written.items() if d.name in names})
+    roots = sorted(_roots(one.model, options.only), key=lambda n: first is None or n != first.name)
+    for model in filter(None, (abstracted(whole.protocol, whole.model), whole.model)):
+        facts = usable(model, prove_facts(model, options.cache))
+        selection = OnDemand(model, facts, order, offers.groups, options.cache, options.seed)
+        needed = selection.select(roots, deadline, advance)
+        if selection.is_complete:
+            break
+    broken = _broken_outlines(one.model, selection, offers)
+    if broken:  # so that only those of their obligations are reported which no lemma proves
+        selection.require(broken.keys())
+        needed = selection.select([*broken, *roots], deadline, advance) | broken.keys()
+    unused = names - needed
+    likely = offers.of_kind[Kind.FACT] - needed - selection.dropped
+    properties = tuple(
+        structs.replace(claim, span=broken.get(claim.name, claim.span))
+        for claim in whole.model.properties
+        if claim.name not in unused
+    )
+    model = structs.replace(whole.model, properties=properties)
+    claims = tuple(claim for claim in whole.protocol.properties if claim.name not in unused)
+    protocol = structs.replace(whole.protocol, properties=claims)
+    return Selected(
+        replace(whole, protocol=protocol, model=model),
+        tuple(lemma for lemma in lemmas if lemma.name in needed),
+        tuple(claim for claim in whole.model.properties if claim.name in likely),
+        selection.is_complete,
+    )
+
+
+def _broken_outlines(model: Model, selection: OnDemand, offers: _Offers) -> dict[str, Span]:
+    """Return the dropped preconditions of outlines that have failed, each with its outline's span.
+
+    The outline fails where its task continues. The cause is the step that breaks the precondition.
+    """
+    spans = {claim.name: claim.span for claim in (*model.properties, *assertions_of(model))}
+    outlines = {outline.span for outline in model.outlines}
+    return {
+        name: span
+        for obligation in selection.failed
+        if (span := spans.get(obligation.name)) is not None and span in outlines
+        for name in offers.preconditions(obligation) & selection.dropped
+    }
+
+
+def _roots(model: Model, only: Sequence[str]) -> list[str]:
+    """Return the names of the claims that are to be proved, first those that others build on."""
+    properties = sorted(model.properties, key=lambda claim: claim.kind == "safety")
+    claims = (*assertions_of(model), *properties)
+    names = [*dict.fromkeys(claim.name for claim in claims)]
+    if selects_all(model, only) or any(action.name in only for action in model.actions):
+        return names
+    return [name for name in names if name in only]
+
+
+def _compiling(one: Compiled, lemmas: list[Declaration]) -> tuple[Compiled, list[Declaration]]:
+    """Return the spec with those of some lemmas that compile, such as by having their guards."""
+    first = len(one.source.text.rstrip().split("\n")) + 2
+    for _ in range(_COMPILATIONS):
+        try:
+            return compiled_with(one, lemmas), lemmas
+        except SpecError as error:
+            errors = (found.span for found in error.diagnostics if found.severity == "error")
+            wrong = {span.line for span in errors if span.source.path == one.source.path}
+            kept, line = [], first
+            for lemma in lemmas:
+                end = line + lemma.text.count("\n") + 1
+                if wrong.isdisjoint(range(line, end)):
+                    kept.append(lemma)
+                line = end
+            lemmas = kept if kept != lemmas else []
+    return one, []
+
+
+class _Offers:
+    """Which candidates are offered to an obligation. `names` are those of their declarations."""
+
+    def __init__(self, names: Mapping[Candidate, str]) -> None:
+        self.of_kind: dict[Kind, set[str]] = {kind: set() for kind in Kind}
+        self._before: dict[tuple[str, str], set[str]] = {}
+        for candidate, name in names.items():
+            self.of_kind[candidate.kind].add(name)
+            if candidate.kind is Kind.PRECONDITION:
+                goal = candidate.goal
+                claim = goal if isinstance(goal, str) else names.get(goal, "")
+                self._before.setdefault((claim, candidate.action), set()).add(name)
+
+    def groups(self, obligation: Obligation) -> Iterator[Set[str]]:
+        """Yield the candidates for an obligation, the most reliable ones first."""
+        yield self.of_kind[Kind.FACT]
+        yield self.of_kind[Kind.CARRIED] | self.preconditions(obligation)
+        yield self.of_kind[Kind.CASES]
+
+    def preconditions(self, obligation: Obligation) -> set[str]:
+        """Return the weakest preconditions of an obligation's claim at its step."""
+        action = "" if obligation.action is None else obligation.action.name
+        return self._before.get((obligation.name, action), set())

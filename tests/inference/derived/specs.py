@@ -1,0 +1,229 @@
+"""Small specs whose proofs need one kind of derived lemma, each with an edit that makes it false."""
+
+GUARD = """protocol Guard
+request Put(n: int)
+service Db:
+    value: int
+    operation put(n: int): value := n
+role Node:
+    async on request Put(n) when n > 0:
+        await sleep(10)
+        await Db.put(n)
+safety not_negative: Db.value >= 0
+"""
+
+ONE_WRITER = """protocol OneWriter
+request Go
+request Reset
+role Node:
+    busy: bool
+    other: bool
+    async on request Go:
+        busy := true
+        await sleep(10)
+        assert busy
+        busy := false
+    on request Reset: other := false
+"""
+
+GROWING = """protocol Growing
+request Go
+request Bump
+output Read(n: int)
+service Db:
+    value: int
+    operation read(): int = value
+    operation bump(): value += 1
+role Node:
+    async on request Go:
+        let n = await Db.read()
+        await sleep(10)
+        output Read(n)
+    async on request Bump: await Db.bump()
+safety past: forall n: int: output Read(n) implies n <= Db.value
+"""
+
+WRITTEN_ONCE = """protocol WrittenOnce
+opaque Value
+request Put(v: Value)
+request Get
+output Got(v: Value)
+service Db:
+    cell: option Value
+    operation put(v: Value):
+        if cell is none: cell := some v
+    operation get(): option Value = cell
+role Node:
+    async on request Put(v): await Db.put(v)
+    async on request Get:
+        let found = await Db.get()
+        if found is some v: output Got(v)
+safety same: forall v, w: Value: output Got(v) and output Got(w) implies v = w
+"""
+
+APPENDED = """protocol Appended
+request Add(n: int)
+message Entry(index: int, n: int)
+role Source single:
+    durable log: list int
+    on request Add(n):
+        broadcast Entry(len(log), n) to Sink
+        log += [n]
+role Sink:
+    durable next: int
+    on Entry(index, n) from source when index = next: next += 1
+safety behind: forall s: Sink: s.next <= len(Source.log)
+"""
+
+PROVENANCE = """protocol Provenance
+opaque Item
+request Offer(item: Item)
+request Flush
+message Offered(item: Item)
+message Taken(item: Item)
+role Node:
+    held: set Item
+    on request Offer(item): broadcast Offered(item) to Node
+    on Offered(item) from peer: held += item
+    on request Flush:
+        for item in held: broadcast Taken(item) to Node
+safety offered: forall i: Item: sent Taken(i) implies sent Offered(i)
+"""
+
+FRESH = """protocol Fresh
+opaque Id
+request Go
+output Done(id: Id)
+service Db:
+    done: set Id
+    operation finish(id: Id): done += id
+role Node:
+    async on request Go:
+        let id = fresh Id
+        await sleep(10)
+        assert id not in Db.done
+        await Db.finish(id)
+"""
+
+UNION = """protocol Tagged
+counter Seq
+union Entry: Mark, Data(at: Seq)
+request Go
+service Db:
+    top: Seq
+    last: option Entry
+    operation next(): Seq:
+        top += 1
+        return top
+    operation put(entry: Entry): last := some entry
+role Node:
+    async on request Go:
+        let at = await Db.next()
+        let entry = Data(at)
+        await sleep(10)
+        await Db.put(entry)
+safety drawn: forall at: Seq: Db.last = some Data(at) implies at <= Db.top
+"""
+
+KEYED = """protocol Keyed
+request Pay(account: bool, amount: int)
+service Db:
+    paid: map bool to int
+    operation pay(account: bool, amount: int): paid[account] += amount
+role Node:
+    async on request Pay(account, amount) by account when amount >= 0:
+        await sleep(10)
+        await Db.pay(account, amount)
+safety not_negative: forall a: bool: Db.paid[a] >= 0
+"""
+
+FACTS = {
+    "a guard": (GUARD, (" when n > 0", "")),
+    "one writer": (ONE_WRITER, ("other := false", "busy := false")),
+    "a growing variable": (GROWING, ("value += 1", "value := 1 - value")),
+    "an entry written once": (WRITTEN_ONCE, ("if cell is none: cell", "cell")),
+    "an appended list": (APPENDED, ("Entry(len(log), n)", "Entry(len(log) + 1, n)")),
+    "a message that was sent": (
+        PROVENANCE,
+        (
+            ": broadcast Offered(item) to Node",
+            ":\n        held += item\n        if false: broadcast Offered(item) to Node",
+        ),
+    ),
+    "a fresh value": (FRESH, ("await sleep(10)", "await Db.finish(id)")),
+    "a union": (UNION, ("Data(at)\n", "Data(at + 1)\n")),
+    "a task with a key": (KEYED, (" when amount >= 0", "")),
+}
+
+LATE_CALL = """protocol LateCall
+request Go
+request Grow
+service Db:
+    even: int
+    copy: int
+    operation grow(): even += 2
+    operation read(): int = even
+    operation store(n: int): copy := n
+role Node:
+    async on request Grow: await Db.grow()
+    async on request Go:
+        let n = await Db.read()
+        invariant n % 2 = 0
+        await Db.store(n + 2)
+invariant source_is_even: Db.even % 2 = 0
+safety copy_is_even: Db.copy % 2 = 0
+"""
+
+MESSAGE = """protocol Message
+request Take
+message Ticket(number: int)
+output Shown(number: int)
+role Desk single:
+    durable even: int
+    on request Take:
+        even += 2
+        invariant even % 2 = 0
+        broadcast Ticket(even) to Client
+role Client:
+    on Ticket(number) from desk: output Shown(number)
+invariant stays_even: Desk.even % 2 = 0
+safety shown_even: forall n: int: output Shown(n) implies n % 2 = 0
+"""
+
+ANSWER = """protocol Answer
+request Go
+request Grow
+service Db:
+    even: int
+    operation grow(): even += 2
+    operation read(): int = even
+role Node:
+    copy: int
+    async on request Grow: await Db.grow()
+    async on request Go: copy := await Db.read()
+invariant source_is_even: Db.even % 2 = 0
+safety copy_is_even: forall n: Node: n.copy % 2 = 0
+"""
+
+RULES = {
+    "a late call": (LATE_CALL, ("Db.store(n + 2)", "Db.store(n + 1)")),
+    "a message": (MESSAGE, ("Ticket(even)", "Ticket(even + 1)")),
+    "an answer": (ANSWER, ("int = even", "int = even + 1")),
+}
+
+INTERFERENCE = """protocol Interference
+request Go
+request Clear
+service Db:
+    ready: bool
+    turns: int
+    operation prepare(): ready := true
+    operation clear():
+        turns += 2
+        if turns % 2 = 1: ready := false
+role Node:
+    async on request Go:
+        await Db.prepare()
+        invariant Db.ready
+    async on request Clear: await Db.clear()
+"""

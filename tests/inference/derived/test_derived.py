@@ -1,0 +1,101 @@
+"""Specs that are proved with derived lemmas alone, and their false twins."""
+
+from pathlib import Path
+
+import accordant
+import pytest
+from accordant.pipeline import derived_selection
+from accordant.pipeline.claims import VerifyOptions
+from accordant.pipeline.derived import verify_with_derived
+from accordant.verdict import Refuted
+
+from tests.compiling import compile_text
+from tests.inference.derived.specs import FACTS, GROWING, GUARD, INTERFERENCE, LATE_CALL, RULES
+from tests.upgrade.verified import edited
+
+HERE = Path(__file__).parent
+CASES = FACTS | RULES
+PROOF_ONLY = VerifyOptions(timeout=3000, search=False, instances=False, vacuity=False)
+
+GUARDS = {
+    "elector_outline": ("if leader is some and now < expires: return none", "pass"),
+    "idle_task_answered": ("if uncommitted[position] is none: rows", "rows"),
+    "ricart_agrawala_one_lemma_missing": (" and ts = my_ts", ""),
+    "bucket_log_outline": (
+        "if floor <= at: return found = some entry",
+        "return found = some entry",
+    ),
+}
+
+
+def is_proved(report):
+    return all(result.status == "proved" for result in report.properties)
+
+
+def derived(text):
+    return verify_with_derived(compile_text(text), PROOF_ONLY)
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_a_spec_is_proved_with_derived_lemmas(name):
+    report = derived(CASES[name][0])
+    assert is_proved(report)
+    assert report.inferred.derived
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name", CASES)
+def test_its_false_twin_is_not_proved(name):
+    text, edit = CASES[name]
+    assert not is_proved(derived(edited(text, edit)))
+
+
+def test_a_written_proof_is_not_derived(monkeypatch):
+    monkeypatch.delattr(derived_selection, "select")
+    report = derived(GUARD.replace("value := n", "value := max(n, 0)"))
+    assert is_proved(report)
+    assert not report.inferred.text
+
+
+def test_only_the_needed_lemmas_are_reported():
+    report = derived(GROWING)
+    used = {name for result in report.obligations for name in result.uses}
+    assert {*report.inferred.derived} <= used
+    assert "Bump" not in report.inferred.text
+
+
+@pytest.mark.ci
+def test_a_broken_outline_shows_the_step_that_interferes():
+    report = derived(INTERFERENCE)
+    spans = {claim.name: claim.span for claim in report.model.properties}
+    broken = [r.obligation for r in report.obligations if isinstance(r.verdict, Refuted)]
+    assert {obligation.action.handler.partition("_")[0] for obligation in broken} == {"clear"}
+    assert {spans[obligation.name].line for obligation in broken} == {14}
+    assert is_proved(derived(INTERFERENCE + "invariant stays_even: Db.turns % 2 = 0\n"))
+
+
+@pytest.mark.ci
+def test_the_proof_checker_confirms_them_and_the_next_run_finds_them(tmp_path, monkeypatch):
+    path = tmp_path / "p.accord"
+    path.write_text(LATE_CALL)
+    options = {"jobs": 1, "infer": False, "cache": tmp_path / "cache"}
+    assert accordant.verify(path, certificate=tmp_path / "proof", **options).status == "proved"
+    assert "derived_late_db_store" in (tmp_path / "proof").read_text()
+    monkeypatch.delattr(derived_selection, "select")
+    assert accordant.verify(path, check=True, **options).status == "proved"
+
+
+@pytest.mark.ci
+def test_infer_has_nothing_to_add_to_derived_lemmas(tmp_path):
+    (tmp_path / "p.accord").write_text(GUARD)
+    result = accordant.infer(tmp_path / "p.accord", jobs=1, cache=False)
+    assert result.status == "proved"
+    assert not result.invariants
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", GUARDS)
+def test_a_protocol_is_proved_as_written_but_not_without_its_guard(name):
+    text = (HERE / f"{name}.accord").read_text()
+    assert is_proved(derived(text))
+    assert not is_proved(derived(edited(text, GUARDS[name])))
