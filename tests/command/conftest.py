@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.command.running import FORGETFUL, ONCE, WEAK
+from tests.inference.derived.off import without_derived_lemmas as without_derived_lemmas
 
 
 @pytest.fixture(autouse=True)

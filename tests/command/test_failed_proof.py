@@ -20,6 +20,8 @@ from msgspec.structs import replace
 from tests.command.running import ONCE, run, text_report
 from tests.inference.specimens import REGISTRATION
 
+pytestmark = pytest.mark.usefixtures("without_derived_lemmas")
+
 QUICK = ("--jobs", "1", "--search", "0.2")
 HURRIED = {"search": 0.2, "infer_time": 5, "timeout": 120, "jobs": 1, "cache": False}
 

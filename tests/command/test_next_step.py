@@ -14,6 +14,8 @@ from tests.command.running import run
 from tests.command.test_json import printed
 
 SELF_REMOVAL = Path(__file__).parent / "self_removal.accord"
+pytestmark = pytest.mark.usefixtures("without_derived_lemmas")
+
 QUICK = ("--jobs", "1", "--search", "0.2")
 
 RELAY = """\

@@ -1,4 +1,4 @@
-"""Small specs whose proofs need one kind of derived lemma, each with an edit that makes it false."""
+"""Small specs that each need one kind of derived lemma, with edits that make them false."""
 
 GUARD = """protocol Guard
 request Put(n: int)

@@ -1,0 +1,13 @@
+"""A fixture for tests whose small specs must lack a lemma that could be derived."""
+
+import pytest
+from accordant.inference import source
+from accordant.pipeline import derived, derived_selection
+
+
+@pytest.fixture
+def without_derived_lemmas(monkeypatch):
+    """Derive no candidates in this process."""
+    monkeypatch.setattr(derived_selection, "candidates", lambda *arguments: [])
+    monkeypatch.setattr(derived, "remembered", lambda *arguments: ())
+    monkeypatch.setattr(source, "seeds", lambda *arguments: [])
