@@ -22,7 +22,7 @@ ONCE = (Path(__file__).parent / "once.accord").read_text("utf-8")
 FORGETFUL = ONCE.replace("durable kept", "kept")
 """Refuted: a crash forgets what was told."""
 WEAK = ONCE[: ONCE.index("invariant")].replace("kept is none", "kept is none or kept = some value")
-"""Not inductive: true, but without the invariant that the induction needs, which is not derived."""
+"""Not inductive: true, but it lacks an invariant, and its guard keeps that from being derived."""
 ASSUMING = ONCE.replace("role Store:", "parameter f: 2 * f < total Store\n\nrole Store:")
 """Proved for clusters in which less than half of the stores are `f`."""
 ASSERTING = ONCE.replace(

@@ -270,6 +270,7 @@ def test_a_scenario_that_does_not_happen_is_explained_at_the_top() -> None:
     assert part()["claims"][-1]["remarks"][0] == blocked
 
 
+@pytest.mark.usefixtures("without_derived_lemmas")
 def test_the_page_has_the_warnings_and_says_why_a_claim_is_left_open() -> None:
     claims = (
         "safety in_order: old(Node.done) implies Node.asked\n"

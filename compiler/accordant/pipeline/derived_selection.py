@@ -9,7 +9,7 @@ from functools import partial
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, time_left
-from accordant.diagnostics import Span, SpecError
+from accordant.diagnostics import Severity, Span, SpecError
 from accordant.frontend import Compiled, abstracted
 from accordant.inference.declaration import Declaration
 from accordant.inference.derived.candidate import Candidate, Kind
@@ -128,7 +128,7 @@ def _compiling(one: Compiled, lemmas: list[Declaration]) -> tuple[Compiled, list
         try:
             return compiled_with(one, lemmas), lemmas
         except SpecError as error:
-            errors = (found.span for found in error.diagnostics if found.severity == "error")
+            errors = (found.span for found in error.diagnostics if found.severity is Severity.ERROR)
             wrong = {span.line for span in errors if span.source.path == one.source.path}
             kept, line = [], first
             for lemma in lemmas:

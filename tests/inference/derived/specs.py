@@ -137,7 +137,23 @@ role Node:
 safety not_negative: forall a: bool: Db.paid[a] >= 0
 """
 
+ABSENT = """protocol Absent
+request Go
+role Node:
+    cached: option int
+    async on request Go:
+        if cached is some n: cached := some (n + 1)
+        else:
+            await sleep(10)
+            assert cached is none
+            cached := some 0
+"""
+
 FACTS = {
+    "a failed match": (
+        ABSENT,
+        ("await sleep(10)", "cached := some 1\n            await sleep(10)"),
+    ),
     "a guard": (GUARD, (" when n > 0", "")),
     "one writer": (ONE_WRITER, ("other := false", "busy := false")),
     "a growing variable": (GROWING, ("value += 1", "value := 1 - value")),

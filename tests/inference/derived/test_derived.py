@@ -4,6 +4,7 @@ from pathlib import Path
 
 import accordant
 import pytest
+from accordant.inference.declaration import Declaration
 from accordant.pipeline import derived_selection
 from accordant.pipeline.claims import VerifyOptions
 from accordant.pipeline.derived import verify_with_derived
@@ -18,6 +19,7 @@ CASES = FACTS | RULES
 PROOF_ONLY = VerifyOptions(timeout=3000, search=False, instances=False, vacuity=False)
 
 GUARDS = {
+    "watermark_outline": ("min(in_flight, default=next)", "next"),
     "elector_outline": ("if leader is some and now < expires: return none", "pass"),
     "idle_task_answered": ("if uncommitted[position] is none: rows", "rows"),
     "ricart_agrawala_one_lemma_missing": (" and ts = my_ts", ""),
@@ -99,3 +101,9 @@ def test_a_protocol_is_proved_as_written_but_not_without_its_guard(name):
     text = (HERE / f"{name}.accord").read_text()
     assert is_proved(derived(text))
     assert not is_proved(derived(edited(text, GUARDS[name])))
+
+
+def test_a_candidate_that_does_not_compile_is_left_out():
+    good = Declaration("good", "invariant good:\n    Db.value >= 0\n")
+    unguarded = Declaration("bad", "invariant bad:\n    forall i: int: i < Db.value\n")
+    assert derived_selection._compiling(compile_text(GUARD), [unguarded, good])[1] == [good]

@@ -100,9 +100,10 @@ class Path:
         table = table_of(own)
         given = [one for part in step.guard for one in literals_of(simplified(part, table))]
         known = [*given, *own]
+        known = step.with_absent(known)
         known += step.contents_for(values, known)
         self._values, self.literals = solved(step.parameters, known)
-        self.table = table_of(self.literals)
+        self.table = table_of((*self.literals, *(substituted(one, self._values) for one in own)))
         self.node = self.read(self.action.node)
         self.updates: dict[Symbol, Update] = {}
         for update, value in zip(self.action.updates, values, strict=True):
@@ -221,6 +222,11 @@ class _Step:
         """Return a term of the action without the parameters that are replaced."""
         return with_singles(self._model, instantiate(term, self._values))
 
+    def with_absent(self, known: Iterable[Term]) -> list[Term]:
+        """Return some literals. Where one denies a content's formula, there is no content."""
+        absent = {negation(one.formula): negation(there) for one, there in self._contents.items()}
+        return [absent.get(literal, literal) for literal in known]
+
     def contents_for(self, terms: Iterable[Term], known: Collection[Term]) -> list[Term]:
         """Return the formulas of the contents that exist, or that some terms use."""
         used = set[Var]().union(*map(free_variables, terms))
@@ -245,7 +251,8 @@ class _Step:
         sides: list[Mapping[_Outcome, Term]] = []
         for literal in (test, negation(test)):
             table = table_of([literal])
-            decided = (*present, literal) if test in self._contents.values() else present
+            is_presence = any(test in (c.formula, there) for c, there in self._contents.items())
+            decided = (*present, literal) if is_presence else present
             sides.append(self._split(tuple(simplified(v, table) for v in values), decided))
         yes, no = sides
         return {one: ite(test, yes.get(one, FALSE), no.get(one, FALSE)) for one in (*yes, *no)}

@@ -6,13 +6,14 @@ that step must keep has to hold already, in terms of the answer.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from accordant.inference.derived.candidate import Candidate, Kind, rule
 from accordant.inference.derived.clauses import clauses
 from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.literals import (
     canonical,
+    cases,
     is_contradictory,
     literals_of,
     simplified,
@@ -24,8 +25,12 @@ from accordant.inference.derived.paths import Path, with_singles
 from accordant.inference.derived.stability import threats
 from accordant.model.forms import lift_conditionals
 from accordant.model.term import (
+    INT,
     TRUE,
+    Apply,
     Equal,
+    Implies,
+    Or,
     Term,
     Var,
     children,
@@ -38,7 +43,7 @@ from accordant.model.term import (
 )
 
 _SPLITS = 6
-"""The most equations on which one clause is split."""
+"""The most equations or disjunctions on which one clause is split."""
 
 
 def preconditions(flow: Flow, carried: Iterable[Candidate]) -> Iterator[Candidate]:
@@ -95,8 +100,28 @@ def _before(path: Path, body: Term) -> Iterator[Term]:
     assumed = {*map(path.read, conjuncts(path.action.above))}
     guard = [one for one in guard if one not in assumed or not children(one)[1:]]
     for clause in clauses(canonical(lift_conditionals(body))):
-        given = literals_of(conjunction((*guard, *clause.premises)))
-        values, premises = solved((*clause.variables, *path.action.parameters[::-1]), given)
-        conclusion = simplified(substituted(clause.conclusion, values), table_of(premises))
-        if conclusion != TRUE and not is_contradictory({*premises}):
-            yield rule(premises, conclusion)
+        variables = (*clause.variables, *path.action.parameters[::-1])
+        for values, premises in _guarded(variables, (*guard, *clause.premises)):
+            conclusion = simplified(substituted(clause.conclusion, values), table_of(premises))
+            if conclusion != TRUE and not is_contradictory({*premises}):
+                yield rule(premises, conclusion)
+
+
+def _guarded(
+    variables: Sequence[Var], premises: Sequence[Term], splits: int = _SPLITS
+) -> Iterator[tuple[dict[Var, Term], tuple[Term, ...]]]:
+    """Yield the cases of some premises, solved. They are split where only cases define a value.
+
+    So it is with the minimum of a set that has a default.
+    """
+    values, rest = solved(variables, literals_of(conjunction(premises)))
+    stored = set[Var]().union(*(free_variables(one) for one in rest if isinstance(one, Apply)))
+    loose = {v for v in variables if v.sort == INT} - stored
+    for premise in rest if splits else ():
+        if isinstance(premise, Or | Implies) and not loose.isdisjoint(free_variables(premise)):
+            others = [one for one in rest if one != premise]
+            for case in cases(premise):
+                for more, own in _guarded(variables, (*others, *case), splits - 1):
+                    yield {v: substituted(t, more) for v, t in values.items()} | more, own
+            return
+    yield values, rest
