@@ -84,8 +84,10 @@ def infer(options: Namespace) -> int:
         chosen = settings_of(settings.InferSettings, options)
         result = run(infer, options.file, chosen, shown)
     if chosen.write and (result.invariants or result.proofs):
-        counts = (len(result.invariants), "invariant"), (len(result.proofs), "proof")
-        count = " and ".join(plural(number, word) for number, word in counts if number)
+        counts = [(len(result.invariants), "invariant"), (len(result.proofs), "proof")]
+        if outlined := result.data["outlined"]:
+            counts = [(len(outlined["outlines"]), "outline"), (outlined["invariants"], "invariant")]
+        count = " and ".join(plural(number, word) for number, word in counts if number) or "nothing"
         written = f"{result.file}: {count} written{'' if result.ok else '; more are needed'}"
         print(written, file=sys.stderr if options.json else sys.stdout)
     return shown.exit_code

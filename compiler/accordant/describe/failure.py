@@ -7,8 +7,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from accordant.describe import common
+from accordant.describe.calls import part_of
 from accordant.describe.graph import Node, needed_by, proof_graph, results_of
-from accordant.model.system import Model
+from accordant.model.system import Action, Model
 from accordant.prove.obligations import uses_sums
 from accordant.verdict import NotReached, ObligationResult, Refuted, Report, Unknown
 
@@ -68,6 +69,7 @@ def _chosen(report: Report, nodes: Mapping[str, Node]) -> ObligationResult | Non
             isinstance(result.verdict, Refuted),
             bool(report.inferred.facts) and lacks_fact(result),
             id(result) in current,
+            result.obligation.name in report.inferred.derived,  # it is why an outline fails
             result.obligation.kind == "initial",
             sum(nodes[name].kind != "invariant" for name in waiting),
             len(waiting),
@@ -132,6 +134,8 @@ def _next(report: Report, chosen: ObligationResult | None) -> tuple[str, ...]:
     if chosen.obligation.kind == "initial":
         return "Correct the claim or the initial values, then run:", *alone
     advice = "If the state before the step is unreachable, add an invariant that excludes it"
+    if where := _outline_place(report.model, chosen.obligation.action):
+        advice += f" (what this task knows goes into an `invariant` {where})"
     if not gave_up:
         return f"{advice}, or let inference look for one:", "infer"
     if gave_up == "time ran out":
@@ -140,3 +144,15 @@ def _next(report: Report, chosen: ObligationResult | None) -> tuple[str, ...]:
     if report.inferred.exhausted:
         advice += "; more time will not help inference"
     return f"{advice}. Inference continues from there:", "verify"
+
+
+def _outline_place(model: Model, action: Action | None) -> str:
+    """Return where an outline can speak of the state before a step of a task; else nothing."""
+    if action is None or action.span is None:
+        return ""
+    if (part := part_of(model, action)) is None:
+        return f"before line {action.span.line}" if model.resumes(action) else ""
+    site, kind = part
+    if kind == "lands":
+        return f"before each `await {site.service}.{site.operation}(…)`"
+    return f"{'after' if kind == 'answered' else 'before'} line {site.span.line}"

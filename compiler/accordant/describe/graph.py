@@ -23,7 +23,7 @@ _PROSE = re.compile(r'(?s:""".*?""")|#.*')
 class Node:
     """A claim. `needs` are the claims in the cores of its proved obligations; `open` the others.
 
-    An `inferred` claim has no `span`.
+    An `inferred` claim has no `span`, unless it is derived from the outline there.
     """
 
     name: str
@@ -59,7 +59,7 @@ def proof_graph(report: Report) -> dict[str, Node]:
             status if one.status == "unknown" else one.status,
             again.get(name, one).depends_on or one.depends_on,
             tuple(failed.get(name, ())),
-            claim_text(lemmas, name, one.property.span),
+            claim_text({} if one.property.span else lemmas, name, one.property.span),
             one.property.span,
             name in lemmas,
         )

@@ -15,6 +15,7 @@ from accordant.describe import common
 from accordant.describe.clocks import deadlines, milliseconds, readings
 from accordant.describe.executions import describe_step, integer_parameters
 from accordant.describe.graph import claim_text
+from accordant.describe.mailboxes import in_words
 from accordant.describe.states import Painter, added, changes, stated
 from accordant.diagnostics import Span
 from accordant.document.common import Witness
@@ -36,6 +37,7 @@ class Relevant:
     """The relevant part of a counterexample, as short phrases.
 
     `where` describes the elements, and `instance` has the values for which the claim is false.
+    `before` and `after` are formulas; their forms `in_words` have none about a task's mailbox.
     """
 
     where: tuple[str, ...]
@@ -43,6 +45,8 @@ class Relevant:
     step: str
     after: tuple[str, ...]
     instance: tuple[str, ...]
+    before_in_words: tuple[str, ...] = ()
+    after_in_words: tuple[str, ...] = ()
 
 
 def relevant(model: Model, obligation: Obligation, found: Counterexample) -> Relevant:
@@ -61,12 +65,15 @@ def relevant(model: Model, obligation: Obligation, found: Counterexample) -> Rel
         for variable, value in cells.instance.items()
         if variable.sort != model.positions
     )
+    before = tuple(_state(painter, state, cells.before))
     return Relevant(
         tuple(_where(painter, state, cells.before | cells.after)),
-        tuple(_state(painter, state, cells.before)),
+        before,
         "" if step is None else str(describe_step(painter, step, state)),
         tuple(after),
         tuple(instance),
+        in_words(model, before),
+        in_words(model, after, changed=True),
     )
 
 

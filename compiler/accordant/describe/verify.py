@@ -76,7 +76,7 @@ def verification(
             if one.provided is not None
         ],
         restricted_roles=_restricted_roles(assumed),
-        inferred=list(report.inferred.names),
+        inferred=[name for name in report.inferred.names if name not in report.inferred.derived],
         inference_notes=list(report.inferred.notes),
         graph=_graph(report),
         failure=_failure(report, path),
@@ -219,6 +219,7 @@ def _graph(report: Report) -> list[doc.Node]:
             [name for name in node.needs if name in nodes],
             [None if (a := one.obligation.action) is None else a.name for one in node.open],
             None if node.span is None else node.span.line,
+            node.name in report.inferred.derived,
         )
         for node in nodes.values()
     ]

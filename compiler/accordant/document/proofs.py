@@ -296,7 +296,8 @@ class Obligation(Goal, frozen=True):
 class Node(Record, frozen=True):
     """A claim in the dependency graph, with the actions for which it is `open`.
 
-    `blocked`: its own obligations are proved, but a claim that it `needs` is open.
+    `blocked`: its own obligations are proved, but a claim that it `needs` is open. An `inferred`
+    claim that is also `derived` was read off the code.
     """
 
     name: str
@@ -307,6 +308,7 @@ class Node(Record, frozen=True):
     needs: list[str]
     open: list[str | None]
     line: int | None = None
+    derived: bool = False
 
 
 class Relevant(Record, frozen=True):
@@ -317,6 +319,8 @@ class Relevant(Record, frozen=True):
     step: str
     after: list[str]
     instance: list[str]
+    before_in_words: list[str] = []
+    after_in_words: list[str] = []
 
 
 class Lemma(Record, frozen=True):
@@ -548,12 +552,29 @@ class InferredProof(Record, frozen=True):
     reason: str | None
 
 
+class InferredOutline(Record, frozen=True):
+    """An inferred statement `invariant F`, to stand before or `after` a line with some `code`."""
+
+    line: int
+    after: bool
+    code: str
+    text: str
+
+
+class OutlinedProof(Record, frozen=True):
+    """A proof by `outlines` and the declarations in `text`, of which so many are `invariants`."""
+
+    outlines: list[InferredOutline]
+    invariants: int
+    text: str
+
+
 class Inference(Document, frozen=True, kw_only=True, tag="infer"):
     """The result of `infer`. `text` has the `definitions` and `invariants`, for the spec.
 
     If they are not `complete`, they suffice for the claims `proved`, `state` could not be excluded,
     and `attempt` is the verification with them. Otherwise `proofs` has a result for each
-    `eventually`.
+    `eventually`. `outlined` is another form of the same proof, which is the one that is printed.
     """
 
     complete: bool
@@ -566,6 +587,7 @@ class Inference(Document, frozen=True, kw_only=True, tag="infer"):
     failure: Failure | None
     attempt: Verification | None
     proofs: list[InferredProof] = []
+    outlined: OutlinedProof | None = None
 
 
 class Scripts(Record, frozen=True):

@@ -49,25 +49,34 @@ class Selected:
 
 
 def select(
-    one: Compiled, options: VerifyOptions, progress: Progress, first: Obligation | None
+    one: Compiled,
+    options: VerifyOptions,
+    progress: Progress,
+    first: Obligation | None,
+    optional: Sequence[str] = (),
 ) -> Selected:
-    """Return the proved lemmas that the claims use. The claim that failed is the `first`."""
+    """Return the proved lemmas that the claims use. The claim that failed is the `first`.
+
+    The `optional` invariants of the spec stay in its model only where no derived lemma will do.
+    """
     assert options.cache is not None
     deadline = Deadline(_SHARE * min(options.timeout, time_left()))
     advance = partial(progress, 0, 1)
     advance("deriving lemmas from the code")
+    kept = tuple(claim for claim in one.model.properties if claim.name not in optional)
+    required = structs.replace(one.model, properties=kept)
     try:
-        found = candidates(one.model, deadline.after_work(_DERIVATION), of_messages(one))
+        found = candidates(required, deadline.after_work(_DERIVATION), of_messages(one))
     except OutOfTime:
         return Selected(one)
     written = declarations(one.model, found, spec_words(one.model, one.source.text))
     whole, lemmas = _compiling(one, [*dict.fromkeys(written.values())])
     if not lemmas:
         return Selected(one)
-    order = [lemma.name for lemma in lemmas]
+    order = [*(lemma.name for lemma in lemmas), *optional]
     names = {*order}
     offers = _Offers({c: d.name for c, d in written.items() if d.name in names})
-    roots = sorted(_roots(one.model, options.only), key=lambda n: first is None or n != first.name)
+    roots = sorted(_roots(required, options.only), key=lambda n: first is None or n != first.name)
     for model in filter(None, (abstracted(whole.protocol, whole.model), whole.model)):
         facts = usable(model, prove_facts(model, options.cache))
         selection = OnDemand(model, facts, order, offers.groups, options.cache, options.seed)

@@ -38,11 +38,15 @@ from accordant.pipeline.lemmas import (
     unrefuted,
 )
 from accordant.pipeline.liveness_inference import infer_proofs, with_proofs
+from accordant.pipeline.outlining.selection import outlined, with_outlines
 from accordant.pipeline.spec_file import replace_text
 from accordant.verdict import FactProved, Report
 
 _REPORT_SECONDS = 10.0
 """Seconds that the search leaves for verifying its result."""
+
+_OUTLINE_SECONDS = 120.0
+"""Seconds at most for restating inferred invariants as outlines."""
 
 
 def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
@@ -76,9 +80,13 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
                 found = Found(found.invariants, False, why, simplified=found.simplified)
             if found.complete or not found.simplified or end.remaining <= 0:
                 break
+        restated = None
         if found.complete:
             keep(one.model, found.invariants, proofs)
-            found = _without_derived(one, found, again) if is_short else found
+        if found.complete and found.invariants and is_short:
+            call.advance(0, 1, "restating the invariants as outlines")
+            restated = outlined(one, found.invariants, again, min(_OUTLINE_SECONDS, end.remaining))
+            found = _without_derived(one, found, again) if restated is None else found
         failed = None if found.complete else _failed(one, found, again, call)
         if failed is not None:  # what the search says of its own success is no verdict
             proved = {r.property.name for r in failed.properties if r.status == "proved"}
@@ -88,10 +96,14 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
         seeded = dataclasses.replace(again, seed=settings.seed)
         liveness = [*infer_proofs(one, found.invariants, seeded, advance)] if found.complete else []
     document = structs.replace(inference(one, found, failed), proofs=liveness)
+    if restated is not None:
+        document = structs.replace(document, outlined=restated.described(one.source))
     call.report(document, Extras(warnings=Warnings.of(one.warnings)))
     if settings.write and (found.invariants or any(proof.text for proof in liveness)):
         whole = with_proofs(one, liveness) if liveness else one
-        after = _placed(whole, found.invariants) if found.invariants else whole.source.text
+        whole = whole if restated is None else with_outlines(one, restated.outlines)
+        named = found.invariants if restated is None else restated.invariants
+        after = _placed(whole, named) if named else whole.source.text
         compile_source(Source(one.source.path, after))  # never write what does not compile
         replace_text(one.source, after)
     return document

@@ -57,9 +57,9 @@ def _here(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
 
-def verified(text, **options):
+def verified(text, search=3, **options):
     Path("p.accord").write_text(text)
-    return accordant.verify("p.accord", jobs=1, infer=False, search=3, **options)
+    return accordant.verify("p.accord", jobs=1, infer=False, search=search, **options)
 
 
 def statuses(result):
@@ -104,9 +104,11 @@ def test_a_false_outline_is_refuted_by_an_execution_that_the_interpreter_confirm
 
 @pytest.mark.ci
 def test_an_outline_that_is_not_inductive_is_reported_with_the_step_that_breaks_it():
-    text = edited(BUSY, (RESET, "when odd != even: armed := false"))
-    text += "    on request Flip:\n        odd := not odd\n        even := not even\n"
-    result = verified(f"{text}    odd: bool\n    even: bool\nrequest Flip\n")
+    text = edited(BUSY, (RESET, "when light = (true, true, false): armed := false"))
+    text += "    on request Flip:\n        let (a, b, c) = light\n        light := (b, c, a)\n"
+    result = verified(
+        f"{text}    light: (bool, bool, bool) = (true, false, false)\nrequest Flip\n", search=0.2
+    )
     assert statuses(result)[WAITING] == "unknown"
     assert f"Node.on_request_reset does not preserve {WAITING}:\n  line 11 " in result.text
     assert "n1: on request Reset  (line 15)" in result.text
@@ -125,3 +127,34 @@ def test_the_export_has_both_claims():
     run("export", "--tla", "p.accord")
     assert f'"{AT_ITS_LINE}"' in Path("Busy.tla").read_text()
     assert "INVARIANT invariant_at_line_11_while_waiting" in Path("Busy.cfg").read_text()
+
+
+ANSWERS = """protocol Answers
+request Go
+request Reset
+request Flip
+service Db:
+    ready: bool
+    light: (bool, bool, bool) = (true, false, false)
+    operation prepare(): ready := true
+    operation flip():
+        let (a, b, c) = light
+        light := (b, c, a)
+    operation reset():
+        if light = (true, true, false): ready := false
+role Node:
+    async on request Go:
+        await Db.prepare()
+        invariant Db.ready
+    async on request Reset: await Db.reset()
+    async on request Flip: await Db.flip()
+"""
+
+
+@pytest.mark.ci
+def test_an_outline_after_a_call_is_reported_with_the_step_that_comes_before_the_answer():
+    text = verified(ANSWERS, search=0.2).text
+    assert "Db.reset" in text.partition("does not preserve invariant at line 17 while")[0]
+    assert "the call of n1.Go has run" in text
+    assert "derived_" not in text
+    assert ".answered" not in text

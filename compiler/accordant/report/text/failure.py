@@ -98,8 +98,10 @@ def _status(report: Verification, failure: Failure) -> Iterator[Block]:
     yield Block("proved", [*_proved(report, nodes)] or ["nothing"], 2, ",")
     if lines := sorted({one.place.line for one in report.rests_on}):
         yield Block("assuming", [f"line {line}" for line in lines], 1, ",")
-    yield Block("open", [_open(node) for node in nodes if node.status == "open"], 2, ",")
-    yield Block("blocked", [node.name for node in nodes if node.status == "blocked"], 2, ",")
+    open_ = dict.fromkeys(_open(node) for node in nodes if node.status == "open")
+    yield Block("open", [*open_], 2, ",")
+    blocked = (node.name for node in nodes if node.status == "blocked" and not node.derived)
+    yield Block("blocked", [name for name in blocked if name not in open_], 2, ",")
     others = [
         *((r.name, r.status) for r in report.linearizabilities if r.status != "proved"),
         *((r.name, "lossless" if r.warning else r.status) for r in report.liveness),
@@ -134,8 +136,10 @@ def _proved(report: Verification, nodes: Sequence[Node]) -> Iterator[str]:
     for kind in ("invariant", "assertion"):
         names = [node.name for node in proved if node.kind == kind and not node.inferred]
         yield from names if 0 < len(names) <= 3 else [plural(len(names), kind)] * bool(names)
-    if inferred := sum(node.inferred for node in proved):
+    if inferred := sum(node.inferred and not node.derived for node in proved):
         yield plural(inferred, "inferred invariant")
+    if derived := sum(node.derived for node in proved):
+        yield plural(derived, "derived lemma")
     facts = {(f.kind, f.name) for f in report.facts if f.status == "proved"}
     facts |= {("fact", n.name) for n in nodes if n.kind == "fact" and n.status == "proved"}
     if facts:
@@ -146,7 +150,14 @@ def _proved(report: Verification, nodes: Sequence[Node]) -> Iterator[str]:
         yield f"{done:,} of {len(results):,} obligations"
 
 
+def _is_of_outline(node: Node) -> bool:
+    """Whether a claim is derived from an outline: that it would hold if its task went on now."""
+    return node.derived and node.line is not None
+
+
 def _open(node: Node) -> str:
+    if _is_of_outline(node):
+        return f"invariant at line {node.line}"
     return f"{node.name} ({len(node.open)} obligations)" if len(node.open) > 1 else node.name
 
 
@@ -179,7 +190,11 @@ def _obligation(
 ) -> Iterator[Block | str]:
     node = next(node for node in report.graph if node.name == obligation.name)
     undecided = obligation.status == "unknown"
-    yield from wrap(question(obligation) if undecided else f"{violation(obligation)}:", width)
+    title = question(obligation) if undecided else f"{violation(obligation)}:"
+    if _is_of_outline(node):
+        claim = f"invariant at line {node.line} while the answer to a call is under way"
+        title = title.replace(node.name, claim)
+    yield from wrap(title, width)
     if claim := node.text.removeprefix(f"{node.kind} {node.name}:").strip():
         yield Block("inferred" if node.line is None else f"line {node.line}", [claim], 5)
     if undecided:
@@ -187,10 +202,11 @@ def _obligation(
     if (shown := failure.relevant) is None:
         return
     yield Block("where", shown.where, 3)
-    yield Block("before" if shown.step else "state", shown.before or ["any state"], 12)
+    before = shown.before_in_words or shown.before or ["any state"]
+    yield Block("before" if shown.step else "state", before, 12)
     if obligation.action is not None:
         handlers = {a.name: a.place for a in report.actions if ".on_" in a.name}
         place = handlers.get(obligation.action)
         yield Block("step", [shown.step + ("" if place is None else f"  (line {place.line})")], 2)
-    yield Block("after", shown.after, 4)
+    yield Block("after", shown.after_in_words or shown.after, 4)
     yield Block("false for", shown.instance, 2, ",")

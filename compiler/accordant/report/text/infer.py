@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import groupby
 
-from accordant.document.proofs import Inference, InferredProof
+from accordant.document.proofs import Inference, InferredProof, OutlinedProof
 from accordant.report.text.failure import WIDTH, addition_lines, failure_lines
 from accordant.report.text.plurals import plural
 
@@ -23,8 +24,23 @@ def _proof_text(proof: InferredProof) -> str:
     return f"\n# {proof.name} has no inferred proof: {proof.reason}.\n"
 
 
+def _outlined_text(name: str, proof: OutlinedProof) -> str:
+    counts = (len(proof.outlines), "inferred outline"), (proof.invariants, "inferred invariant")
+    if not (added := " and ".join(plural(number, noun) for number, noun in counts if number)):
+        return f"# {name} is proved as it is: no invariant is missing.\n"
+    lines = [f"# {name} is proved with {added}."]
+    if proof.outlines:
+        lines.append("# The outlines are statements of its tasks; `--write` inserts them.")
+    for (line, after, code), own in groupby(proof.outlines, lambda o: (o.line, o.after, o.code)):
+        lines += ["", f"# {'After' if after else 'Before'} line {line}, `{code}`:"]
+        lines += (f"#     {text}" for outline in own for text in outline.text.splitlines())
+    return "\n".join([*lines, "", proof.text]).rstrip() + "\n"
+
+
 def _invariants_text(document: Inference) -> str:
     name, text = document.protocol, document.text
+    if document.outlined is not None:
+        return _outlined_text(name, document.outlined)
     if document.complete and not text and document.proofs:
         return f"# No invariant is missing for the safety of {name}.\n"
     if document.complete and not text:

@@ -121,7 +121,9 @@ def _has_unproved(document: Verification) -> bool:
 
 def _verdicts(document: Verification, details: bool) -> Iterator[str]:
     """Yield the lines on each verdict, under the heading of its section."""
-    entries = (_entry(document, one, details) for one in document.verdicts())
+    derived = set() if details else _derived(document)
+    verdicts = (one for one in document.verdicts() if one.name not in derived)
+    entries = (_entry(document, one, details) for one in verdicts)
     sections = [(name, [*group]) for name, group in groupby(entries, lambda entry: entry[0])]
     growing = document.status == "unfinished" and document.not_decided is None and not details
     for name, group in sections:
@@ -138,6 +140,11 @@ def _verdicts(document: Verification, details: bool) -> Iterator[str]:
         for words, count in counts.items():
             label = f"all {count}" if count == len(group) else f"{count} others"
             yield f"    {f'{label} (--details lists them)':<42} {words}"
+
+
+def _derived(document: Verification) -> set[str]:
+    """Return the names of the lemmas that were read off the code."""
+    return {node.name for node in document.graph if node.derived}
 
 
 def _entry(document: Verification, one: _Verdict, details: bool) -> tuple[str, str, Iterable[str]]:
@@ -237,6 +244,9 @@ def _rest(document: Verification, details: bool) -> Iterator[str]:
         ("assumed, not proved", assumption_lines(document.assumptions)),
     ):
         yield from (f"  {heading}", *(f"    {line}" for line in lines)) if lines else ()
+    if derived := _derived(document):
+        listed_ = "" if details else " (--details lists them)"
+        yield f"  {plural(len(derived), 'lemma')} derived from the code{listed_}"
     parts = ", ".join(f"{count} {words}" for words, count in counts(document).items())
     yield f"  {plural(len(document.obligations), 'obligation')}{parts and f': {parts}'}"
     if document.profile is not None:
@@ -251,6 +261,7 @@ def _rest(document: Verification, details: bool) -> Iterator[str]:
     if is_refuted(document) and document.inference_notes:  # inference may yet exclude the others
         failed = [(one, state) for one, state in failed if one.name in refuted]
     if not details:  # beside an execution, a state that may be unreachable only misleads
+        refuted |= derived
         failed = [(one, state) for one, state in failed if one.name not in refuted]
     shown = 0 if HINT in executions and is_refuted(document) else _SHOWN
     for index, (one, state) in enumerate(failed[:shown]):
@@ -299,6 +310,8 @@ def _executions(document: Verification, details: bool) -> Iterator[str]:
     quiet = {p.name for p in document.properties if p.kind == "invariant"} - {*document.selected}
     groups: list[list[Property | ModelChecked]] = []
     claims: list[Property | ModelChecked] = [*document.properties, *document.linearizabilities]
+    derived = _derived(document)
+    claims = [one for one in claims if details or one.name not in derived]
     for one in (one for one in (*claims, *document.liveness) if one.execution is not None):
         if same := next((g for g in groups if g[0].execution == one.execution), None):
             same.append(one)
