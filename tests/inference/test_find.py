@@ -60,6 +60,7 @@ def test_what_is_never_so_again_is_a_reachable_state(native: bool) -> None:
     assert result.complete
 
 
+@pytest.mark.usefixtures("without_derived_lemmas")
 def test_invariants_are_merged_and_called_by_what_they_say() -> None:
     (one,) = found(TICKETS).invariants
     assert one.name == "what_ask_means"
@@ -72,6 +73,7 @@ def test_nothing_depends_on_there_being_finitely_many_nodes() -> None:
     assert found(TOKEN).complete
 
 
+@pytest.mark.usefixtures("without_derived_lemmas")
 def test_when_time_runs_out_what_holds_is_told_and_what_is_open(monkeypatch) -> None:
     monkeypatch.setattr("accordant.inference.find.Backward.is_wanted", False)
     monkeypatch.setattr("accordant.inference.find.Mined.is_wanted", False)

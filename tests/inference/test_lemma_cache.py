@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+import pytest
 from accordant.cache import Cache
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.find import Options, find
@@ -34,6 +35,7 @@ def test_what_is_damaged_is_forgotten(tmp_path: Path) -> None:
         assert not [*recall(cache, "one", atoms)]
 
 
+@pytest.mark.usefixtures("without_derived_lemmas")
 def test_after_an_edit_nothing_is_found_again_and_nothing_is_believed(tmp_path: Path) -> None:
     options, told = Options(600.0, states=500, cache=Cache(tmp_path), name="spec"), list[str]()
     assert find(registration(), options, told.append).complete

@@ -116,7 +116,7 @@ def _of_sites(model: Model, task: _Task) -> Iterator[Atom]:
         formals = variables(who)
         yield Atom(formals, task.at(who, sites), _SITE, "task", NEVER)
         for label in task.labels:
-            for flags in phases[: 2 if label == idle else None]:
+            for flags in phases[:1] if label == idle else phases:  # the rest is derived
                 cost = (_IDLE if label == idle else _SITE) + len(flags)
                 yield Atom(formals, task.at(who, [label], *flags), cost, "task", NEVER)
 

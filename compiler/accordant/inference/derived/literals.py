@@ -36,6 +36,9 @@ from accordant.model.term import (
 
 _CACHED = 50_000
 
+_BOUND = "bound "
+"""How `canonical` begins the names of bound variables. No name in a spec has a space."""
+
 _CASES = 32
 """The most cases of one formula. With more, it stays whole."""
 
@@ -56,7 +59,7 @@ def canonical(term: Term) -> Term:
         height = sum(isinstance(part, Quantified) for part in subterms(term))
         order = dict.fromkeys(part for part in subterms(term.body) if part in term.variables)
         names = {
-            old: Var(f"bound {height}.{number}", old.sort)
+            old: Var(f"{_BOUND}{height}.{number}", old.sort)
             for number, old in enumerate(order)
             if isinstance(old, Var)
         }
@@ -67,6 +70,11 @@ def canonical(term: Term) -> Term:
         left, right = sorted(children(term), key=lambda side: (type(side) is Element, rank(side)))
         return Equal(left, right)
     return term
+
+
+def is_bound(variable: Var) -> bool:
+    """Whether a variable in a part of a canonical term is bound around that part."""
+    return variable.name.startswith(_BOUND)
 
 
 def substituted(term: Term, values: Mapping[Var, Term]) -> Term:

@@ -13,10 +13,11 @@ from itertools import combinations, islice, permutations, product
 
 from msgspec import structs
 
-from accordant.inference.derived.bounds import Bound, Gaps, Orders, closed
+from accordant.inference.derived.bounds import Bound, Gaps, Orders, closed, offset_of
 from accordant.inference.derived.holders import Holder
 from accordant.inference.derived.literals import (
     canonical,
+    is_bound,
     is_set,
     rank,
     simplified,
@@ -34,14 +35,12 @@ from accordant.model.term import (
     FALSE,
     INT,
     TRUE,
-    ZERO,
     Apply,
     Equal,
     Iff,
     Ite,
     Join,
     Not,
-    Number,
     Sum,
     Symbol,
     Term,
@@ -175,7 +174,7 @@ class Transfer:
                 yield negation(exists(write.open, Apply(symbol, tuple(map(aged, write.row)))))
         for applied in earlier:  # the list grows meanwhile
             old = Apply(_earlier(applied.symbol), applied.arguments)
-            if any(isinstance(v, Var) and v.name.startswith("bound") for v in applied.arguments):
+            if any(map(is_bound, free_variables(applied))):
                 continue
             if not symbols_of(applied) <= self._symbols:
                 continue
@@ -284,17 +283,12 @@ class _Naming:
 
     def bases(self, term: Term) -> Iterator[Term]:
         """Yield the names of a term that are not sums with a literal; gaps say that."""
-        for name in self.names(term):
-            has_literal = any(isinstance(part, Number) for part in (name, *children(name)))
-            is_sum = getattr(name, "operator", "+") in ("+", "-") and not isinstance(name, Apply)
-            if name == ZERO or not (has_literal and is_sum):
-                yield name
+        return (name for name in self.names(term) if offset_of(name)[0] == name)
 
     def variants(self, term: Term) -> list[Term]:
         """Return the ways to write a term with other names for its parts."""
         if isinstance(term, Var):
-            is_bound = term.name.startswith("bound")
-            return [term] if is_bound or term in self._holder.variables else []
+            return [term] if is_bound(term) or term in self._holder.variables else []
         if isinstance(term, Apply) and term.symbol not in self._symbols:
             return []
         if isinstance(term, Sum | Join):
