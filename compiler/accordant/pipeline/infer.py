@@ -11,7 +11,7 @@ from pathlib import Path
 from msgspec import structs
 
 from accordant import library
-from accordant.cache import Cache, default_directory
+from accordant.cache import Cache, RunCache, default_directory
 from accordant.deadline import Deadline, budget
 from accordant.describe.infer import inference
 from accordant.diagnostics import Source
@@ -26,6 +26,8 @@ from accordant.options.kinds import PathLike, path_of
 from accordant.options.settings import InferSettings
 from accordant.pipeline.calls import Call, Extras, Warnings, processes
 from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.derived import verify_with_derived
+from accordant.pipeline.derived_selection import select
 from accordant.pipeline.lemmas import (
     attempt_with,
     compiling,
@@ -36,11 +38,15 @@ from accordant.pipeline.lemmas import (
     unrefuted,
 )
 from accordant.pipeline.liveness_inference import infer_proofs, with_proofs
+from accordant.pipeline.outlining.selection import outlined, with_outlines
 from accordant.pipeline.spec_file import replace_text
 from accordant.verdict import FactProved, Report
 
 _REPORT_SECONDS = 10.0
 """Seconds that the search leaves for verifying its result."""
+
+_OUTLINE_SECONDS = 120.0
+"""Seconds at most for restating inferred invariants as outlines."""
 
 
 def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
@@ -58,7 +64,11 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
         again = VerifyOptions(
             time, jobs, cache=proofs, search=False, instances=False, objects=False
         )
-        for simplify in (True, False):  # the lemmas of a simplified model may not carry over
+        # The derived lemmas of tasks are bookkeeping. Only a liveness proof needs them written.
+        is_short = bool(one.model.tasks or one.model.outlines) and not one.model.eventualities
+        suffice = is_short and not found.invariants and _derived_suffice(one, again, call)
+        # The lemmas of a simplified model may not carry over.
+        for simplify in () if suffice else (True, False):
             if not found.invariants or found.simplified:
                 name = os.path.abspath(path)
                 options = Options(
@@ -66,12 +76,17 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
                 )
                 found = find_in_parallel(one.model, options, jobs - 1, partial(call.advance, 0, 1))
                 found = compiling(one, found)
-            if found.complete and (why := _objection(extended(one, found.invariants), again)):
+            if found.complete and (why := _objection(_with(one, found, again))):
                 found = Found(found.invariants, False, why, simplified=found.simplified)
             if found.complete or not found.simplified or end.remaining <= 0:
                 break
+        restated = None
         if found.complete:
             keep(one.model, found.invariants, proofs)
+        if found.complete and found.invariants and is_short:
+            call.advance(0, 1, "restating the invariants as outlines")
+            restated = outlined(one, found.invariants, again, min(_OUTLINE_SECONDS, end.remaining))
+            found = _without_derived(one, found, again) if restated is None else found
         failed = None if found.complete else _failed(one, found, again, call)
         if failed is not None:  # what the search says of its own success is no verdict
             proved = {r.property.name for r in failed.properties if r.status == "proved"}
@@ -81,10 +96,14 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
         seeded = dataclasses.replace(again, seed=settings.seed)
         liveness = [*infer_proofs(one, found.invariants, seeded, advance)] if found.complete else []
     document = structs.replace(inference(one, found, failed), proofs=liveness)
+    if restated is not None:
+        document = structs.replace(document, outlined=restated.described(one.source))
     call.report(document, Extras(warnings=Warnings.of(one.warnings)))
     if settings.write and (found.invariants or any(proof.text for proof in liveness)):
         whole = with_proofs(one, liveness) if liveness else one
-        after = _placed(whole, found.invariants) if found.invariants else whole.source.text
+        whole = whole if restated is None else with_outlines(one, restated.outlines)
+        named = found.invariants if restated is None else restated.invariants
+        after = _placed(whole, named) if named else whole.source.text
         compile_source(Source(one.source.path, after))  # never write what does not compile
         replace_text(one.source, after)
     return document
@@ -97,9 +116,33 @@ def _failed(one: Compiled, found: Found, options: VerifyOptions, call: Call) -> 
     return structs.replace(attempt, inferred=unfinished(one, found, attempt, options))
 
 
-def _objection(one: Compiled, options: VerifyOptions) -> str | None:
-    """Return why the ordinary verifier does not prove a spec; None if it does."""
-    report = verify(one.model, options)
+def _with(one: Compiled, found: Found, options: VerifyOptions) -> Report:
+    return verify(extended(one, found.invariants).model, options)
+
+
+def _derived_suffice(one: Compiled, options: VerifyOptions, call: Call) -> bool:
+    """Whether a spec is proved with no more than derived lemmas."""
+    options = dataclasses.replace(options, cache=RunCache(options.cache))
+    if not select(one, options, call.advance, None).suffice:
+        return False
+    return _objection(verify_with_derived(one, options)) is None
+
+
+def _without_derived(one: Compiled, found: Found, options: VerifyOptions) -> Found:
+    """Return a proof without the lemmas that the verifier derives, if it proves the spec so."""
+    own = tuple(declaration for declaration in found.invariants if not declaration.derived)
+    if own == found.invariants:
+        return found
+    source = Source(one.source.path, f"{one.source.text.rstrip()}\n\n{text_of(own)}")
+    written = compile_source(source, one.protocol.imports)
+    written = dataclasses.replace(written, model=written.model.with_marks)
+    if _objection(verify_with_derived(written, options)) is not None:
+        return found
+    return dataclasses.replace(found, invariants=own)
+
+
+def _objection(report: Report) -> str | None:
+    """Return why the report of the ordinary verifier is no proof; None if it is one."""
     if any(result.status != "proved" for result in report.properties):
         return "the inferred invariants could not be proved again"
     faults = [
