@@ -72,7 +72,7 @@ safety asked: forall a: Applicant, h: Handle: h in a.handles implies requested R
         raise OutOfTime
 
     monkeypatch.setattr(Search, "run", first_alone)
-    monkeypatch.setattr("accordant.inference.find._kinds", lambda *_: ([General], []))
+    monkeypatch.setattr("accordant.inference.schedule._kinds", lambda *_: ([General], []))
     one, options = compile_file(written(tmp_path, text)), VerifyOptions(search=False)
     report = verify_with_found(one, options, lambda done, total, text: None, 300.0)
     verdicts = {result.property.name: result.status for result in report.properties}

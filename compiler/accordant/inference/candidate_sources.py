@@ -13,7 +13,9 @@ from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, time_left
 from accordant.finite.successors import machine
-from accordant.inference.backward.search import Search, has_universal_premise
+from accordant.inference.backward.argument import has_universal_premise
+from accordant.inference.backward.policies import CompiledSamples, FewSamples, Policy
+from accordant.inference.backward.search import Search
 from accordant.inference.backward.walks import DeepWalks
 from accordant.inference.counterexample_sources import General
 from accordant.inference.declaration import Declaration
@@ -197,12 +199,15 @@ class Backward(_OfLemmas):
         states = walks.batch(_DEEP)
         problem.samples.add(self, walks, states[::10])  # they are large, and neighbours are alike
         if self._adopt(houdini, tested=True):
-            evidence = None
+            policy: Policy
             if self.options.native and is_finite(model):
                 evidence = Evidence(model, (), self.options.seed, states=_COMPILED)
                 evidence.gather(sizes.many_values(model, problem.scope))
                 evidence.walk_on()
-            search = Search(templates, walks, states, self.deadline, evidence)
+                policy = CompiledSamples(templates, walks, states, self.deadline, evidence)
+            else:
+                policy = FewSamples(templates, walks, states, self.deadline)
+            search = Search(policy)
             own = (claim for claim in houdini.wanted if isinstance(claim, Property | Assertion))
             search.run((claim for claim in own if claim not in houdini.false), problem.progress)
             houdini.supports = search.argument()
