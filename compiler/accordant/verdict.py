@@ -453,6 +453,7 @@ class Inferred(Struct, frozen=True):
     `nearly` are those of unproved lemmas that are worth stating, after the declarations that they
     need. `exhausted`: more time would not help inference. `facts`: those of proved quorum facts
     that close an open obligation. `derived`: those of the `names` that were read off the code.
+    `spellings`: advice to write some lines in a way that inference can read.
     """
 
     names: tuple[str, ...] = ()
@@ -465,6 +466,7 @@ class Inferred(Struct, frozen=True):
     exhausted: bool = False
     facts: tuple[tuple[str, str], ...] = ()
     derived: tuple[str, ...] = ()
+    spellings: tuple[str, ...] = ()
 
 
 class Profiled(Struct, frozen=True):

@@ -50,6 +50,8 @@ def failure_of(report: Report, path: str) -> Failure | None:
     nodes = proof_graph(report)
     chosen = _chosen(report, nodes)
     advice, command, *options = _next(report, chosen)
+    if report.inferred.spellings:
+        advice = f"{' '.join(report.inferred.spellings)} Otherwise: {advice}"
     line = common.command(command, path, *options)
     return Failure(report, nodes, chosen, *_search(report), advice, line)
 

@@ -21,6 +21,7 @@ from msgspec import structs
 from accordant.deadline import Deadline, allowance, budget, time_left
 from accordant.describe.failure import lacks_fact
 from accordant.describe.infer import exhausted_note, postponed_notes, unfinished_notes
+from accordant.describe.spellings.advice import spelling_advice
 from accordant.diagnostics import SpecError
 from accordant.finite.successors import apply
 from accordant.frontend import Compiled
@@ -389,6 +390,7 @@ def unfinished(one: Compiled, found: Found, attempt: Report, options: VerifyOpti
         nearly=_named(_to_paste(one, found)),
         exhausted=found.exhausted,
         facts=_named(missing_facts_of(one, found.invariants, attempt, options)),
+        spellings=spelling_advice(one.protocol),
     )
 
 

@@ -1,0 +1,15 @@
+"""One place in a spec whose spelling hinders inference."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from accordant.diagnostics import Span
+
+
+@dataclass(frozen=True, slots=True)
+class Spelling:
+    """The `advice` continues "In line 7, ". Places with the same advice are reported together."""
+
+    span: Span
+    advice: str

@@ -1,0 +1,70 @@
+"""A failed inference names the lines whose spelling hinders it, and the advice works."""
+
+from pathlib import Path
+
+import pytest
+from accordant.describe.failure import failure_of
+from accordant.describe.spellings.advice import spelling_advice
+from accordant.inference.find import Found
+from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.lemmas import unfinished
+from msgspec.structs import replace
+
+from tests.compiling import compile_text
+from tests.upgrade.verified import edited
+
+INTEGERS = (Path(__file__).parent / "ricart_agrawala_integers.accord").read_text()
+
+COUNTED = edited(
+    INTEGERS,
+    ("replies: set Node", "replies: int"),
+    ("replies := {}", "replies := 0"),
+    ("replies += peer", "replies += 1"),
+    ("size(replies)", "replies"),
+)
+TWO_SIZES = edited(
+    INTEGERS,
+    ("    replies: set Node\n", "    replies: set Node\n    asked: set Node\n"),
+    ("replies := {}", "replies := {}\n        asked := Node - self"),
+    ("size(Node) - 1", "size(asked)"),
+)
+PACKED = edited(INTEGERS, ("(my_ts, id) < (ts, pid)", "my_ts * 100 + id < ts * 100 + pid"))
+
+
+def line_of(text, part):
+    return text[: text.index(part)].count("\n") + 1
+
+
+def advice_on(text):
+    return spelling_advice(compile_text(text).protocol)
+
+
+def test_a_count_of_messages_is_named_with_its_comparison():
+    (advice,) = advice_on(COUNTED)
+    lines = line_of(COUNTED, "replies += 1"), line_of(COUNTED, "if replies =")
+    assert advice.startswith("In lines {} and {}, `replies` counts messages".format(*lines))
+    assert "`set Node`" in advice
+
+
+@pytest.mark.parametrize(
+    ("text", "part", "words"),
+    [(TWO_SIZES, "size(asked)", "compare the sets"), (PACKED, "* 100", "compare pairs")],
+    ids=["two sizes", "a packed pair"],
+)
+def test_the_line_and_the_better_spelling_are_named(text, part, words):
+    (advice,) = advice_on(text)
+    assert advice.startswith(f"In line {line_of(text, part)}, ")
+    assert words in advice
+
+
+def test_spellings_that_inference_reads_get_no_advice():
+    assert advice_on(INTEGERS) == ()
+
+
+def test_the_advice_is_reported_only_when_inference_has_failed():
+    one = compile_text(COUNTED)
+    options = VerifyOptions(timeout=3000, search=False, instances=False, vacuity=False)
+    report = verify(one.model, options)
+    assert "counts messages" not in failure_of(report, "a.accord").advice
+    inferred = unfinished(one, Found((), False, "time ran out"), report, options)
+    assert "counts messages" in failure_of(replace(report, inferred=inferred), "a.accord").advice
