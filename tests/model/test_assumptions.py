@@ -197,6 +197,7 @@ HARMLESS = {
         Eventuality.always Eventuality.proof Linearizability.name Linearizability.object
         Linearizability.initial Linearizability.operations Linearizability.outputs
         Linearizability.marks Linearizability.lemma Linearizability.stages
+        Model.outlines Outline.* Task.ghosts
     """,
 }
 """`Class.*` stands for a whole class, whose parts are then not looked at."""

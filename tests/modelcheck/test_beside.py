@@ -21,7 +21,10 @@ from accordant.pipeline.claims import VerifyOptions
 from accordant.verdict import NotReached, Reachable
 
 from tests.compiling import compile_spec, compile_text
+from tests.inference.derived.off import without_derived_lemmas as without_derived_lemmas
 from tests.inference.specimens import ALARM, written
+
+pytestmark = pytest.mark.usefixtures("without_derived_lemmas")
 
 SPEC = "specs/flawed/one_phase_paxos.accord"
 
