@@ -12,7 +12,7 @@ from accordant.model.term import Sort, Var
 from accordant.modelcheck.enumeration import search_scopes
 from accordant.modelcheck.interactive import Path as Execution
 from accordant.modelcheck.interactive import small_scope
-from accordant.modelcheck.liveness import eventually, possible
+from accordant.modelcheck.liveness import eventually, possible, timed, zone_graphs
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import is_initial, replay
 from accordant.modelcheck.scenarios import search as scenarios
@@ -261,11 +261,35 @@ def test_a_poll_of_the_clock_must_be_repeated() -> None:
 @pytest.mark.slow
 def test_a_failure_detector_suspects_a_node_that_has_stopped() -> None:
     premise = "forall w: Worker: w is down and w in Monitor.known"
-    stamped = f"{DETECTOR}eventually complete: {premise} leads to w in Monitor.suspected\n"
-    plain = stamped.replace("(stamp: int)", "").replace("Beat(now)", "Beat").replace("(_)", "")
-    model = model_of(plain)
+    model = model_of(f"{DETECTOR}eventually complete: {premise} leads to w in Monitor.suspected\n")
     assert isinstance(eventually.decide(model, model.eventualities[0], 300).verdict, Possible)
-    # The claim is true with stamps too, but each beat is then a new message, which is too many.
-    model = model_of(stamped)
-    found = eventually.decide(model, model.eventualities[0], 300).verdict
-    assert "differ only in readings" in found.reason
+
+
+@pytest.mark.ci
+def test_dropping_the_stamps_of_messages_does_not_make_them_owed(monkeypatch) -> None:
+    """Each beat is new, so all may be lost. The graph with the stamps would show that first."""
+    text = """protocol Beats
+clocks drift 0 percent
+message Beat(stamp: int)
+role Worker single never crashes:
+    timer beat after 100 to 100
+    on start: arm beat
+    on timeout beat:
+        send Beat(now) to Monitor
+        arm beat
+role Monitor single never crashes:
+    heard: option int
+    on Beat(_): heard := some now
+eventually arrives: true leads to Monitor.heard is some and Monitor.heard != some (Monitor.now + 1)
+"""
+    verdict, asked = zone_graphs._Graphs.verdict, []
+
+    def undecided_with_stamps(graphs, cache):
+        asked.append(graphs._fair_loss)
+        return Unknown("too large") if graphs._fair_loss else verdict(graphs, cache)
+
+    monkeypatch.setattr(zone_graphs._Graphs, "verdict", undecided_with_stamps)
+    assert not isinstance(leads_to(text)[1], Possible)
+    assert False in asked
+    monkeypatch.setattr(timed, "without_fair_loss", lambda labelled: labelled)
+    assert isinstance(leads_to(text)[1], Possible)  # so this claim does test the rule

@@ -194,6 +194,7 @@ class Survey:
         plan = tuple((n, s.sizes, s.parameters, s.integers(self.model)) for n, s in self.plan())
         question += (
             self.rates,
+            self.precision.fair_loss,
             self.exact and replace(self.exact.without_instances, properties=()),
         )
         key = key_of(

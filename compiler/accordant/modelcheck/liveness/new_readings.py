@@ -14,6 +14,7 @@ it also repeats. So such a lasso counts only if the event has the same readings 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from dataclasses import replace as changed
 from itertools import product
 
 from msgspec.structs import replace
@@ -34,6 +35,7 @@ from accordant.model.term import (
     Var,
 )
 from accordant.modelcheck.liveness.fairness import GROUPS, Event, Labelled
+from accordant.modelcheck.liveness.reductions import keeps_all_executions
 from accordant.modelcheck.untimed import formals
 
 
@@ -76,6 +78,17 @@ def excusing(action: Action, events: Iterable[Event]) -> Action:
         for group in ("sent",) if event.history is None else ("took", "sent"):
             updates[event.symbol(group)] = Update(event.symbol(group), formals(event.columns), TRUE)
     return replace(action, updates=tuple(updates.values()))
+
+
+@keeps_all_executions("it asks less of a fair execution")
+def without_fair_loss(asked: Labelled) -> Labelled:
+    """Return a labelled model in which each step that sends a lossy message excuses it."""
+    events = [event for event in owed_if_repeated(asked) if event.history is not None]
+    actions = (
+        excusing(action, (event for event in events if event.symbol("sent") in action.changed))
+        for action in asked.model.actions
+    )
+    return changed(asked, model=replace(asked.model, actions=tuple(actions)))
 
 
 def _from_outside(action: Action) -> set[Var]:

@@ -69,7 +69,7 @@ from accordant.modelcheck.liveness import links
 from accordant.modelcheck.liveness.calls import call_step
 from accordant.modelcheck.liveness.equal_readings import with_explicit_comparisons
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled
-from accordant.modelcheck.liveness.new_readings import excused, excusing
+from accordant.modelcheck.liveness.new_readings import excused, excusing, without_fair_loss
 from accordant.modelcheck.liveness.observed import fair_arguments, observed_symbols
 from accordant.modelcheck.liveness.reductions import Bound, keeps_all_executions
 from accordant.modelcheck.scope import Scope
@@ -97,12 +97,13 @@ class Precision(NamedTuple):
     """What zones keep: how many `instants`, and two restrictions for finding counterexamples.
 
     Clocks that are `aligned` have no drift or rounding. If the network is stable `at_once`, no time
-    passes before it is.
+    passes before it is. Without `fair_loss`, a lossy link may lose a message each time it is sent.
     """
 
     instants: int = 0
     aligned: bool = False
     at_once: bool = False
+    fair_loss: bool = True
 
 
 def merges_messages(model: Model, has_budget: bool) -> bool:
@@ -236,8 +237,13 @@ def without_collections(model: Model, claim: Eventuality) -> Model:
 
 
 @keeps_all_executions("flags only record comparisons, and it only adds steps")
-def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
-    """Return a model and a claim with flags, and with ignoring steps. Raises `Unsupported`."""
+def prepared(
+    model: Model, claim: Eventuality, *, fair_loss: bool = True
+) -> tuple[Model, Eventuality]:
+    """Return a model and a claim with flags, and with ignoring steps. Raises `Unsupported`.
+
+    `fair_loss` is that of the `Precision` with which the result will be checked.
+    """
     assert model.clocks is not None
     timed, computed, flags = timed_symbols(model), computed_sorts(model), dict[Term, Update]()
     stamps = model.clocks.stamps
@@ -322,7 +328,7 @@ def prepared(model: Model, claim: Eventuality) -> tuple[Model, Eventuality]:
         for action in model.actions
         for term in fair_arguments(model, action, claim)
     )
-    if not stamps and not is_owed_by_time and (claim.stable or not any(lossy)):
+    if not stamps and not is_owed_by_time and (claim.stable or not fair_loss or not any(lossy)):
         model = _with_blank_messages(model)
     timed = timed_symbols(model)
     ignored = (step for own in links.channels(model).values() for step in ignoring(own))
@@ -486,7 +492,7 @@ def projected(asked: Labelled) -> tuple[Labelled, dict[Symbol, list[int]]]:
 )
 def zoned(asked: Labelled, start: Structure, precision: Precision) -> tuple[Labelled, Zones]:
     """Return an instance of a labelled model with zones in place of clocks. Raises `TooLarge`."""
-    asked, readings = projected(asked)
+    asked, readings = projected(asked if precision.fair_loss else without_fair_loss(asked))
     relations = dict.fromkeys(asked.labels, frozenset[Row]()) | {**start.relations}
     start = changed(start, relations=relations)
     written = {symbol for action in asked.model.actions for symbol in action.changed}

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from functools import partial
 from typing import TypeAlias
 
 from accordant.cache import Cache
@@ -71,19 +72,33 @@ def with_zones(
         verdict = Unknown(f"{timed.UNSUPPORTED}: {error}")
     if not isinstance(verdict, Unknown):
         return verdict
+    if marked is not None and _has_unread_stamps(marked, claim):
+        with suppress(Unsupported):
+            found = _Graphs(marked, claim, survey, fair_loss=False).verdict(cache)
+            if isinstance(found, Possible):
+                return found
     simpler = [] if marked == model else [model]  # with a few values for each input
     if marked is not None and verdict is SPURIOUS and _has_several_clocks(model):
         simpler.insert(0, marked)
     for one in simpler:
         with suppress(Unsupported):
-            if (found := _Graphs(one, claim, survey).counterexample()) is not None:
-                return found
+            if (lasso := _Graphs(one, claim, survey).counterexample()) is not None:
+                return lasso
     if marked is not None and verdict is SPURIOUS and (names := sorted(free_parameters(marked))):
         values = ",".join(f"{name}=N" for name in names)
         return Unknown(f"{SPURIOUS.reason}; `--size {values}` checks one value of a parameter")
     if marked is not None and marked != model and verdict is SPURIOUS:
         return _FAIR_INPUT if _has_fair_input(marked, claim) else _NEEDS_LIMIT
     return verdict
+
+
+def _has_unread_stamps(model: Model, claim: Eventuality) -> bool:
+    """Whether lossy messages carry readings that matter only to fair loss.
+
+    The graph without these readings is much smaller. It has all executions if nothing is owed to a
+    message for being repeated, so a claim that does not need fair loss can hold in it.
+    """
+    return timed.prepared(model, claim, fair_loss=False) != timed.prepared(model, claim)
 
 
 def _has_fair_input(model: Model, claim: Eventuality) -> bool:
@@ -103,11 +118,15 @@ def _has_several_clocks(model: Model) -> bool:
 class _Graphs:
     """The graphs of one model. Raises `Unsupported`."""
 
-    def __init__(self, model: Model, claim: Eventuality, survey: Surveying) -> None:
+    def __init__(
+        self, model: Model, claim: Eventuality, survey: Surveying, *, fair_loss: bool = True
+    ) -> None:
         self._survey = survey
-        self._exact, self._claim = timed.prepared(model, claim)
+        self._fair_loss = fair_loss
+        prepared = partial(timed.prepared, claim=claim, fair_loss=fair_loss)
+        self._exact, self._claim = prepared(model)
         vague = timed.without_collections(model, claim)
-        fine = self._exact if vague is model else timed.prepared(vague, claim)[0]
+        fine = self._exact if vague is model else prepared(vague)[0]
         self._has_marks = any(symbol.kind == "arbitrary" for symbol in model.symbols)
         self._coarsest = timed.without_deadlines(with_constants_as_variables(fine))
         self._fine = with_constants_as_variables(with_limits(fine))
@@ -159,7 +178,7 @@ class _Graphs:
 
     def _graph(self, model: Model, precision: Precision) -> Survey:
         survey = self._survey(model, self._claim, self._exact)
-        survey.precision = precision
+        survey.precision = precision._replace(fair_loss=self._fair_loss)
         return survey
 
     def _restricts_excused_steps(self) -> bool:
