@@ -55,6 +55,7 @@ safety asked: forall n: Node: n.gone implies requested Go
 
 
 @pytest.mark.ci
+@pytest.mark.usefixtures("without_derived_lemmas")
 def test_one_property_is_proved_though_time_runs_out_for_another(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -55,6 +55,7 @@ def test_invariants_are_written_beside_the_properties(tmp_path: Path) -> None:
 
 
 @pytest.mark.ci
+@pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_spec_is_proved_without_invariants(tmp_path: Path) -> None:
     path = written(tmp_path)
     assert run("verify", "--no-infer", "--search", "1", path).code == 1
@@ -65,6 +66,7 @@ def test_a_spec_is_proved_without_invariants(tmp_path: Path) -> None:
 
 
 @pytest.mark.ci
+@pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_proved_spec_is_told_of_a_handler_that_never_comes(tmp_path: Path) -> None:
     """That it does not follows from what was found."""
     path = written(tmp_path, BELL)

@@ -12,6 +12,7 @@ from accordant.inference.find import Found
 from accordant.pipeline import infer, lemmas
 
 from tests.command.test_next_step import RELAY, SECOND
+from tests.inference.derived.off import without_derived_lemmas as without_derived_lemmas
 
 RETRY = """protocol Retry
 network at most once
@@ -150,6 +151,7 @@ def test_a_larger_size_is_advised_only_if_it_may_help(tmp_path: Path) -> None:
 
 @pytest.mark.ci
 @pytest.mark.parametrize("command", [accordant.verify, accordant.infer])
+@pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_lemma_that_an_execution_refutes_is_not_suggested(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, command
 ) -> None:

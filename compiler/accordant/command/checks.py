@@ -85,7 +85,7 @@ def infer(options: Namespace) -> int:
         result = run(infer, options.file, chosen, shown)
     if chosen.write and (result.invariants or result.proofs):
         counts = [(len(result.invariants), "invariant"), (len(result.proofs), "proof")]
-        if outlined := result.data["outlined"]:
+        if outlined := result.data.get("outlined"):
             counts = [(len(outlined["outlines"]), "outline"), (outlined["invariants"], "invariant")]
         count = " and ".join(plural(number, word) for number, word in counts if number) or "nothing"
         written = f"{result.file}: {count} written{'' if result.ok else '; more are needed'}"
