@@ -14,7 +14,7 @@ Tone: TypeAlias = Literal["good", "bad", "open", "plain"]
 """How a verdict is shown: it holds, it does not, nobody knows, or it is no verdict."""
 
 Kind: TypeAlias = Literal[
-    "message", "request", "timeout", "crash", "forge", "call", "late", "other"
+    "message", "request", "timeout", "crash", "forge", "call", "unanswered", "late", "other"
 ]
 """What makes a node take a step."""
 
@@ -28,7 +28,7 @@ Lines: TypeAlias = tuple[int, int]
 def tone_of(status: str) -> Tone:
     """Return how a status is shown."""
     good = ("proved", "holds", "happens", "kept", "as expected", "no violation", "conforms")
-    bad = ("refuted", "vacuous", "unreachable handler", "not inductive", "does not happen")
+    bad = ("refuted", "vacuous", "unreachable handler", "does not happen")
     return (
         "good" if status in good else "bad" if status in (*bad, "violation", "deviates") else "open"
     )

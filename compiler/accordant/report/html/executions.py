@@ -25,6 +25,9 @@ STABLE: Final = "the network is stable from here on"
 
 _FAULTY: Final = "faulty "
 
+_CALLS: Final[Mapping[str, Kind]] = {"late": "late", "unknown": "unanswered"}
+"""The outcomes of a call that are not drawn like a success."""
+
 
 def sentence(words: str) -> str:
     """Return words that begin with a capital."""
@@ -103,7 +106,7 @@ def broken_step(
     steps = [] if data.step is None else [common.Step(**asdict(data.step), changed=changed)]
     before, parameters = data.initial | data.before.variables, data.parameters or {}
     states = common.Execution(data.elements, parameters, data.constants, before, steps, changed, "")
-    found = execution(states, handlers, title=title, tone="bad", remarks=remarks)
+    found = execution(states, handlers, title=title, tone="open", remarks=remarks)
     return replace(found, past=tuple(data.before.records), given=tuple(data.before.variables))
 
 
@@ -167,7 +170,7 @@ def with_call(step: Step, call: common.Call) -> Step:
     return replace(
         step,
         node=call_node(call),
-        kind="late" if call.outcome == "late" else "call",
+        kind=_CALLS.get(call.outcome, "call"),
         event=call_text(call),
         name=f"{call.service}.{call.operation}",
         lines=lines_of(call.place),

@@ -109,9 +109,9 @@ def _summary(data: Verification, text: str, executions: Sequence[Execution]) -> 
     """Return the verdict in a sentence: what is broken, or what the report's last line adds."""
     if executions and executions[0].tone == "bad":
         first = executions[0]
-        if data.status == "not inductive":
-            return f"{first.title}. No execution that reaches this state was found."
         return f"{first.title}, after {plural(len(first.steps), 'step')}."
+    if executions and executions[0].tone == "open" and data.status == "not inductive":
+        return f"{executions[0].title}. No execution that reaches this state was found."
     failed = next((one for one in data.scenarios if one.status == "does not happen"), None)
     if failed is not None and data.status == "refuted":
         why = "; ".join(_given(_blocked(failed), failed.reason))

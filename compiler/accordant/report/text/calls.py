@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from accordant.document.common import Call
 from accordant.report.text.sequence_diagram import Event
 
@@ -27,9 +29,10 @@ def call_arrow(call: Call) -> Event:
     if call.outcome == "late":
         return Event("late", call.service, f"{_line(call)}: {text}, late", call.caller)
     text, caller = f"{_line(call)}: {text}{_outcome(call)}", call_node(call)
+    kind: Literal["event", "unanswered"] = "unanswered" if call.outcome == "unknown" else "event"
     if call.effect == "now":
-        return Event("event", call.service, text, caller)
-    return Event("event", caller, text, call.service if call.outcome == "answered" else None)
+        return Event(kind, call.service, text, caller)
+    return Event(kind, caller, text, call.service if call.outcome == "answered" else None)
 
 
 def line_text(line: int, task: str) -> str:

@@ -3,8 +3,9 @@
 A message is an arrow from the sender's column to the receiver's at the step in which it is
 received; it was sent at some earlier step, and other messages that nobody received are not
 drawn. `o` marks a node's own events, `X` a crash. A call is an arrow to its service, and dotted
-if it is late. Where the nodes do not fit side by side, their columns stand closer, and texts go
-over several lines.
+if it is late. If its answer is lost, a second arrow ends in `x` before the caller; `?` marks a
+caller that gives up on a call in another step. Where the nodes do not fit side by side, their
+columns stand closer, and texts go over several lines.
 """
 
 from __future__ import annotations
@@ -12,17 +13,21 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from textwrap import wrap
-from typing import Literal
+from typing import Final, Literal
 
 _LEAST_SPACING = 4
 _GREATEST_SPACING = 18
+_MARKS: Final = {"crash": "X", "unanswered": "?"}
 
 
 @dataclass(frozen=True, slots=True)
 class Event:
-    """One step: `node` takes it because of `text`; `sender` is set for a message."""
+    """One step: `node` takes it because of `text`; `sender` is set for a message.
 
-    kind: Literal["event", "crash", "late"]
+    The outcome of an `unanswered` call stays unknown to its caller.
+    """
+
+    kind: Literal["event", "crash", "late", "unanswered"]
     node: str
     text: str
     sender: str | None = None
@@ -73,14 +78,19 @@ def _draw(event: Event, columns: dict[str, int], width: int) -> list[str]:
         return [_put(bars, [(first, text)]) for text in wrap(_text(event), max(width - first, 20))]
     sender = None if event.sender is None else columns.get(event.sender)
     if sender is None or sender == column:
-        mark = "X" if event.kind == "crash" else "o"
+        mark = _MARKS.get(event.kind, "o")
         lines = [_put(bars, [at]) for at in _beside(_text(event), column, width)]
         return [_put(lines[0], [(column, mark)]), *lines[1:]]
     left, right = min(sender, column), max(sender, column)
     lines = [_put(bars, [at]) for at in _beside(event.text, left, width)]
     arrow = ("." if event.kind == "late" else "-") * (right - left - 1)
     arrow = arrow[:-1] + ">" if column == right else "<" + arrow[1:]
-    return [*lines, _put(bars, [(left + 1, arrow)])]
+    lines.append(_put(bars, [(left + 1, arrow)]))
+    if event.kind == "unanswered":
+        way = "-" * (len(arrow) // 2)
+        lost = f"x{way}".rjust(len(arrow)) if column == right else f"{way}x"
+        lines.append(_put(bars, [(left + 1, lost)]))
+    return lines
 
 
 def _text(event: Event) -> str:

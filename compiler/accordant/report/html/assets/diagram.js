@@ -58,7 +58,10 @@ function diagram(execution, sight, roles, lane) {
     const step = execution.steps[index];
     if (step.arrow?.every((end) => lanes.includes(end))) {
       const [from, to] = step.arrow.map((end) => [x(end), y(index)]);
-      picture.append(arrow(from, to, index, step.kind !== "late", []));
+      const call = arrow(from, to, index, step.kind !== "late", []);
+      call.classList.toggle("late", step.kind === "late");
+      picture.append(call);
+      if (step.kind === "unanswered") picture.append(undelivered(to, from[0], lane, index, true));
     }
     if (step.sender === null || !lanes.includes(step.sender) || !lanes.includes(step.node)) continue;
     const seen = step.sent !== null && rows.has(step.sent);
@@ -187,6 +190,9 @@ function dot(kind, x, y, index, role) {
   const attributes = { class: `event ${kind} role-${role % 6}`, "data-step": index };
   if (kind === "crash") {
     return draw("g", attributes, draw("path", { d: `M${x - 5} ${y - 5} l10 10 m0 -10 l-10 10` }));
+  }
+  if (kind === "unanswered") {
+    return draw("g", attributes, draw("rect", { x: x - 4.5, y: y - 4.5, width: 9, height: 9 }));
   }
   return draw("g", attributes, draw("circle", { cx: x, cy: y, r: 5 }));
 }

@@ -16,7 +16,7 @@ const EFFECTS = 200;
 const ABSENT = "—";
 
 /** How a step is said, by its kind. */
-const SAID = { message: "", request: "request ", timeout: "timeout ", crash: "", forge: "forges ", call: "", late: "", other: "" };
+const SAID = { message: "", request: "request ", timeout: "timeout ", crash: "", forge: "forges ", call: "", unanswered: "", late: "", other: "" };
 
 class ExecutionView {
   /**
@@ -174,6 +174,8 @@ class ExecutionView {
     fill(this.chart, [
       left > 0 && make("p", { class: "hint" }, `${plural(left, "step")} hidden by the filter`),
       ending && make("div", { class: "ending" }, make("p", {}, ...prose(ending)), this.because()),
+      body.querySelector("svg .unanswered") && make("p", { class: "hint" }, "A square is a call whose outcome stays unknown to its caller. If it ran, a red cross marks the lost answer."),
+      body.querySelector(".message.late") && make("p", { class: "hint" }, "A dashed red arrow is a call that takes effect after its caller has stopped waiting."),
       body.querySelector(".undelivered") && make("p", { class: "hint" }, "A dotted line with a ring is a message that is not delivered in these steps."),
     ]);
     this.show();

@@ -61,7 +61,9 @@ function partView(part, index) {
     ),
   );
   const remarks = part.remarks.map((remark) => make("p", { class: "remark" }, ...prose(remark)));
-  if (!part.next) section.append(...remarks);
+  const failed = part.executions.some((execution) => execution.tone === "bad");
+  const diagramFirst = failed || Boolean(part.next);
+  if (!diagramFirst) section.append(...remarks);
   const above = make("div", { class: "column" });
   if (part.claims_first) section.append(above);
   const play = (/** @type {number} */ number) => {
@@ -69,18 +71,17 @@ function partView(part, index) {
     section.querySelector(".tabs")?.scrollIntoView({ block: "start" });
   };
   const graph = part.graph.length > 0 && new GraphView(part.graph, part.next?.claim ?? "", play).element;
-  if (part.next) fill(section, [nextStep(part.next), graph, ...remarks]);
+  if (part.next) fill(section, [nextStep(part.next)]);
   const pictures = part.pictures.map(({ title, svg }) => {
     const image = make("img", { alt: title, onload: () => (image.style.minWidth = `${0.75 * image.naturalWidth}px`) });
     image.src = `data:image/svg+xml,${encodeURIComponent(svg)}`;
     return make("figure", {}, make("figcaption", {}, title), image);
   });
   const gallery = pictures.length > 0 && make("div", { class: "pictures" }, ...pictures);
-  const failed = part.executions.some((execution) => execution.tone === "bad");
   if (!failed) fill(section, [gallery]);
   const show = executions(part, index, source, section);
   if (failed) fill(section, [gallery]);
-  if (!part.next) fill(section, [graph]);
+  fill(section, [graph, ...(diagramFirst ? remarks : [])]);
   const beside = source && part.claims.length && !part.claims_first;
   const columns = make("div", { class: beside ? "columns" : "column" });
   /** @type {SpecView | null} */

@@ -50,7 +50,7 @@
 /**
  * @typedef {object} Step
  * @property {string} node
- * @property {"message" | "request" | "timeout" | "crash" | "forge" | "call" | "late" | "other"} kind
+ * @property {"message" | "request" | "timeout" | "crash" | "forge" | "call" | "unanswered" | "late" | "other"} kind
  * @property {string} event
  * @property {string} name
  * @property {string | null} sender
