@@ -9,7 +9,7 @@ import accordant
 import pytest
 from accordant import library
 from accordant.document.status import EXIT_CODES
-from accordant.library.topics import topics
+from accordant.library.topics import section, topics
 
 from tests.command.running import ROOT, run
 from tests.command.test_documentation import rejected
@@ -103,3 +103,13 @@ def test_the_election_needs_its_durable_vote() -> None:
     result = accordant.explore(spec(ELECTION.replace("durable ", "")), size="Node=2,Term=2")
     assert result.status == "refuted"
     assert "crash" in [step["event"] for step in result.data["execution"]["steps"]]
+
+
+@pytest.mark.parametrize("word", ["ring", "lock", "rant"])
+def test_a_topic_is_offered_only_if_it_has_the_whole_word(word) -> None:
+    with pytest.raises(LookupError) as error:
+        section(word)
+    offered = str(error.value).partition("these mention it: ")[2]
+    for name in filter(None, offered.split(", ")):
+        assert {word, f"{word}s"} & {*re.findall(r"[a-z]+", topics()[name][1].lower())}
+    assert "lexical-structure" not in offered

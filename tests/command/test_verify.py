@@ -248,6 +248,31 @@ def test_what_the_solver_gives_up_comes_with_what_makes_it_hard(work: Path) -> N
     ]
 
 
+def test_there_is_no_advice_about_an_exists_that_the_spec_lacks(work: Path) -> None:
+    hard = ONCE + "\ninvariant few: sum(1 for s: Store where s.kept is some) >= 0\n"
+    report = "\n".join(undecided(hard, "the solver gave up"))
+    assert "few has a sum" in report
+    assert "exists" not in report
+
+
+def test_check_prints_the_errors_of_every_spec(work: Path) -> None:
+    for name in ("first", "second"):
+        text = f"protocol P\nrequest Go\nrole N:\n    on request Go: {name}_name := 1\n"
+        Path(f"{name}.accord").write_text(text)
+    result = run("check", "first.accord", "missing.accord", "once.accord", "second.accord")
+    assert result.code == 2
+    assert all(word in result.err for word in ("first_name", "missing.accord", "second_name"))
+    assert result.out == "once.accord: no errors; its claims were not checked\n"
+
+
+@pytest.mark.slow
+def test_a_verdict_is_printed_once_although_its_column_widens(work: Path) -> None:
+    """Quorums that are read from `size` get their names only in the final report."""
+    spec = str(Path(__file__).with_name("bracha.accord"))
+    for _ in range(2):  # the second run has the lemmas at once
+        assert run("verify", spec, "--details", "--jobs", "1").out.count("  safety") == 1
+
+
 def test_where_time_ran_out_there_is_nothing_to_say_of_the_spec(work: Path) -> None:
     assert undecided(ONCE, "out of time") == [
         "not decided: out of time",

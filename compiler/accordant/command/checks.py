@@ -13,6 +13,7 @@ from accordant.api.calls import run
 from accordant.api.functions import verify_all
 from accordant.command.arguments import settings_of
 from accordant.command.console import color
+from accordant.command.main import report_errors
 from accordant.command.output import output
 from accordant.errors import UsageError
 from accordant.interrupts import INTERRUPTED, interruptible
@@ -37,15 +38,22 @@ def _run(
 
 
 def check(options: Namespace) -> int:
-    """Run `accordant check`."""
+    """Run `accordant check`. The errors of one spec do not hide those of the next."""
+    from accordant.diagnostics import SpecError
     from accordant.diagnostics.render import render
     from accordant.frontend import compile_file
 
+    code = 0
     for path in options.files:
-        if warnings := compile_file(path).warnings:
+        try:
+            warnings = compile_file(path).warnings
+        except SpecError as error:
+            code = report_errors(error)
+            continue
+        if warnings:
             sys.stderr.write(render(warnings, color=color(sys.stderr)))
         print(f"{path}: no errors; its claims were not checked", flush=True)
-    return 0
+    return code
 
 
 def verify(options: Namespace) -> int:

@@ -17,11 +17,15 @@ import os
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
 from accordant_common import hangups
 from accordant_common.errors import without_passwords
 
 from accordant.interrupts import INTERRUPTED, end_now
+
+if TYPE_CHECKING:
+    from accordant.diagnostics import SpecError
 
 INPUT_ERROR = 2
 UNKNOWN = 3
@@ -75,9 +79,20 @@ def _discard_output() -> None:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 
+def report_errors(error: SpecError) -> int:
+    """Print the errors of a spec, and return the exit code for them."""
+    from accordant.command.console import color
+    from accordant.diagnostics.render import render
+
+    sys.stderr.write(render(error.diagnostics, color=color(sys.stderr), most=MOST_ERRORS))
+    if sys.stderr.isatty():  # programs read the last line, which counts the errors
+        first = error.diagnostics[0].code.value
+        sys.stderr.write(f"run `accordant explain {first}` for details\n")
+    return INPUT_ERROR
+
+
 def _run(arguments: Sequence[str] | None) -> int:
     from accordant.api.calls import check_cache_limit
-    from accordant.command.console import color
     from accordant.command.options import command_line
     from accordant.command.publish import run_published
     from accordant.deadline import OutOfTime
@@ -96,13 +111,7 @@ def _run(arguments: Sequence[str] | None) -> int:
         run: Callable[[argparse.Namespace], int] = options.run
         return run_published(run, options) if "junit" in options else run(options)
     except SpecError as error:
-        from accordant.diagnostics.render import render
-
-        sys.stderr.write(render(error.diagnostics, color=color(sys.stderr), most=MOST_ERRORS))
-        if sys.stderr.isatty():  # programs read the last line, which counts the errors
-            first = error.diagnostics[0].code.value
-            sys.stderr.write(f"run `accordant explain {first}` for details\n")
-        return INPUT_ERROR
+        return report_errors(error)
     except UsageError as error:
         sys.stderr.write(f"accordant: {without_passwords(str(error))}\n")
         return INPUT_ERROR

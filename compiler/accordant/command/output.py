@@ -71,9 +71,13 @@ class Output:
 
 
 def _shared_lines(before: str, text: str) -> int:
-    """Return the length of the lines that both texts begin with: normally all of `before`."""
+    """Return the length of the first lines of a text that were printed `before`: normally all.
+
+    A line counts as printed even if a later, longer name has since widened its column.
+    """
     pairs = zip(before.splitlines(True), text.splitlines(True), strict=False)
-    return sum(len(line) for line, _ in takewhile(lambda pair: pair[0] == pair[1], pairs))
+    shared = takewhile(lambda pair: pair[0].split() == pair[1].split(), pairs)
+    return sum(len(line) for _, line in shared)
 
 
 @contextmanager

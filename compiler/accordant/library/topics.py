@@ -48,7 +48,8 @@ def section(topic: str) -> str:
     ]
     if texts:
         return "\n".join(one for one in texts if sum(one in other for other in texts) == 1)
-    near = [name for name, (_, text) in known.items() if words and topic.lower() in text.lower()]
+    mention = re.compile(rf"(?<![^\W_]){re.escape(topic)}s?(?![^\W_])", re.IGNORECASE)
+    near = [name for name, (_, text) in known.items() if words and mention.search(text)]
     listed = f"{'these mention it:' if near else 'the topics are'} {', '.join(near or known)}"
     raise LookupError(f"there is no topic {topic!r}; {listed}")
 

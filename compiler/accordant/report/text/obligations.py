@@ -43,6 +43,7 @@ def undecided(document: Verification) -> Iterator[str]:
     if document.cycles:
         yield "The proof is outside the decidable fragment (EPR), because"
         yield from document.cycles
+    if any("has an exists" in line for line in document.cycles):
         yield "Avoid the `exists` if you can, for example with a variable that stores the witness."
 
 
