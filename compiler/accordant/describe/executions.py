@@ -356,13 +356,14 @@ def counterexample_text(model: Model, found: Counterexample) -> str:
     lines = ["where", *_indented(_instance(painter, found.before, parameters))]
     if found.step is None:
         state = [f"{place} = {value}" for place, value in before.places.items()]
-    lines += [title, *_indented(state or ["(as in the initial state)"])]
+    lines += [title, *_indented([*painter.in_words(state)] or ["(as in the initial state)"])]
     if found.step is not None:
         lines += ["step", *_indented([str(describe_step(painter, found.step, found.before))])]
     if found.after is not None:
         after = painter.picture(found.after)
         lines.append("after")
-        changed = [f"* {c}  (was {c.before})" for c in changes(before, after)]
+        formulas = (f"{c}  (was {c.before})" for c in changes(before, after))
+        changed = [f"* {line}" for line in painter.in_words(formulas, changed=True)]
         changed += [f"+ {record}" for record in added(before, after)]
         earlier, later = Counter(before.pending), Counter(after.pending)
         changed += [f"- {copy}" for copy in (earlier - later).elements()]

@@ -73,11 +73,17 @@ def _chosen(report: Report, nodes: Mapping[str, Node]) -> ObligationResult | Non
             id(result) in current,
             result.obligation.name in report.inferred.derived,  # it is why an outline fails
             result.obligation.kind == "initial",
+            not _is_late_effect(report.model, result.obligation.action),  # outlines cover those
             sum(nodes[name].kind != "invariant" for name in waiting),
             len(waiting),
         )
 
     return max((one for node in nodes.values() for one in node.open), key=priority, default=None)
+
+
+def _is_late_effect(model: Model, action: Action | None) -> bool:
+    part = None if action is None else part_of(model, action)
+    return part is not None and part[1] == "lands"
 
 
 def lacks_fact(result: ObligationResult) -> bool:
@@ -156,5 +162,7 @@ def _outline_place(model: Model, action: Action | None) -> str:
         return f"before line {action.span.line}" if model.resumes(action) else ""
     site, kind = part
     if kind == "lands":
-        return f"before each `await {site.service}.{site.operation}(…)`"
+        call = f"{site.service}.{site.operation}(…)"
+        where = f"before each `await {call}`, and must stay true after the task has ended"
+        return f"{where}; a named invariant can speak of `delayed({call})`"
     return f"{'after' if kind == 'answered' else 'before'} line {site.span.line}"

@@ -15,7 +15,6 @@ from accordant.describe import common
 from accordant.describe.clocks import deadlines, milliseconds, readings
 from accordant.describe.executions import describe_step, integer_parameters
 from accordant.describe.graph import claim_text
-from accordant.describe.mailboxes import in_words
 from accordant.describe.states import Painter, added, changes, stated
 from accordant.diagnostics import Span
 from accordant.document.common import Witness
@@ -37,7 +36,7 @@ class Relevant:
     """The relevant part of a counterexample, as short phrases.
 
     `where` describes the elements, and `instance` has the values for which the claim is false.
-    `before` and `after` are formulas; their forms `in_words` have none about a task's mailbox.
+    `before` and `after` are formulas; their forms `in_words` have one phrase for each task.
     """
 
     where: tuple[str, ...]
@@ -72,8 +71,8 @@ def relevant(model: Model, obligation: Obligation, found: Counterexample) -> Rel
         "" if step is None else str(describe_step(painter, step, state)),
         tuple(after),
         tuple(instance),
-        in_words(model, before),
-        in_words(model, after, changed=True),
+        painter.in_words(before),
+        painter.in_words(after, changed=True),
     )
 
 
@@ -104,9 +103,9 @@ def witness(model: Model, found: Reachable) -> Witness | None:
         shown = (v for v in cells.instance if v.sort != model.positions)
         instance |= {v.name: naming(v.sort, cells.instance[v]) for v in shown}
         painter = Painter(model, state, trace.named, cells.before)
-        values += _state(painter, state, cells.before)
+        values += painter.in_words(_state(painter, state, cells.before))
         if state is not trace.states[-1]:  # an assertion is a formula over the state before
-            still = {*_state(painter, trace.states[-1], cells.before)}
+            still = {*painter.in_words(_state(painter, trace.states[-1], cells.before))}
             values = [one if one in still else f"{one} (before the last step)" for one in values]
     words = {*re.findall(r"\w+", " ".join((*instance.values(), *values)))}
     nodes = (naming(r.sort, n) for r in model.roles if r.sort for n in state.carriers[r.sort])

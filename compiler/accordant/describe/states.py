@@ -7,13 +7,14 @@ outputs of the past. What is as it was initially is not shown.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import product
 from typing import Any, TypeAlias, assert_never, cast
 
 from msgspec.structs import replace
 
+from accordant.describe import task_states
 from accordant.describe.clocks import deadlines, readings
 from accordant.finite.evaluate import carrier
 from accordant.finite.integers import OTHER, lookup
@@ -110,10 +111,11 @@ class Painter:
         used = {f"{choice.variables[0].sort.name}.used" for choice in drawn}
         self.hidden = {*self._mailboxes, *self._delayed, *used} if plain else set[str]()
         self.naming = Naming.of(model, structure, named)
-        self._nodes = {
-            role.name: {self.naming(role.sort, node) for node in structure.carriers[role.sort]}
+        self._roles = {
+            self.naming(role.sort, node): role.name
             for role in model.roles
             if role.sort is not None
+            for node in structure.carriers[role.sort]
         }
         first = initial_structure(model, structure)
         self.initial = self.picture(first)
@@ -202,9 +204,13 @@ class Painter:
         node, *path = place.partition("[")[0].split(".")
         for task in self.model.tasks:
             name = ".".join(path[:2])
-            if name in (*task.variables, *task.ghosts) and node in self._nodes[task.role]:
+            if name in (*task.variables, *task.ghosts) and self._roles.get(node) == task.role:
                 return name
         return None
+
+    def in_words(self, formulas: Iterable[str], changed: bool = False) -> tuple[str, ...]:
+        """Return the formulas of a state, or of what has `changed`, with a phrase for each task."""
+        return task_states.in_words(self.model, self._roles, formulas, changed)
 
     # --- variables ------------------------------------------------------------------------
 

@@ -155,6 +155,6 @@ role Node:
 def test_an_outline_after_a_call_is_reported_with_the_step_that_comes_before_the_answer():
     text = verified(ANSWERS, search=0.2).text
     assert "Db.reset" in text.partition("does not preserve invariant at line 17 while")[0]
-    assert "the call of n1.Go has run" in text
+    assert "n1.Go awaits Db.prepare in line 16, which has run" in text
     assert "derived_" not in text
     assert ".answered" not in text

@@ -7,8 +7,11 @@ from dataclasses import dataclass
 from textwrap import shorten, wrap
 from typing import Final
 
+from msgspec.structs import replace
+
 from accordant.document.proofs import Failure, Node, Obligation, Verification
 from accordant.report.text.obligations import question, violation
+from accordant.report.text.outlines import outline_of
 from accordant.report.text.plurals import plural
 
 WIDTH: Final = 100
@@ -20,6 +23,9 @@ _LABEL: Final = 14
 
 _MANY: Final = 100
 """From so many obligations on, their count says how near the proof is."""
+
+_STATUSES: Final = ("proved", "blocked", "open", "refuted")
+"""From the best to the worst."""
 
 _HINT: Final = (
     "`--details` prints all verdicts and states; `--report FILE` draws the proof's graph."
@@ -94,14 +100,13 @@ def addition_lines(failure: Failure | None, margin: str = "") -> Iterator[str]:
 
 
 def _status(report: Verification, failure: Failure) -> Iterator[Block]:
-    nodes = sorted(report.graph, key=_importance)
+    nodes = sorted(_with_joined_outlines(report.graph), key=_importance)
     yield Block("proved", [*_proved(report, nodes)] or ["nothing"], 2, ",")
     if lines := sorted({one.place.line for one in report.rests_on}):
         yield Block("assuming", [f"line {line}" for line in lines], 1, ",")
-    open_ = dict.fromkeys(_open(node) for node in nodes if node.status == "open")
-    yield Block("open", [*open_], 2, ",")
-    blocked = (node.name for node in nodes if node.status == "blocked" and not node.derived)
-    yield Block("blocked", [name for name in blocked if name not in open_], 2, ",")
+    yield Block("open", [_open(node) for node in nodes if node.status == "open"], 2, ",")
+    blocked = [node.name for node in nodes if node.status == "blocked" and not node.derived]
+    yield Block("blocked", blocked, 2, ",")
     others = [
         *((r.name, r.status) for r in report.linearizabilities if r.status != "proved"),
         *((r.name, "lossless" if r.warning else r.status) for r in report.liveness),
@@ -155,9 +160,27 @@ def _is_of_outline(node: Node) -> bool:
     return node.derived and node.line is not None
 
 
+def _with_joined_outlines(nodes: Sequence[Node]) -> Iterator[Node]:
+    """Yield the claims, with one in the place of all that stand for the same outline."""
+    outlines: dict[int, list[Node]] = {}
+    for node in nodes:
+        if node.line is not None and (_is_of_outline(node) or outline_of(node.name)):
+            outlines.setdefault(node.line, []).append(node)
+        else:
+            yield node
+    for line, own in sorted(outlines.items()):
+        worst = max(own, key=lambda node: _STATUSES.index(node.status))
+        yield replace(
+            worst,
+            name=f"invariant at line {line}",
+            kind="invariant",
+            inferred=False,
+            derived=False,
+            open=[action for node in own for action in node.open],
+        )
+
+
 def _open(node: Node) -> str:
-    if _is_of_outline(node):
-        return f"invariant at line {node.line}"
     return f"{node.name} ({len(node.open)} obligations)" if len(node.open) > 1 else node.name
 
 
@@ -209,4 +232,5 @@ def _obligation(
         place = handlers.get(obligation.action)
         yield Block("step", [shown.step + ("" if place is None else f"  (line {place.line})")], 2)
     yield Block("after", shown.after_in_words or shown.after, 4)
-    yield Block("false for", shown.instance, 2, ",")
+    if not _is_of_outline(node):  # the variables of a derived lemma are not in the spec
+        yield Block("false for", shown.instance, 2, ",")

@@ -38,6 +38,7 @@ from accordant.report.text.instances import (
     with_lemmas,
 )
 from accordant.report.text.obligations import profile_lines, undecided, violation
+from accordant.report.text.outlines import WAITING_NOTE, is_waiting, joined, outline_of
 from accordant.report.text.plurals import plural
 from accordant.report.text.upgrade import upgrade_lines
 
@@ -121,15 +122,16 @@ def _has_unproved(document: Verification) -> bool:
 
 def _verdicts(document: Verification, details: bool) -> Iterator[str]:
     """Yield the lines on each verdict, under the heading of its section."""
-    derived = set() if details else _derived(document)
-    verdicts = (one for one in document.verdicts() if one.name not in derived)
+    verdicts = document.verdicts() if details else _summarised(document)
     entries = (_entry(document, one, details) for one in verdicts)
     sections = [(name, [*group]) for name, group in groupby(entries, lambda entry: entry[0])]
     growing = document.status == "unfinished" and document.not_decided is None and not details
+    has_outlines = any(outline_of(claim.name) for claim in document.claims)
     for name, group in sections:
         folds = name in _FOLDED and not details
         complete = name != "scenarios" and len(document.properties) >= len(document.claims) > 0
-        if folds and growing and name == sections[-1][0] and not complete:
+        is_open = name == sections[-1][0] or (name != "quorums" and has_outlines)
+        if folds and growing and is_open and not complete:
             return  # its length is not known yet
         counts = Counter(words for _, words, _ in group if words and folds and len(group) > _LONG)
         counts = Counter({words: count for words, count in counts.items() if count > 2})
@@ -140,6 +142,22 @@ def _verdicts(document: Verification, details: bool) -> Iterator[str]:
         for words, count in counts.items():
             label = f"all {count}" if count == len(group) else f"{count} others"
             yield f"    {f'{label} (--details lists them)':<42} {words}"
+
+
+def _summarised(document: Verification) -> Iterator[_Verdict]:
+    """Yield the verdicts without derived lemmas, and with one for each outline."""
+    derived = _derived(document)
+    outlines = joined(document.properties)
+    for one in document.verdicts():
+        is_later = (
+            one.kind == "assertion" if isinstance(one, Property) else not isinstance(one, Fact)
+        )
+        if is_later:  # the outlines follow the named invariants
+            yield from outlines
+            outlines = []
+        if one.name not in derived and not outline_of(one.name):
+            yield one
+    yield from outlines
 
 
 def _derived(document: Verification) -> set[str]:
@@ -335,8 +353,12 @@ def _executions(document: Verification, details: bool) -> Iterator[str]:
         if claim.misplaced is not None:
             yield f"\nthe marks of {claim.name} do not explain the last output of this execution:"
             yield from steps(claim.misplaced)
+    explained = {outline_of(one.name) or one.name for group in shown for one in group}
     if hidden := [
-        (o.name, o.execution) for g in groups if g not in shown for o in g if o.execution
+        (one.name, one.execution)
+        for group in groups
+        for one in group
+        if one.execution and (outline_of(one.name) or one.name) not in explained
     ]:
         yield "\nalso violated (`--only NAME` shows the counterexample):"
         yield from (f"  {name} ({plural(len(found.steps), 'step')})" for name, found in hidden)
@@ -370,6 +392,8 @@ def _counterexample(
         yield from short_lines(first.execution, document.file, (o.witness for o in group), lasso)
     yield from note_lines(one.text for one in first.excluded_by)
     yield from note_lines(first.notes if isinstance(first, Property) else ())
+    if any(is_waiting(one.name) for one in group):
+        yield from note_lines([WAITING_NOTE])
     for one in group:
         for other in one.others if isinstance(one, Property) else ():
             yield f"\nanother counterexample to {one.name}, {other.difference}:"
