@@ -32,6 +32,7 @@ CLAIMS = {
         "docs/generated-code.md": "console",
         "docs/isolation.md": "console",
         "docs/operating.md#moving-a-node-to-a-new-disk": "sh=2",
+        "docs/proofs.md": "console",
         "docs/running-services.md": "python=1 sh=1 toml=1",
         "docs/services.md": "console python=1 sh=2",
         "docs/tutorial.md": "console python=2 sh=3",

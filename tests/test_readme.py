@@ -114,6 +114,7 @@ AFTERWARDS: dict[str, Callable[[Shell], None] | None] = {
     "README.md": None,
     "docs/tutorial.md": finish_the_tutorial,
     "docs/services.md": run_the_job_queue,
+    "docs/proofs.md": None,
     "docs/isolation.md": None,
     "docs/coming-from.md": None,
     "docs/upgrades.md": None,
