@@ -16,6 +16,8 @@ def reach(document: Document) -> str:
     match document:
         case proofs.Verification():
             sentences = _of_verification(document)
+        case proofs.Inference():
+            sentences = _of_inference(document)
         case runs.Exploration():
             sentences = _of_exploration(document)
         case runs.Simulation():
@@ -61,14 +63,30 @@ def _of_verification(document: proofs.Verification) -> Iterator[str]:
     if document.upgrade is not None:
         modes = document.upgrade.modes.items()
         yield from _listed("Upgrades", (f"{name} is {mode.status}" for name, mode in modes))
-    assumed = [one.meaning or one.text for one in document.assumptions]
-    assumed += (one.text for one in document.environment)
-    assumed += (text for v in verdicts if isinstance(v, proofs.ModelChecked) for text in v.assumes)
-    assumed += () if document.upgrade is None else document.upgrade.assumptions
-    yield from _listed("Assumed", assumed, "; ")
+    yield from assumed(document)
     open_ = (f for f in document.findings if f.severity == "error" or f.undecided)
     yield from _listed("The spec does not pass", (finding.message for finding in open_), "; ")
     yield from _listed("Not checked", (one.name for one in document.on_demand))
+
+
+def assumed(document: proofs.Verification) -> list[str]:
+    """Return a sentence with what the verdicts assume, if there is anything."""
+    texts = [one.meaning or one.text for one in document.assumptions]
+    texts += (one.text for one in document.environment)
+    checked = (one for one in document.verdicts() if isinstance(one, proofs.ModelChecked))
+    texts += (text for one in checked for text in one.assumes)
+    texts += () if document.upgrade is None else document.upgrade.assumptions
+    return _listed("Assumed", texts, "; ")
+
+
+def _of_inference(document: proofs.Inference) -> Iterator[str]:
+    if document.complete:
+        yield "With the report's text, safety is proved for any size that the spec allows."
+    else:
+        yield "Safety is not proved. A step that breaks a claim may be unreachable."
+    unproved = (one.name for one in document.proofs if one.status != "proved")
+    yield from _listed("Liveness claims without a proof", unproved)
+    yield "The file is unchanged. `verify` lists the assumptions, and checks the other claims."
 
 
 def _of_exploration(document: runs.Exploration) -> Iterator[str]:

@@ -36,7 +36,8 @@ _LONGEST_TEXT: Final = 4096
 _INSTRUCTIONS: Final = (
     "Accordant finds bugs in distributed protocols, and proves them correct. Call `guide` first. "
     "Write a spec as an .accord file in {folder}, then `check`, `explore` and `verify` it, with "
-    "`compact` set to true. When you report a result, include its `reach`: only the status "
+    "`compact` set to true. If a proof stays open, use `infer` and `try_lemmas`. "
+    "When you report a result, include its `reach`: only the status "
     "`proved` is a proof. Reports advise options of the command line: give `--timeout 480` as the "
     "argument `timeout`, and so on. Those without an argument, such as `--resume`, need the "
     "command."
@@ -102,7 +103,7 @@ def server(folder: Path, jobs: int | None) -> Server[Any]:
             answer = await _run(params.name, call, folder, jobs, context)
         except OSError as error:
             answer = no_verdict("error", f"cannot run in {folder}: {error.strerror}")
-        data = fields(answer, call.compact)
+        data = fields(answer, call)
         # Some clients show an agent only the text, so that has all of the answer too.
         return _result(msgspec.json.encode(data).decode(), answer.status == "error", data)
 

@@ -32,13 +32,18 @@ class Explain(Tool, frozen=True):
 
 
 class Job(Tool, frozen=True):
-    """A call that works on a spec, in a process of its own."""
+    """A call that works on a spec, in a process of its own. Its answer is compact."""
 
     spec: Annotated[str, Meta(description="the path of an .accord file in the server's folder")]
     timeout: Annotated[
         float,
         Meta(gt=0, le=3600, description="seconds; what is undecided by then is unknown"),
     ] = 45.0  # with the time to stop, below the minute after which many clients give up
+
+
+class DetailedJob(Job, frozen=True):
+    """A job whose answer also has its document and counterexamples, unless it is `compact`."""
+
     compact: Annotated[
         bool,
         Meta(
@@ -48,15 +53,19 @@ class Job(Tool, frozen=True):
     ] = False
 
 
-class Check(Job, frozen=True):
-    """Compile a spec, and return its errors and warnings. This decides none of its claims."""
+class Check(DetailedJob, frozen=True):
+    """Compile a spec, and return its errors and warnings. This decides none of its claims.
+
+    Pass `compact: true`.
+    """
 
 
-class Verify(Job, frozen=True):
+class Verify(DetailedJob, frozen=True):
     """Prove a spec's claims for any number of nodes, or find a counterexample.
 
     Missing invariants are inferred, which can take minutes; finished proofs are cached. Liveness
-    without a written proof is model checked in small instances.
+    without a written proof is model checked in small instances. Pass `compact: true`, unless you
+    need the result as data.
     """
 
     only: Annotated[
@@ -72,10 +81,11 @@ class Verify(Job, frozen=True):
     ] = False
 
 
-class Explore(Job, frozen=True):
+class Explore(DetailedJob, frozen=True):
     """Look for a violation of safety in every reachable state of small instances.
 
-    It needs no invariants, so it is the quickest way to find a bug. A pass is no proof.
+    It needs no invariants, so it is the quickest way to find a bug. A pass is no proof. Pass
+    `compact: true`, unless you need the result as data.
     """
 
     size: Annotated[
@@ -87,10 +97,11 @@ class Explore(Job, frozen=True):
     ] = {}
 
 
-class Simulate(Job, frozen=True):
+class Simulate(DetailedJob, frozen=True):
     """Generate a spec's code, and run it with random faults, checking each step and the claims.
 
-    It reaches larger clusters and longer runs than `explore`. A pass is no proof.
+    It reaches larger clusters and longer runs than `explore`. A pass is no proof. Pass
+    `compact: true`, unless you need the result as data.
     """
 
     nodes: Annotated[
@@ -100,8 +111,40 @@ class Simulate(Job, frozen=True):
     steps: Annotated[_Count, Meta(description="handler steps per run")] = 200
 
 
+class Infer(Job, frozen=True):
+    """Find the invariants and liveness proofs that a spec lacks, as text to add to it.
+
+    The file is not changed. If the proof stays open, the report has the lemmas that were proved and
+    a step that breaks a claim. Then state what excludes that step with `try_lemmas`.
+    """
+
+
+class TryLemmas(Job, frozen=True):
+    """Try candidate invariants, without changing the spec's file.
+
+    Each is proved, or refuted by an execution, or shown with the step that breaks it. They may use
+    each other and the spec's invariants. Add those that are proved to the spec.
+    """
+
+    lemmas: Annotated[
+        dict[str, str],
+        Meta(description='formulas by name, such as {"small": "forall n: Node: n.count <= 3"}'),
+    ] = {}
+
+    def __post_init__(self) -> None:
+        if not self.lemmas:
+            raise ValueError("`lemmas` needs at least one formula")
+
+
 TOOLS: Final[dict[str, type[Tool]]] = {
-    tool.__name__.lower(): tool for tool in (Guide, Check, Explore, Verify, Simulate, Explain)
+    "guide": Guide,
+    "check": Check,
+    "explore": Explore,
+    "verify": Verify,
+    "infer": Infer,
+    "try_lemmas": TryLemmas,
+    "simulate": Simulate,
+    "explain": Explain,
 }
 
 
@@ -121,8 +164,9 @@ class Answer(Struct, frozen=True):
     counterexamples: list[dict[str, Any]] = []
 
 
-def fields(answer: Answer, compact: bool) -> dict[str, Any]:
+def fields(answer: Answer, job: Job) -> dict[str, Any]:
     """Return an answer as data. A compact one omits keys: `[]` would mean no counterexample."""
+    compact = not isinstance(job, DetailedJob) or job.compact
     data = to_builtins(answer)
     return {key: data[key] for key in (("status", "reach", "report") if compact else data)}
 

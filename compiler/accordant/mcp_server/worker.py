@@ -110,6 +110,14 @@ def _answer(job: tools.Job, jobs: int | None, progress: Callback) -> Answer:
                 jobs=jobs,
                 progress=progress,
             )
+        case tools.Infer():
+            result = functions.infer(spec, time=job.timeout, jobs=jobs, progress=progress)
+            report = result.warnings + result.text
+            return Answer(result.status, reach(schema.decode(dict(result.data))), report)
+        case tools.TryLemmas():
+            from accordant.mcp_server.lemmas import try_lemmas
+
+            return try_lemmas(spec, job, jobs, progress)
         case tools.Explore():
             result = functions.explore(
                 spec, size=job.size, time=job.timeout, itf=scratch, progress=progress
