@@ -49,7 +49,7 @@ def test_each_lemma_gets_its_own_verdict():
 def test_a_true_lemma_that_is_too_weak_comes_with_its_step():
     found, verdicts = tried(weak="Node.a = 8 implies Node.b = 8", untrue="Node.a != 6")
     assert verdicts == {"weak": "not inductive", "untrue": "refuted"}
-    assert "Node.a = 6" in found["report"].partition("untrue: refuted")[0]
+    assert "n1.a = 6" in found["report"].partition("untrue: refuted")[0]
 
 
 @pytest.mark.ci
