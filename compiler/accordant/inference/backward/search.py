@@ -18,13 +18,15 @@ from accordant.deadline import meter
 from accordant.inference.backward.argument import Claim, InOneState, Obligation, longest_first
 from accordant.inference.backward.certificates import certificates
 from accordant.inference.backward.cubes import LONG, Cube
-from accordant.inference.backward.formulas import denied
+from accordant.inference.backward.formulas import denied, skolemized
 from accordant.inference.backward.guesses import Guesses
 from accordant.inference.backward.policies import Policy
 from accordant.inference.backward.solver import Cti
+from accordant.inference.lemma import Lemma
 from accordant.inference.search import cti
+from accordant.model.forms import numbered
 from accordant.model.system import Action, Assertion, Property
-from accordant.model.term import Arithmetic, Term, subterms
+from accordant.model.term import Arithmetic, Term, conjuncts, subterms
 
 _WITNESSES = 12
 """The samples in a pre-image from which the step is tried."""
@@ -50,6 +52,19 @@ class Search:
         self._argument = policy.argument
         self._guesses = Guesses(policy.model, policy.preimages)
         self._failures = Counter[Claim]()
+        self._given: dict[Claim, Lemma] = {}
+
+    def start_from(self, lemmas: Iterable[Lemma]) -> None:
+        """Assume some likely lemmas. Like any cube, each is proved only if a proof uses it."""
+        policy = self._policy
+        for lemma in lemmas:
+            violation = policy.preimages.normal(lemma.formula, False)
+            literals = conjuncts(skolemized(violation, numbered("given ")))
+            if policy.samples.unguarded(literals) or policy.samples.witness(literals) is not None:
+                continue
+            cube = Cube.of(literals)
+            self._given[cube] = lemma
+            self._argument.add(cube)
 
     def run(self, claims: Iterable[Property | Assertion], log: Callable[[str], None]) -> None:
         """Continue until each of some claims is inductive or given up. Raises `OutOfTime`."""
@@ -150,6 +165,8 @@ class Search:
             argument.spare(cube, argument.needed())
 
         def stated(claim: Claim) -> Sequence[cti.Claim]:
+            if claim in self._given:
+                return [self._given[claim]]
             return self._policy.approximations.lemmas(claim) if isinstance(claim, Cube) else [claim]
 
         texts = {claim: stated(claim) for claim in argument.needed()}
