@@ -31,7 +31,8 @@ def of_messages(one: Compiled) -> list[Candidate]:
     """Return that each message satisfies the outlines around its `send`, or around one of them."""
     protocol = one.protocol
     channels: dict[tuple[RoleType, str, Type], list[tuple[checked.Outline, _Send]]] = {}
-    for outline in protocol.outlines:
+    for written in protocol.outlines:
+        outline = structs.replace(written, formula=_with_trigger(protocol, written))
         for send in outline.sends:
             receiver = send.role if isinstance(send, checked.Broadcast) else send.receiver.type
             channels.setdefault((outline.role, send.message.name, receiver), []).append(
@@ -57,13 +58,44 @@ def of_messages(one: Compiled) -> list[Candidate]:
     ]
 
 
+def _with_trigger(protocol: checked.Protocol, outline: checked.Outline) -> Expression:
+    """Return an outline's formula, and that its handler's message was sent if it needs to know.
+
+    It does if it reads a field or the sender of that message, and a `send` does not pass that on.
+    """
+    lost = {
+        binding
+        for send in outline.sends
+        for binding in _free([outline.formula])
+        if checked.Local(binding, send.span) not in walk.own_expressions(send)
+    }
+    handlers = (h for role in protocol.roles if role.type == outline.role for h in role.handlers)
+    for event in (handler.event for handler in handlers):
+        if not isinstance(event, checked.MessageEvent):
+            continue
+        span = outline.span
+        fields = tuple(
+            checked.Local(pattern.binding, span)
+            if isinstance(pattern, checked.BindPattern)
+            else None
+            for pattern in event.patterns
+        )
+        sender = checked.Local(event.sender, span)
+        if any(local is not None and local.binding in lost for local in (sender, *fields)):
+            sent = checked.Sent(
+                event.message, fields, sender, checked.SelfNode(outline.role, span), span
+            )
+            return terms.all_of((sent, outline.formula), span)
+    return outline.formula
+
+
 def _claims(
     receiving: Type, sends: Sequence[tuple[checked.Outline, _Send]]
 ) -> Iterator[Expression]:
     """Yield the claims about one message between two roles."""
     outline, first = sends[0]
     span = first.span
-    bindings = (part for part in checked.walk(sends) if isinstance(part, Binding))
+    bindings = (part for part in checked.walk(tuple(sends)) if isinstance(part, Binding))
     numbers = count(1 + max((binding.origin for binding in bindings), default=0))
 
     def variable(name: str, type_: Type) -> checked.Local:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from accordant.deadline import Deadline
-from accordant.inference.derived import fresh
+from accordant.inference.derived import fresh, rings
 from accordant.inference.derived.candidate import Candidate
 from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.late_calls import of_late_calls
@@ -22,4 +22,4 @@ def candidates(model: Model, deadline: Deadline, sent: Iterable[Candidate] = ())
     flow = Flow(model, deadline)
     carried = [*dict.fromkeys((*of_late_calls(flow), *sent))]
     every = (*lemmas(flow), *fresh.lemmas(flow), *carried, *preconditions(flow, carried))
-    return [*dict.fromkeys(every)]
+    return [*dict.fromkeys((*every, *rings.lemmas(flow)))]

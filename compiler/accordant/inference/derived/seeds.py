@@ -27,7 +27,9 @@ def seeds(model: Model, deadline: Deadline) -> list[Lemma]:
     except OutOfTime:
         deadline.check()
         return []
-    kinds = (Kind.FACT, Kind.CARRIED, Kind.PRECONDITION) if model.outlines else (Kind.FACT,)
+    kinds = {Kind.FACT, Kind.CARRIED}
+    if model.outlines:
+        kinds.add(Kind.PRECONDITION)
     writer = Writer(model)
     formulas = (part for c in found if c.kind in kinds for part in parts(writer.plain(c.formula)))
     lemmas = (Lemma.saying(one) for one in dict.fromkeys(formulas) if _is_guarded(one))

@@ -13,6 +13,7 @@ from itertools import combinations, islice, permutations, product
 
 from msgspec import structs
 
+from accordant.inference.derived.afterwards import afterwards
 from accordant.inference.derived.bounds import Bound, Gaps, Orders, closed, offset_of
 from accordant.inference.derived.holders import Holder
 from accordant.inference.derived.literals import (
@@ -157,6 +158,8 @@ class Transfer:
             yield aged(literal)
             if is_spared(literal):
                 yield literal
+        for literal in afterwards(path, path.literals):
+            yield substituted(literal, values)
         for variable in creation.holder.variables:
             yield equal(variable, aged(made(variable)))
         for symbol, writes in path.gains.items():
