@@ -1,11 +1,13 @@
 """Simplified models in which to search, and the translation of their lemmas back to the spec.
 
-The passes are: comparisons of sizes as quorums, weaker links and no clocks, a slice, and integers
-as counters or enums. None is trusted, since the lemmas are verified on the spec itself.
+The passes are: comparisons of sizes as comparisons of sets or as quorums, weaker links and no
+clocks, a slice, and integers as counters or enums. None is trusted, since the lemmas are verified
+on the spec itself.
 """
 
 from __future__ import annotations
 
+import dataclasses
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -21,12 +23,14 @@ from accordant.inference.declaration import Declaration
 from accordant.inference.lemma import Lemma
 from accordant.inference.logs.shape import find_log
 from accordant.inference.numeric.abstraction import Abstraction
+from accordant.inference.numeric.elimination import without_middles
 from accordant.inference.numeric.guards import guarded
 from accordant.inference.numeric.support import finitely_supported, is_guarded
 from accordant.inference.printing.implications import as_implication
 from accordant.inference.printing.spec_names import spec_words
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.walks import Walks
+from accordant.inference.set_comparisons import with_set_comparisons
 from accordant.model.history import with_history
 from accordant.model.slicing import Slice, weakened
 from accordant.model.sorts import QuorumSort
@@ -34,6 +38,7 @@ from accordant.model.system import Boolean, Comparison, Condition, Model, Quorum
 from accordant.model.term import BOOL, INT, Sort, Symbol, Term, Var, symbols_of
 from accordant.model.text import show_condition
 from accordant.prove.counted import implied, is_quorum, size_tests, with_quorum_tests
+from accordant.prove.obligations import uses_sums
 
 _WALKS = 12
 """The random executions in which no counter may go below its least value."""
@@ -59,6 +64,7 @@ class Simplified:
         """Return lemmas about the original that together say the same. Raises `Inexpressible`."""
         if (counters := self.counters) is None:
             return [self._widened(lemma)]
+        lemma = without_middles(lemma)
         if self.can_state(plain := self._widened(counters.carried(lemma))):
             return [plain]
         cases = guarded(lemma, self.model, counters.counters, counters.opaques)
@@ -99,11 +105,23 @@ class Simplified:
 
 
 def simplifications(model: Model) -> Iterator[Simplified]:
-    """Yield simpler models: with weaker links and no clocks, then with those of the spec."""
-    original, quorums = _with_quorums(model)
+    """Yield simpler models: with sizes read as comparisons of sets, then only as quorums."""
+    as_sets = with_set_comparisons(model)
+    if as_sets is model or uses_sums(with_quorum_tests(_with_quorums(as_sets)[0])):
+        yield from _simplifications(model, model)
+        return
+    yield from _simplifications(model, as_sets)
+    for simple in _simplifications(model, model):
+        # All nodes but one are a useful quorum only if the spec says that there are enough nodes.
+        yield simple if model.assumptions else dataclasses.replace(simple, is_promising=False)
+
+
+def _simplifications(model: Model, reading: Model) -> Iterator[Simplified]:
+    """Yield those of a `reading` of a model: with weaker links and no clocks, then with its own."""
+    original, quorums = _with_quorums(reading)
     counted = with_quorum_tests(original)
     if counted is original:
-        original, counted, quorums = model, model, ()
+        original, counted, quorums = model, reading, ()
     weaker, before = weakened(counted), tuple[Symbol, ...]()
     for start in (counted,) if weaker is counted else (weaker, counted):
         sliced = Slice(start)
@@ -140,7 +158,8 @@ def _counters(model: Model) -> Abstraction | None:
     counters = Abstraction(model, with_claims=True)
     if not counters.keeps_claims or (scope := sizes.first(model)) is None:
         return None
-    lemmas = filter(None, map(counters.concrete, counters.all_bounds(())))
+    every = chain(counters.assumed_bounds(), counters.all_bounds(()))
+    lemmas = filter(None, map(counters.concrete, every))
     bounds = [machine(model).compile(lemma.formula) for lemma in lemmas]
     states = Walks(model, scope, (0, 1), 0).states(_WALKS, Deadline(None))
     return counters if all(holds(state) for holds in bounds for state in states) else None

@@ -1,0 +1,1 @@
+"""Inference and derived lemmas for protocols with plain handlers and messages."""

@@ -20,7 +20,14 @@ from msgspec import Struct, structs
 from accordant.finite.integer_classes import Slot
 from accordant.inference.atoms.atom import Atom, formals_for, occurrences, witnessed
 from accordant.inference.lemma import Lemma, Part
-from accordant.inference.numeric.classes import Classes, assignment, compared, has_slot, offset
+from accordant.inference.numeric.classes import (
+    Classes,
+    assignment,
+    compared,
+    has_slot,
+    node_constants,
+    offset,
+)
 from accordant.inference.numeric.guards import taken_from_state
 from accordant.inference.printing.values import Inexpressible
 from accordant.inference.records import records
@@ -64,6 +71,7 @@ from accordant.model.system import (
 )
 from accordant.model.term import (
     BOOL,
+    FALSE,
     INT,
     ONE,
     TRUE,
@@ -127,6 +135,8 @@ class Abstraction:
         self.opaques: dict[Sort, dict[int, Symbol]] = {}
         """The constants of each opaque type, by the literals that they stand for."""
         self.least: dict[Sort, int] = {}
+        self._unbounded_sorts: set[Sort] = set()
+        """The counters that stand for all integers. Their zero is below every integer."""
         self.ones: dict[Sort, Symbol] = {}
         self.symbols = {s: self._symbol(s) for s in model.symbols if s.kind != "parameter"}
         self._concrete = {abstract: symbol for symbol, abstract in self.symbols.items()}
@@ -149,6 +159,8 @@ class Abstraction:
         if root not in self._sorts:
             sort = self._sorts[root] = Sort(f"integer {len(self._sorts)}")
             self.least[sort] = self.classes.least.get(root, 0)
+            if root in self.classes.unbounded:
+                self._unbounded_sorts.add(sort)
             self.counters[sort] = OrderedSort(
                 sort,
                 Symbol(f"{sort}.<", (sort, sort), BOOL, False, kind="less"),
@@ -245,9 +257,14 @@ class Abstraction:
 
     @property
     def keeps_claims(self) -> bool:
-        """Whether all claims are translated, and no constant is a counter, which has a bound."""
+        """Whether all claims are translated, and no constant is a counter, which has a bound.
+
+        The constants of nodes are an exception; see `assumed_bounds`.
+        """
         model, asserted = self._model, sum(len(action.assertions) for action in self._actions)
         constants = (s for s in self.symbols.values() if not s.mutable and s.kind != "member")
+        of_nodes = {self.symbols[symbol] for symbol in node_constants(model)}
+        constants = (symbol for symbol in constants if symbol not in of_nodes)
         given = (sort for symbol in constants for sort in (*symbol.arguments, symbol.result))
         return (
             len(self._claims) == len(model.properties)
@@ -256,7 +273,14 @@ class Abstraction:
         )
 
     def _is_bounded(self, sort: Sort) -> bool:
-        return sort in self.counters or sort in self.enums
+        return (sort in self.counters and sort not in self._unbounded_sorts) or sort in self.enums
+
+    def assumed_bounds(self) -> Iterator[Lemma]:
+        """Yield what the spec must assume: that no node's constant is outside its sort."""
+        for symbol in map(self.symbols.__getitem__, node_constants(self._model)):
+            if self._is_bounded(symbol.result):
+                row = formals_for(symbol.arguments)
+                yield Lemma(symbol.arguments, (Part.of(row, self._outside(Apply(symbol, row))),))
 
     def _outside(self, value: Term) -> Term:
         """Return a formula that is false, but says of an integer that its sort lacks it."""
@@ -437,6 +461,22 @@ class Abstraction:
     def _concrete_sort(self, sort: Sort) -> Sort:
         return INT if sort in (*self._sorts.values(), _ERASED.sort) else sort
 
+    def _without_zero(self, atom: Term) -> Term | None:
+        """Return the value of an atom about the zero or the neighbours of an unbounded sort.
+
+        A state with integers is read as one in which no value is zero, or next to another.
+        """
+        parts = children(atom)
+        orders = [self.counters[sort] for sort in self._unbounded_sorts]
+        symbol = atom.symbol if isinstance(atom, Apply) else None
+        if symbol is not None and any(symbol == order.next for order in orders):
+            return FALSE
+        zeros = {Apply(order.zero, ()) for order in orders}
+        if atom.sort != BOOL or zeros.isdisjoint(parts):
+            return None
+        is_below = symbol is not None and symbol.kind == "less" and parts[1] not in zeros
+        return TRUE if is_below else FALSE
+
     def _back(self, term: Term, names: Names) -> Term:
         match term:
             case Var(name=name, sort=sort):
@@ -453,6 +493,8 @@ class Abstraction:
                 return Number(self.enums[sort][term])
             case Equal(left=left) if left.sort == _ERASED.sort:
                 return TRUE
+            case Equal() | Apply() if (truth := self._without_zero(term)) is not None:
+                return truth
             case Apply(symbol=symbol, arguments=arguments):
                 hidden = {i: names.fresh("i", INT) for i, a in enumerate(arguments) if a == _ERASED}
                 row = [hidden.get(i) or self._back(a, names) for i, a in enumerate(arguments)]

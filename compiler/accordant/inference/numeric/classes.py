@@ -26,7 +26,19 @@ from accordant.model.layout import (
     symbols_in,
 )
 from accordant.model.system import Model
-from accordant.model.term import INT, ONE, Apply, AtMost, Equal, Ite, Sort, Term, Var, children
+from accordant.model.term import (
+    INT,
+    ONE,
+    Apply,
+    AtMost,
+    Equal,
+    Ite,
+    Sort,
+    Symbol,
+    Term,
+    Var,
+    children,
+)
 
 
 def offset(term: Term) -> tuple[Term | None, int] | None:
@@ -65,6 +77,12 @@ def assignment(atom: Term, targets: Iterable[Var]) -> tuple[Var, Term] | None:
     return None
 
 
+def node_constants(model: Model) -> list[Symbol]:
+    """Return the integer constants that have one value for each node, such as identifiers."""
+    constants = (s for s in model.symbols if not s.mutable and s.result == INT)
+    return [symbol for symbol in constants if symbol.holder and len(symbol.arguments) == 1]
+
+
 def _external_slots(model: Model) -> Iterator[Slot]:
     """Yield the slots of inputs and constants."""
     yield from ((action.name, v) for action in model.actions for v in inputs(action))
@@ -81,13 +99,16 @@ class Classes(IntegerClasses):
 
     `with_claims`: claims join classes too, and a value may also be decremented. Then `values` has
     the values of each class that is assigned only literals, and `opaque` has the classes whose
-    values are inputs or constants and are only tested for equality.
+    values are inputs or constants and are only tested for equality. `unbounded` has those that hold
+    a constant of each node, and whose values are only copied and compared with each other.
     """
 
     def __init__(self, model: Model, *, with_claims: bool = False) -> None:
         self._min_offset = -1 if with_claims else 0
         self._shifted: list[Slot] = []
         self._ordered: list[Slot] = []
+        self._measured: list[Slot] = []
+        """The slots that are compared with a literal, or with another one plus a literal."""
         self._literals: list[tuple[Slot, int]] = []
         timed = ("clock", "start") if model.clocks else ()
         self._computed = [result_of(symbol) for symbol in model.symbols if symbol.kind in timed]
@@ -119,6 +140,9 @@ class Classes(IntegerClasses):
             if with_claims and self.find(slot) not in shifted | external:
                 self.values.setdefault(self.find(slot), set()).add(value)
             self.least[self.find(slot)] = min(value, self.least.get(self.find(slot), 0))
+        identifiers = {self.find(result_of(symbol)) for symbol in node_constants(model)}
+        numbers = {*shifted, *self.least, *map(self.find, self._measured)}
+        self.unbounded = (identifiers & external) - self.opaque - numbers
 
     def _share_keys(self, stored: Stored, columns: int) -> None:
         """Put the key columns of all parts of a map's entry into the same classes."""
@@ -165,5 +189,7 @@ class Classes(IntegerClasses):
             first, *others = (self._slot(place, t) for t in (left, right) if t is not None)
             if isinstance(atom, AtMost) or (others and constant):
                 self._ordered.append(first)
+            if constant or not others:
+                self._measured.append(first)
             for other in others:
                 self.join(first, other)

@@ -1,0 +1,83 @@
+"""Protocols with messages that `verify --check` proves as they are, and their false twins."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.upgrade.verified import edited
+
+HERE = Path(__file__).parent
+RING = "ring_election"
+
+GUARDS = {
+    "ricart_agrawala_size": (" and ts = my_ts", ""),
+    "ricart_agrawala_integers": ("(my_ts, id) < (ts, pid)", "my_ts < ts"),
+    "../derived/ricart_agrawala_one_lemma_missing": (" and ts = my_ts", ""),
+    RING: ("candidate > id", "candidate != id"),
+    "snapshot_written": (" and peer not in closed", ""),
+    "sum_with_pattern": ("seen := true", "recorded := some 0"),
+}
+
+
+def verified(text, directory, *options):
+    path = directory / "spec.accord"
+    path.write_text(text)
+    command = ["verify", str(path), "--jobs", "1", "--no-cache", "--timeout", "1500", *options]
+    return subprocess.run(
+        [sys.executable, "-m", "accordant", *command], capture_output=True, text=True, check=False
+    )
+
+
+def assert_confirmed(result):
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert "obligations confirmed" in result.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", GUARDS)
+def test_a_protocol_is_proved_and_confirmed(name, tmp_path):
+    assert_confirmed(verified((HERE / f"{name}.accord").read_text(), tmp_path, "--check"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", GUARDS)
+def test_it_is_refuted_without_a_guard(name, tmp_path):
+    result = verified(edited((HERE / f"{name}.accord").read_text(), GUARDS[name]), tmp_path)
+    assert result.returncode == 1
+    assert result.stdout.splitlines()[-1].startswith("refuted")
+
+
+RINGS = {
+    "the other direction": (
+        (
+            "(a.pos < a.next.pos implies not (a.pos < b.pos < a.next.pos))",
+            "(a.next.pos < a.pos implies not (a.next.pos < b.pos < a.pos))",
+        ),
+        (
+            "(a.next.pos <= a.pos implies a.next.pos <= b.pos <= a.pos)",
+            "(a.pos <= a.next.pos implies a.pos <= b.pos <= a.next.pos)",
+        ),
+    ),
+    "the origin as a node": (
+        ("Elect(id: int)", "Elect(origin: Node, id: int)"),
+        ("Elect(id) to", "Elect(self, id) to"),
+        ("on Elect(candidate)", "on Elect(origin, candidate)"),
+        ("Elect(candidate) to", "Elect(origin, candidate) to"),
+        ("elif candidate = id", "elif origin = self"),
+    ),
+    "a node that joins in": (
+        (
+            "output Leader\n\nsafety",
+            "output Leader\n        else: send Elect(id) to next\n\nsafety",
+        ),
+    ),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", RINGS)
+def test_a_ring_is_proved_without_inference(name, tmp_path):
+    text = edited((HERE / f"{RING}.accord").read_text(), *RINGS[name])
+    assert_confirmed(verified(text, tmp_path, "--no-infer", "--check"))

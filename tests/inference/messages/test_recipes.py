@@ -1,0 +1,39 @@
+"""The specs of docs/proof-recipes.md are proved without inference, and not without a guard."""
+
+import pytest
+from accordant.pipeline.claims import VerifyOptions
+from accordant.pipeline.derived import verify_with_derived
+
+from tests.compiling import compile_text
+from tests.manual import blocks
+from tests.upgrade.verified import edited
+
+PROOF_ONLY = VerifyOptions(timeout=3000, search=False, instances=False, vacuity=False)
+RECIPES = {text.split()[1]: text for text in blocks("docs/proof-recipes.md", "accord")}
+GUARDS = {
+    "Ring": ("candidate > id", "candidate != id"),
+    "Highest": (" and not beaten", ""),
+    "Mutex": ("clock := max(clock, time)", "pass"),
+}
+
+
+def is_proved(text):
+    report = verify_with_derived(compile_text(text), PROOF_ONLY)
+    return all(result.status == "proved" for result in report.properties)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", RECIPES)
+def test_a_recipe_is_proved(name):
+    assert is_proved(RECIPES[name])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", GUARDS)
+def test_it_is_not_proved_without_a_guard(name):
+    assert not is_proved(edited(RECIPES[name], GUARDS[name]))
+
+
+@pytest.mark.ci
+def test_the_ring_needs_no_written_line():
+    assert is_proved(RECIPES["Ring"].partition("definition between")[0])
