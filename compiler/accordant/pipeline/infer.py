@@ -65,7 +65,9 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
             time, jobs, cache=proofs, search=False, instances=False, objects=False
         )
         # The derived lemmas of tasks are bookkeeping. Only a liveness proof needs them written.
-        is_short = bool(one.model.tasks or one.model.outlines) and not one.model.eventualities
+        can_outline = bool(one.model.tasks or one.model.outlines)
+        can_outline = can_outline and not any(claim.proof for claim in one.model.eventualities)
+        is_short = can_outline and not one.model.eventualities
         suffice = is_short and not found.invariants and _derived_suffice(one, again, call)
         # The lemmas of a simplified model may not carry over.
         for simplify in () if suffice else (True, False):
@@ -83,10 +85,11 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
         restated = None
         if found.complete:
             keep(one.model, found.invariants, proofs)
-        if found.complete and found.invariants and is_short:
+        if found.complete and found.invariants and can_outline:
             call.advance(0, 1, "restating the invariants as outlines")
             restated = outlined(one, found.invariants, again, min(_OUTLINE_SECONDS, end.remaining))
-            found = _without_derived(one, found, again) if restated is None else found
+            if restated is None and is_short:
+                found = _without_derived(one, found, again)
         failed = None if found.complete else _failed(one, found, again, call)
         if failed is not None:  # what the search says of its own success is no verdict
             proved = {r.property.name for r in failed.properties if r.status == "proved"}
@@ -95,6 +98,8 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
         advance = partial(call.advance, 0, 1)
         seeded = dataclasses.replace(again, seed=settings.seed)
         liveness = [*infer_proofs(one, found.invariants, seeded, advance)] if found.complete else []
+    if any(proof.text for proof in liveness):  # it rests on the invariants as they were found
+        restated = None
     document = structs.replace(inference(one, found, failed), proofs=liveness)
     if restated is not None:
         document = structs.replace(document, outlined=restated.described(one.source))

@@ -8,12 +8,15 @@ import pytest
 from accordant.cache import Cache, default_directory
 from accordant.emit.identity import spec_hash
 from accordant.inference.declaration import Declaration
+from accordant.pipeline.claims import VerifyOptions
 from accordant.pipeline.declarations import keep
 from accordant.pipeline.outlining.awaits import awaits_of, inserted
 from accordant.pipeline.outlining.clauses import clauses_of
 from accordant.pipeline.outlining.restating import outlines_for
+from accordant.pipeline.outlining.selection import outlined
 
 from tests.compiling import compile_text
+from tests.upgrade.verified import edited
 
 SPEC = """protocol Files
 opaque File
@@ -70,37 +73,96 @@ def test_a_clause_becomes_outlines_that_compile_and_change_no_code(body):
     assert spec_hash(written.protocol) == spec_hash(compile_text(SPEC).protocol)
 
 
-BUSY = """protocol Busy
+PAIR = """protocol Pair
 request Go
+service Db:
+    low: int
+    high: int
+    operation bounds(): (int, int) = (low, high)
 role Node:
-    busy: bool
     async on request Go:
-        busy := true
+        let (least, most) = await Db.bounds()
         await sleep(5)
-        busy := false
-        await sleep(5)
-safety ends: forall n: Node: n.Go.awaits = none implies not n.busy
 """
+
+
+def test_an_answer_that_the_code_takes_apart_is_restated_with_the_names_of_its_parts():
+    text = """invariant lemma:
+    forall n: Node:
+        n.Go.awaits = Db.bounds and n.Go.answered and n.Go.bounds_answer is (_, b) and b > 0
+            implies n.Go.bounds_answer is (a, _) and a <= b
+"""
+    (clause,) = clauses_of(Declaration("lemma", text))
+    (outline,) = outlines_for(clause, list(awaits_of(compile_text(PAIR))))
+    assert (outline.line, outline.after, outline.formula) == (
+        9,
+        True,
+        "most > 0 implies least <= most",
+    )
+
+
+PAID = """protocol Paid
+opaque Job
+request Do(job: Job)
+service Db:
+    paid: set Job
+    done: set Job
+    operation pay(job: Job): paid += job
+    operation finish(job: Job): done += job
+role Node:
+    async on request Do(job):
+        await Db.pay(job)
+        await Db.finish(job)
+safety done_is_paid: forall j: Job: j in Db.done implies j in Db.paid
+"""
+BOOKKEEPING = {
+    "idle": "n.Do.answered implies n.Do.awaits = Db.pay or n.Do.awaits = Db.finish",
+    "waiting": "n.Do.awaits = Db.finish and n.Do.job = some j implies j in Db.paid",
+    "answer": "n.Do.awaits = Db.pay and n.Do.answered and n.Do.job = some j implies j in Db.paid",
+    "late": "delayed(Db.finish(j)) implies j in Db.paid",
+    "kept": "n.Do.awaits != none implies n.Do.job != none",
+}
+
+
+def declarations(claims):
+    return [
+        Declaration(name, f"invariant {name}:\n    forall n: Node, j: Job: {claim}\n")
+        for name, claim in claims.items()
+    ]
+
+
+@pytest.mark.ci
+def test_the_copies_of_one_fact_become_one_outline():
+    options = VerifyOptions(600, 1, search=False, instances=False)
+    proof = outlined(compile_text(PAID), declarations(BOOKKEEPING), options, 600)
+    assert [(one.line, one.formula) for one in proof.outlines] == [(12, "job in Db.paid")]
+    assert proof.invariants == ()
 
 
 @pytest.mark.ci
 def test_infer_prints_and_writes_the_outlines_that_hold_at_all_later_awaits(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("ACCORDANT_CACHE", str(tmp_path / "cache"))
-    Path("busy.accord").write_text(BUSY)
-    lemmas = [
-        Declaration(name, f"invariant {name}:\n    forall n: Node: n.Go.awaits = {claim}\n")
-        for name, claim in (
-            ("first", "sleep implies n.busy"),
-            ("last", "sleep_2 implies not n.busy"),
-        )
-    ]
-    keep(compile_text(BUSY).model, lemmas, Cache(default_directory()))  # as after a search
-    result = accordant.infer("busy.accord", jobs=1, write=True)
-    assert result.text.startswith("# Busy is proved with 1 inferred outline and 1 inferred inv")
-    assert "# Before line 9, `await sleep(5)`:\n#     invariant not busy\n" in result.text
-    assert [*result.invariants] == ["first", "last"]
-    written = Path("busy.accord").read_text()
-    assert "        busy := false\n        invariant not busy\n        await sleep(5)\n" in written
-    assert re.findall(r"(?m)^invariant (\w+)", written) == ["first"]
-    assert accordant.verify("busy.accord", jobs=1, infer=False).status == "proved"
+    text = edited(
+        PAID,
+        ("role Node:\n", "role Node:\n    resting: bool\n"),
+        ("await Db.pay(job)", "resting := false\n        await Db.pay(job)"),
+        ("finish(job)\n", "finish(job)\n        resting := true\n        await sleep(5)\n"),
+    )
+    Path("paid.accord").write_text(text)
+    waiting = (
+        "n.Do.awaits = Db.finish and n.Do.job = some j implies (j in Db.paid iff not n.resting)"
+    )
+    early = "n.Do.awaits = Db.pay or n.Do.awaits = Db.finish implies not n.resting"
+    lemmas = declarations(BOOKKEEPING | {"waiting": waiting, "early": early})
+    keep(compile_text(text).model, lemmas, Cache(default_directory()))  # as after a search
+    result = accordant.infer("paid.accord", jobs=1, write=True)
+    assert "is proved with 1 inferred outline and 1 inferred invariant." in result.text
+    assert (
+        "# Before line 14, `await Db.finish(job)`:\n#     invariant job in Db.paid\n" in result.text
+    )
+    assert [*result.invariants] == [lemma.name for lemma in lemmas]
+    written = Path("paid.accord").read_text()
+    assert "        invariant job in Db.paid\n        await Db.finish(job)\n" in written
+    assert re.findall(r"(?m)^invariant (\w+)", written) == ["waiting"]
+    assert accordant.verify("paid.accord", jobs=1, infer=False).status == "proved"

@@ -11,6 +11,7 @@ from accordant.diagnostics import Diagnostics, Source
 from accordant.inference.declaration import Declaration
 from accordant.inference.printing.declare import folded
 from accordant.syntax import parse, tree
+from accordant.typecheck.mentions import nodes
 
 _CONNECTIVES = ("and", "or", "implies", "iff")
 _NAME = re.compile(r"(?<![\w.])[A-Za-z_]\w*")
@@ -76,6 +77,8 @@ def _clauses(node: tree.Expression, outer: Clause) -> Iterator[Clause]:
     match node:
         case tree.Quantifier(kind="forall") if (variables := _variables(node)) is not None:
             yield from _clauses(node.body, replace(outer, variables=outer.variables + variables))
+        case tree.BinaryExpression(operator="and") if _binds(node.left):
+            yield replace(outer, conclusions=(_on_one_line(node),))
         case tree.BinaryExpression(operator="and"):
             yield from _clauses(node.left, outer)
             yield from _clauses(node.right, outer)
@@ -84,6 +87,11 @@ def _clauses(node: tree.Expression, outer: Clause) -> Iterator[Clause]:
                 yield from _clauses(node.right, replace(outer, premises=outer.premises + case))
         case _:
             yield replace(outer, conclusions=tuple(map(_text, _disjuncts(node))))
+
+
+def _binds(node: tree.Expression) -> bool:
+    """Whether a condition has a pattern with names, which the rest of a conjunction may read."""
+    return any(isinstance(one, tree.NamePattern) and one.name.text != "_" for one in nodes(node))
 
 
 def _variables(node: tree.Quantifier) -> tuple[tuple[str, str], ...] | None:
@@ -110,12 +118,16 @@ def _disjuncts(node: tree.Expression) -> list[tree.Expression]:
     return [node]
 
 
-def _text(node: tree.Expression) -> str:
-    """Return an expression on one line, in a form that can stand beside `and`."""
+def _on_one_line(node: tree.Expression) -> str:
     lines = list(node.span.source.lines[node.span.line - 1 : node.span.end_line])
     lines[-1] = lines[-1][: node.span.end_column - 1]
     lines[0] = lines[0][node.span.column - 1 :]
-    text = " ".join(" ".join(lines).split())
+    return " ".join(" ".join(lines).split())
+
+
+def _text(node: tree.Expression) -> str:
+    """Return an expression on one line, in a form that can stand beside `and`."""
+    text = _on_one_line(node)
     is_logical = isinstance(node, tree.BinaryExpression) and node.operator in _CONNECTIVES
     is_loose = isinstance(node, tree.Quantifier | tree.ConditionalExpression)
     return f"({text})" if is_logical or is_loose else text

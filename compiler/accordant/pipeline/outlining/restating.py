@@ -14,6 +14,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from enum import Enum, auto
 
 from accordant.pipeline.outlining.awaits import Await, Outline, Value
 from accordant.pipeline.outlining.clauses import Clause
@@ -21,6 +22,7 @@ from accordant.typecheck.tasks.names import ANSWERED, AWAITS, DELAYED, IDLE, num
 
 _PART = re.compile(r"(?<![\w.])(?P<node>\w+)\.(?P<task>\w+)\.(?P<name>\w+)")
 _KEY = r"\[(?P<key>[^]]*)\]"
+_TUPLE = r"\((?P<names>\w+(, \w+)+)\)"
 _LATE = re.compile(r"delayed\((?P<operation>\w+\.\w+)\((?P<arguments>[\w, ]*)\)\)")
 
 
@@ -38,12 +40,22 @@ class _Subject:
         return f"{whole}[{', '.join(self.keys)}]" if self.keys else whole
 
 
-def speaks_of_answers(clause: Clause, awaits: Sequence[Await]) -> bool:
-    """Whether a clause says how far a call is that a task waits for."""
-    return any(
-        name in (ANSWERED, DELAYED) or re.search(r"_answer(_\d+)?$", name)
-        for _, name in _parts(clause, awaits)
-    )
+class Topic(Enum):
+    """What a clause about tasks speaks of, in the order in which such clauses are restated."""
+
+    WAITING_TASK = auto()
+    ANSWER = auto()
+    LATE_CALL = auto()
+
+
+def topic_of(clause: Clause, awaits: Sequence[Await]) -> Topic | None:
+    """Return the topic of a clause; None if it is about no task and no call."""
+    names = [name for _, name in _parts(clause, awaits)]
+    if any(name in (ANSWERED, DELAYED) or re.search(r"_answer(_\d+)?$", name) for name in names):
+        return Topic.ANSWER
+    if any("delayed(" in text for text in clause.literals):
+        return Topic.LATE_CALL
+    return Topic.WAITING_TASK if names else None
 
 
 def outlines_for(clause: Clause, awaits: Sequence[Await]) -> list[Outline]:
@@ -111,6 +123,9 @@ def _at(clause: Clause, subject: _Subject, label: str, *, answered: bool) -> Cla
 def _in_code(clause: Clause, subject: _Subject, at: Await, values: Mapping[str, Value]) -> Clause:
     """Return a clause with the names that its task's code has for the node, keys and values."""
     given = {subject.node: "self", **dict(zip(subject.keys, at.keys, strict=False))}
+    for name, value in values.items():
+        clause, components = _without_tuple_patterns(clause, subject.part(name), value)
+        given |= components
     premises, parts = list(clause.premises), dict[str, str]()
     for name, value in values.items():
         text = _operand(value.text)
@@ -129,6 +144,28 @@ def _in_code(clause: Clause, subject: _Subject, at: Await, values: Mapping[str, 
 
     rest = Clause(clause.variables, (*map(marked, premises),), (*map(marked, clause.conclusions),))
     return _renamed(rest, given | {markers[part]: text for part, text in parts.items()}, at)
+
+
+def _without_tuple_patterns(
+    clause: Clause, part: str, value: Value
+) -> tuple[Clause, dict[str, str]]:
+    """Drop each `part is (a, b)` if the code takes that tuple apart; return its names for those."""
+    components: dict[str, str] = {}
+    written = re.fullmatch(_TUPLE, value.text)
+    if written is None or value.wrapped:
+        return clause, components
+
+    def dropped(pattern: re.Match[str]) -> str:
+        pairs = zip(pattern["names"].split(", "), written["names"].split(", "), strict=False)
+        components.update(pair for pair in pairs if pair[0] != "_")
+        return ""
+
+    def changed(texts: Sequence[str]) -> tuple[str, ...]:
+        rests = (re.sub(rf"{re.escape(part)} is {_TUPLE}( and |$)", dropped, x) for x in texts)
+        return tuple(filter(None, rests))
+
+    premises = changed(clause.premises)
+    return Clause(clause.variables, premises, changed(clause.conclusions)), components
 
 
 def _renamed(clause: Clause, given: Mapping[str, str], at: Await) -> Clause:

@@ -21,7 +21,7 @@ from accordant.pipeline.derived import verify_with_derived
 from accordant.pipeline.derived_selection import select
 from accordant.pipeline.outlining.awaits import Outline, awaits_of, inserted, without_repetitions
 from accordant.pipeline.outlining.clauses import Clause, clauses_of, declared
-from accordant.pipeline.outlining.restating import outlines_for, speaks_of_answers
+from accordant.pipeline.outlining.restating import Topic, outlines_for, topic_of
 from accordant.prove.facts import prove_facts, usable
 from accordant.prove.on_demand import OnDemand
 from accordant.typecheck.tasks.names import numbered
@@ -77,27 +77,39 @@ class _Selection:
         options: VerifyOptions,
         deadline: Deadline,
     ) -> None:
-        self._one, self._options, self._deadline = one, options, deadline
+        self._one = one
+        self._options = options
+        self._deadline = deadline
         self._clauses = {declaration: clauses_of(declaration) for declaration in invariants}
-        awaits = list(awaits_of(one))
-        self._derived = {c for one, own in self._clauses.items() if one.derived for c in own}
-        every = dict.fromkeys(c for own in self._clauses.values() for c in own)
-        self._outlines = {c: [] if c in self._derived else outlines_for(c, awaits) for c in every}
-        self._of_answers = {clause for clause in every if speaks_of_answers(clause, awaits)}
+        self._awaits = list(awaits_of(one))
+        ordered = sorted(invariants, key=lambda declaration: not declaration.derived)
+        self._every = [*dict.fromkeys(c for one in ordered for c in self._clauses[one])]
 
     def run(self) -> Outlined | None:
-        true = self._proved({one for own in self._outlines.values() for one in own})
-        restated = {c: own for c, own in self._outlines.items() if own and true.issuperset(own)}
-        # What is said of an answer often follows from the other invariants, by derived lemmas.
-        optional = [c for c in self._outlines if c in restated or c in self._derived]
-        optional += (c for c in self._outlines if c in self._of_answers and c not in optional)
-        outlines = self._distinct(restated.values())
-        if not optional or not (replaced := self._unneeded(optional, outlines)):
+        """Restate one topic after the other, since an outline often covers the later ones too."""
+        topics = {clause: topic_of(clause, self._awaits) for clause in self._every}
+        outlines: tuple[Outline, ...] = ()
+        needed = self._needed(self._every, [], outlines)
+        if needed is None:
+            needed = self._every
+        required = [clause for clause in needed if topics[clause] is None]
+        for topic in Topic:
+            own = {c: outlines_for(c, self._awaits) for c in needed if topics[c] is topic}
+            if not own:
+                continue
+            true = self._proved({outline for group in own.values() for outline in group})
+            restated = {c: group for c, group in own.items() if group and true.issuperset(group)}
+            # Lemmas about answers are derived only from required claims.
+            required += (clause for clause in own if clause not in restated)
+            optional = [c for c in self._every if topics[c] is not None and c not in required]
+            more = self._distinct([outlines, *restated.values()])
+            if (rest := self._needed(optional, required, more)) is not None:
+                outlines = more
+                needed = [*required, *rest]
+        if not outlines and len(needed) == len(self._every):
             return None
-        invariants = tuple(self._remaining(replaced))
-        fewer = self._distinct(own for clause, own in restated.items() if clause in replaced)
-        proofs = (Outlined(some, invariants) for some in dict.fromkeys((fewer, outlines)))
-        return next(filter(self._suffices, proofs), None)
+        proof = Outlined(outlines, tuple(self._declarations({*needed})))
+        return proof if self._suffices(proof) else None
 
     def _distinct(self, groups: Iterable[Sequence[Outline]]) -> tuple[Outline, ...]:
         outlines = (outline for group in groups for outline in group)
@@ -138,8 +150,12 @@ class _Selection:
             return {own[one.name] for one in proofs.failed if one.name in own}
         return {*lines}
 
-    def _unneeded(self, optional: Sequence[Clause], outlines: Collection[Outline]) -> set[Clause]:
-        """Return the optional clauses that a proof with some outlines can do without."""
+    def _needed(
+        self, optional: Sequence[Clause], required: Collection[Clause], outlines: Sequence[Outline]
+    ) -> list[Clause] | None:
+        """Return the optional clauses that a proof uses; None if no proof is found."""
+        if self._deadline.remaining < _LEAST:
+            return None
         taken = spec_words(self._one.model, self._one.source.text)
         taken = {*taken, *(declaration.name for declaration in self._clauses)}
         named: dict[str, Clause] = {}
@@ -147,19 +163,22 @@ class _Selection:
             named[numbered("clause", {*taken, *named})] = clause
         single = (declared(name, [clause]) for name, clause in named.items())
         try:
-            spec = self._compiled(outlines, (*self._remaining({*optional}), *single))
+            spec = self._compiled(outlines, (*self._declarations({*required}), *single))
         except SpecError:  # a clause by itself may lack the guard of a variable
-            return set()
-        chosen = select(spec, self._limited(), lambda done, total, text: None, None, [*named])
-        needed = {claim.name for claim in chosen.spec.model.properties}
-        return {c for name, c in named.items() if name not in needed} if chosen.suffice else set()
+            return None
+        # A cached proof would use the clauses, also where a derived lemma will do.
+        options = replace(self._limited(), cache=RunCache(None))
+        chosen = select(spec, options, lambda done, total, text: None, None, [*named])
+        used = {claim.name for claim in chosen.spec.model.properties}
+        return [c for name, c in named.items() if name in used] if chosen.suffice else None
 
-    def _remaining(self, replaced: Set[Clause]) -> Iterator[Declaration]:
+    def _declarations(self, kept: Set[Clause]) -> Iterator[Declaration]:
+        """Yield the inferred declarations, with only some of their clauses."""
         for declaration, clauses in self._clauses.items():
-            if replaced.isdisjoint(clauses):
+            if kept >= {*clauses}:
                 lines = declaration.text.splitlines(keepends=True)  # a comment may name another
                 yield replace(declaration, text="".join(x for x in lines if not x.startswith("#")))
-            elif rest := [clause for clause in clauses if clause not in replaced]:
+            elif rest := [clause for clause in clauses if clause in kept]:
                 yield declared(declaration.name, rest)
 
     def _suffices(self, proof: Outlined) -> bool:

@@ -40,7 +40,8 @@ def _outlined_text(name: str, proof: OutlinedProof) -> str:
 def _invariants_text(document: Inference) -> str:
     name, text = document.protocol, document.text
     if document.outlined is not None:
-        return _outlined_text(name, document.outlined)
+        subject = f"The safety of {name}" if document.proofs else name
+        return _outlined_text(subject, document.outlined)
     if document.complete and not text and document.proofs:
         return f"# No invariant is missing for the safety of {name}.\n"
     if document.complete and not text:
