@@ -240,7 +240,7 @@ role Client never crashes:
         assert shown[int(last) - 1].startswith(f"{node}: line 18: await Cell.put()")
 
 
-def test_a_failed_induction_is_written_as_formulas():
+def test_a_failed_induction_names_late_calls_and_waiting_tasks():
     text = """protocol P
 opaque Job
 request Run(job: Job)
@@ -261,7 +261,11 @@ invariant waits: forall w: Worker, j: Job: w.Run.awaits[j] = Jobs.finish implies
     actions = {title(model, action): action for action in model.actions}
     for name, action, state in (
         ("was_open", "a late effect of Jobs.finish", "delayed(Jobs.finish(j0))"),
-        ("waits", "the code after Jobs.add in line 11", "w1.Run.answered[j0] = true"),
+        (
+            "waits",
+            "the code after Jobs.add in line 11",
+            "w1.Run[j0] awaits Jobs.add in line 11, which has run",
+        ),
     ):
         obligation = Obligation("preserved", name, actions[action])
         found = finder.find(obligation, seconds=60)
