@@ -1,8 +1,8 @@
 """Simplified models in which to search, and the translation of their lemmas back to the spec.
 
 The passes are: comparisons of sizes as comparisons of sets or as quorums, weaker links and no
-clocks, a slice, and integers as counters or enums. None is trusted, since the lemmas are verified
-on the spec itself.
+clocks, a slice, lists as maps from positions, and integers as counters or enums. None is trusted,
+since the lemmas are verified on the spec itself.
 """
 
 from __future__ import annotations
@@ -25,7 +25,8 @@ from accordant.inference.logs.shape import find_log
 from accordant.inference.numeric.abstraction import Abstraction
 from accordant.inference.numeric.elimination import without_middles
 from accordant.inference.numeric.guards import guarded
-from accordant.inference.numeric.support import finitely_supported, is_guarded
+from accordant.inference.numeric.positions import Positions, Unreadable
+from accordant.inference.numeric.support import default_members, finitely_supported, is_guarded
 from accordant.inference.printing.implications import as_implication
 from accordant.inference.printing.spec_names import spec_words
 from accordant.inference.sampling import sizes
@@ -59,6 +60,7 @@ class Simplified:
     model: Model
     is_promising: bool
     waits: bool = False
+    positions: Positions | None = None
 
     def lemmas(self, lemma: Lemma) -> list[Lemma]:
         """Return lemmas about the original that together say the same. Raises `Inexpressible`."""
@@ -74,12 +76,14 @@ class Simplified:
         """Whether a lemma that was carried back guards its integers. New histories are finite."""
         formula = as_implication(lemma).formula
         histories = symbols_of(formula).difference(self.original.symbols)
-        return not self.counters or is_guarded(
-            formula, finitely_supported(self.original) | histories
-        )
+        supported = finitely_supported(self.original) | histories
+        return not self.counters or is_guarded(formula, supported, default_members(self.original))
 
     def _widened(self, lemma: Lemma) -> Lemma:
-        return lemma.rewritten(self.sliced.back)
+        return lemma.rewritten(self._back)
+
+    def _back(self, term: Term) -> Term:
+        return self.sliced.back(term if self.positions is None else self.positions.back(term))
 
     def with_histories(
         self, bodies: Iterable[tuple[Symbol, Sequence[Var], Term]]
@@ -89,7 +93,7 @@ class Simplified:
         for symbol, formals, body in bodies:
             if self.counters is not None:
                 formals, body = self.counters.carried_relation(formals, body)
-            found[symbol.name] = tuple(formals), self.sliced.back(body)
+            found[symbol.name] = tuple(formals), self._back(body)
             model, _ = with_history(model, symbol.name, *found[symbol.name])
         return replace(model, properties=self.original.properties), found
 
@@ -97,9 +101,11 @@ class Simplified:
         """Return what the lemmas take for granted: that no counter is below its least value."""
         if self.counters is None:
             return []
-        found = filter(None, map(self.counters.concrete, self.counters.all_bounds(histories)))
+        found = [*filter(None, map(self.counters.concrete, self.counters.all_bounds(histories)))]
+        if self.positions is not None:  # no length or position of a list is negative anyway
+            found = [one for one in found if not self.positions.is_position_bound(one)]
         own = {symbol for symbol in self.original.symbols if INT in symbol.arguments}
-        infinite = own - finitely_supported(self.original)
+        infinite = own - finitely_supported(self.original) - default_members(self.original).keys()
         lemmas = map(self._widened, found)
         return [lemma for lemma in lemmas if infinite.isdisjoint(symbols_of(lemma.formula))]
 
@@ -129,11 +135,14 @@ def _simplifications(model: Model, reading: Model) -> Iterator[Simplified]:
             continue
         before = sliced.model.symbols
         if has_computed_values(sliced.model):
-            counters = _counters(sliced.model)
+            positions = _positions(sliced.model)
+            counters = _counters(sliced.model if positions is None else positions.model)
             if counters is not None:
                 simple = counters.full_model()
                 waits = bool(counters.classes.erased) and find_log(simple) is None
-                yield Simplified(original, quorums, sliced, counters, simple, True, waits)
+                yield Simplified(
+                    original, quorums, sliced, counters, simple, True, waits, positions
+                )
             sliced = Slice(start, fields=False)  # the searches for integers print their own lemmas
         if counted is not model or set(sliced.model.symbols) != set(model.symbols):
             is_other = counted is not model or _obstacles(sliced.model) != _obstacles(model)
@@ -149,6 +158,14 @@ def _obstacles(model: Model) -> tuple[object, ...]:
     stored = [s for s in model.symbols if s.mutable and not s.is_history]
     fresh = sum(len(action.fresh) for action in model.actions)
     return has_computed_values(model), fresh, [s for s in stored if hard & {s.result, *s.arguments}]
+
+
+def _positions(model: Model) -> Positions | None:
+    """Return the reading of a model's lists as maps from positions, if it has such lists."""
+    try:
+        return Positions(model) if collection_sorts(model) else None
+    except Unreadable:
+        return None
 
 
 def _counters(model: Model) -> Abstraction | None:

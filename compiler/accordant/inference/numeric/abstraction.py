@@ -29,6 +29,7 @@ from accordant.inference.numeric.classes import (
     offset,
 )
 from accordant.inference.numeric.guards import taken_from_state
+from accordant.inference.numeric.support import default_members
 from accordant.inference.printing.values import Inexpressible
 from accordant.inference.records import records
 from accordant.model.forms import Names, lift_conditionals, numbered, quantified, rebuild, rename
@@ -143,6 +144,7 @@ class Abstraction:
         steps = (action for action in model.actions if not isinstance(action.trigger, Ticked))
         self._actions = tuple(_Translation(self, a.name).action(a) for a in steps)
         self._initial = tuple(map(_Translation(self, "").initial, model.initial))
+        self._defaults = {self.symbols[s]: one for s, one in default_members(model).items()}
 
     def sort(self, place: Slot) -> Sort:
         """Return the sort for an integer place."""
@@ -303,10 +305,17 @@ class Abstraction:
         return structs.replace(declaration, member=member, element=element)
 
     def _signature(self, signature: SignatureLayout) -> SignatureLayout:
+        """Translate a signature. Without a history its integers are in no state, so are erased."""
+
+        def integer(name: str, leaf: int) -> Sort:
+            return (
+                self.sort(((signature.name, name), leaf)) if signature.histories else _ERASED.sort
+            )
+
         fields = []
         for field in signature.fields:
             sorts = [
-                self.sort(((signature.name, field.name), leaf)) if sort == INT else sort
+                integer(field.name, leaf) if sort == INT else sort
                 for leaf, sort in enumerate(leaves(field.shape))
             ]
             blanks = self._blanks(field.blanks, sorts)
@@ -424,6 +433,10 @@ class Abstraction:
     def all_bounds(self, histories: Iterable[Symbol]) -> Iterator[Lemma]:
         """Yield that no variable, column of a relation or element of a set is outside its sort."""
         yield from self.lower_bounds()
+        for symbol, default in self._defaults.items():  # such as the key of a running task
+            key = formals_for(symbol.arguments)
+            changed = Part.of(key, negation(Equal(Apply(symbol, key), default)), kind="atom")
+            yield from self._within(symbol.arguments, 0, changed)
         full = self.full_model()
         members = {d.sort: d.member for d in full.sorts_of(SetSort)}
         relations = (s for s in (*self.symbols.values(), *histories) if s.result == BOOL)
@@ -447,7 +460,7 @@ class Abstraction:
 
     def _unbounded(self, variables: Iterable[Var], premise: Term) -> Iterator[Var]:
         """Yield the integers among some variables that a premise does not take from the state."""
-        taken = taken_from_state(premise)
+        taken = taken_from_state(premise, self._defaults)
         return (v for v in variables if self._is_bounded(v.sort) and v not in taken)
 
     def _bounds(self, variables: Iterable[Var], premise: Term) -> Iterator[Term]:

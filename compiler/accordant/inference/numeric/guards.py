@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from accordant.inference.atoms.atom import Atom
 from accordant.inference.lemma import Lemma, Part
+from accordant.inference.numeric.support import changed_key, default_members
 from accordant.model.forms import rebuild
 from accordant.model.sorts import OrderedSort
 from accordant.model.system import Model
@@ -45,7 +46,8 @@ def guarded(
     lemma: Lemma, model: Model, counters: Mapping[Sort, OrderedSort], opaques: Collection[Sort]
 ) -> list[Lemma]:
     """Return lemmas that together say the same, with as many variables guarded as possible."""
-    taken, cases = taken_from_state(conjunction(lemma.literals)), [lemma]
+    taken = taken_from_state(conjunction(lemma.literals), default_members(model))
+    cases = [lemma]
     least = [Apply(order.zero, ()) for order in model.sorts_of(OrderedSort)]
     zeros = {update.symbol: update.value for update in model.initial if update.value in least}
     for number, variable in enumerate(lemma.variables):
@@ -56,15 +58,17 @@ def guarded(
     return cases
 
 
-def taken_from_state(premise: Term) -> set[Term]:
+def taken_from_state(premise: Term, defaults: Mapping[Symbol, Term]) -> set[Term]:
     """Return the terms that are in a row of the state, or equal a value, if a premise holds."""
+    if key := changed_key(premise, defaults):
+        return {*key}
     match premise:
         case Quantified(kind="exists", body=body):
-            return taken_from_state(body)
+            return taken_from_state(body, defaults)
         case And(operands=operands):
-            return set[Term]().union(*map(taken_from_state, operands))
+            return set[Term]().union(*(taken_from_state(one, defaults) for one in operands))
         case Or(operands=operands):
-            return set.intersection(*map(taken_from_state, operands))
+            return set.intersection(*(taken_from_state(one, defaults) for one in operands))
         case Apply(symbol=symbol, arguments=arguments) if symbol.mutable:
             return {*arguments}
         case Equal(left=left, right=right) if Apply in (type(left), type(right)):

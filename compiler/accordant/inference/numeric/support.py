@@ -5,7 +5,7 @@ This is a syntactic check of range restriction, as for safe queries in relationa
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 
 from accordant.model.forms import branches, lift_conditionals, negation_normal
 from accordant.model.slicing import ghosts
@@ -20,6 +20,7 @@ from accordant.model.term import (
     And,
     Apply,
     AtMost,
+    Element,
     Equal,
     Not,
     Operation,
@@ -51,20 +52,41 @@ def finitely_supported(model: Model) -> frozenset[Symbol]:
             if update.symbol in hidden and update.symbol.result == BOOL:
                 free = frozenset(v for v in update.formals if v.sort not in few)
                 cases = map(conjunction, branches(update.value, TRUE))
-                if any(_unrestricted(_normal(case, True), free, found) for case in cases):
+                if any(_unrestricted(_normal(case, True), free, found, {}) for case in cases):
                     found.discard(update.symbol)
     return frozenset((*found, *(s for s in model.symbols if few.issuperset(s.arguments))))
 
 
+def default_members(model: Model) -> dict[Symbol, Term]:
+    """Return the first value of each function to an enum, such as that a task is idle."""
+    return {u.symbol: u.value for u in model.initial if isinstance(u.value, Element)}
+
+
+def changed_key(literal: Term, defaults: Mapping[Symbol, Term]) -> tuple[Term, ...]:
+    """Return the key of an entry, if a literal says that its value is not the default member."""
+    atom = literal.operand if isinstance(literal, Not) else literal
+    match atom:
+        case Equal(left=Apply(symbol=symbol, arguments=key), right=Element() as member) if (
+            symbol in defaults and (member == defaults[symbol]) == isinstance(literal, Not)
+        ):
+            return key
+        case _:
+            return ()
+
+
 def is_guarded(
-    formula: Term, supported: Collection[Symbol], computed: Collection[Sort] = (INT,)
+    formula: Term,
+    supported: Collection[Symbol],
+    defaults: Mapping[Symbol, Term],
+    computed: Collection[Sort] = (INT,),
 ) -> bool:
     """Whether each quantifier over a `computed` sort is restricted to finitely many values."""
     if isinstance(formula, Quantified):
         free = frozenset(v for v in formula.variables if v.sort in computed)
-        if free and _unrestricted(_normal(formula.body, formula.kind == "exists"), free, supported):
+        body = _normal(formula.body, formula.kind == "exists") if free else TRUE
+        if _unrestricted(body, free, supported, defaults):
             return False
-    return all(is_guarded(child, supported, computed) for child in children(formula))
+    return all(is_guarded(child, supported, defaults, computed) for child in children(formula))
 
 
 def _is_zero(term: Term) -> bool:
@@ -89,9 +111,14 @@ def _bounded(literals: Iterable[Term], free: frozenset[Var]) -> set[Term]:
 
 
 def _unrestricted(
-    formula: Term, free: frozenset[Var], supported: Collection[Symbol]
+    formula: Term,
+    free: frozenset[Var],
+    supported: Collection[Symbol],
+    defaults: Mapping[Symbol, Term],
 ) -> frozenset[Var]:
     """Return those `free` variables that may have infinitely many values where a formula holds."""
+    if key := changed_key(formula, defaults):
+        return free.difference(key)
     match formula:
         case Apply(symbol=symbol, arguments=arguments) if symbol in supported:
             return free.difference(arguments)
@@ -107,12 +134,13 @@ def _unrestricted(
             while free != before:
                 before = free
                 for operand in operands:
-                    free = _unrestricted(operand, free, supported)
+                    free = _unrestricted(operand, free, supported, defaults)
                 free -= _bounded(operands, free)
             return free
         case Or(operands=operands):
-            return frozenset().union(*(_unrestricted(case, free, supported) for case in operands))
+            cases = (_unrestricted(case, free, supported, defaults) for case in operands)
+            return frozenset().union(*cases)
         case Quantified(kind="exists", variables=variables, body=body):
-            return free & _unrestricted(body, free.union(variables), supported)
+            return free & _unrestricted(body, free.union(variables), supported, defaults)
         case _:
             return free

@@ -16,7 +16,12 @@ from accordant.finite.ranges import collection_sorts, computed_sorts
 from accordant.inference.atoms.atom import byzantine_nodes, canonicalize
 from accordant.inference.lemma import Lemma
 from accordant.inference.numeric.linear import coefficients, difference
-from accordant.inference.numeric.support import enumerable, finitely_supported, is_guarded
+from accordant.inference.numeric.support import (
+    default_members,
+    enumerable,
+    finitely_supported,
+    is_guarded,
+)
 from accordant.inference.pending import Links
 from accordant.inference.printing.formulas import (
     FormulaPrinter,
@@ -94,6 +99,7 @@ class Templates:
     def __init__(self, model: Model) -> None:
         self.model = model
         self.supported = finitely_supported(model)
+        self._defaults = default_members(model)
         self.collections = collection_sorts(model)
         self.computed = computed_sorts(model)
         self.are_flat = not (self.collections or tag_sorts(model))
@@ -164,12 +170,12 @@ class Templates:
     def can_state(self, lemma: Lemma) -> bool:
         """Whether a lemma can be printed as an invariant that the checker accepts."""
         plain = as_implication(lemma)
-        guarded = is_guarded(plain.formula, self.supported, self.computed)
+        guarded = is_guarded(plain.formula, self.supported, self._defaults, self.computed)
         return guarded and all(map(self.is_expressible, (*plain.given, *plain.then)))
 
     def can_use(self, term: Term) -> bool:
         """Whether a lemma can contain a formula or a value."""
-        guarded = is_guarded(term, self.supported, self.computed)
+        guarded = is_guarded(term, self.supported, self._defaults, self.computed)
         return guarded and self._reads_correct_nodes(term) and self.is_expressible(term)
 
     def _made(self, terms: Iterable[Term], origin: Origin) -> list[Template]:
@@ -183,7 +189,9 @@ class Templates:
             if trivial or len(row) > _FORMALS or not self.is_expressible(term):
                 continue
             self._known.add(term)
-            if is_guarded(term, self.supported, self.computed) and self._reads_correct_nodes(term):
+            if is_guarded(
+                term, self.supported, self._defaults, self.computed
+            ) and self._reads_correct_nodes(term):
                 formals = tuple(Var(f"x{i}", v.sort) for i, v in enumerate(row))
                 found.append(Template(formals, term, origin))
         return found
