@@ -20,6 +20,8 @@ def candidates(model: Model, deadline: Deadline, sent: Iterable[Candidate] = ())
     `sent` are those that outlines make for messages; see `messages`.
     """
     flow = Flow(model, deadline)
-    carried = [*dict.fromkeys((*of_late_calls(flow), *sent))]
-    every = (*lemmas(flow), *fresh.lemmas(flow), *carried, *preconditions(flow, carried))
+    absences = [*fresh.lemmas(flow)]
+    carried = [*dict.fromkeys((*of_late_calls(flow, model.properties), *sent))]
+    late = of_late_calls(flow, absences)
+    every = (*lemmas(flow), *absences, *carried, *late, *preconditions(flow, carried))
     return [*dict.fromkeys((*every, *rings.lemmas(flow)))]

@@ -18,11 +18,13 @@ from accordant.inference.derived.literals import (
     applications,
     is_contradictory,
     matched,
+    same_contents,
     solved,
     substituted,
 )
 from accordant.inference.derived.paths import Path, paths_of
 from accordant.inference.derived.stability import Stability
+from accordant.inference.derived.stages import Stages
 from accordant.inference.derived.transfer import Creation, Facts, Transfer, made
 from accordant.model.clocks import rounded
 from accordant.model.forms import instantiate, rebuild
@@ -64,7 +66,7 @@ class Flow:
             task: {path: task.ends(path) for path in self.paths if task.is_continued_by(path)}
             for task in self.tasks
         }
-        self.holders = [*holders_of(model, self.tasks)]
+        self.holders = [*holders_of(model, self.steps)]
         self._about: dict[Symbol, list[Holder]] = {}
         for holder in self.holders:
             self._about.setdefault(holder.row.symbol, []).append(holder)
@@ -74,10 +76,11 @@ class Flow:
         self.facts: dict[Holder, Facts] = {}
         self.cases: dict[Holder, list[Facts]] = {}
         self.always: dict[Holder, Facts] = {}
-        self.stability = Stability(self.orders, self.paths, self.known)
+        stages = Stages(model, self.paths, {s for task in self.tasks for s in task.symbols})
+        self.stability = Stability(self.orders, stages, self.paths, self.known)
         self._solve()
         # That a variable only grows may follow from a fact, such as that it is below a clock.
-        better = Stability(self.orders, self.paths, self.known)
+        better = Stability(self.orders, stages, self.paths, self.known)
         if better.moves != self.stability.moves:
             self.stability = better
             self._solve()
@@ -92,7 +95,9 @@ class Flow:
                 values |= {column: term for column, term in who if isinstance(column, Var)}
             premise = [substituted(literal, values) for literal in holder.premise]
             for own, rest in path.making([*renaming.values()], premise, kept=task is not None):
-                further, literals = solved(path.action.parameters[::-1], (*path.literals, *rest))
+                given = (*path.literals, *rest)
+                unknown = (*path.action.parameters[::-1], *renaming.values())
+                further, literals = solved(unknown, (*given, *same_contents(given)))
                 whole = {
                     made(variable): substituted(substituted(value, own), further)
                     for variable, value in values.items()
@@ -185,13 +190,13 @@ class Flow:
         known = self.known([*creation.literals, *read])
         return None if is_contradictory({*known}) else known
 
-    def known(self, terms: Sequence[Term]) -> list[Term]:
-        """Return the literals among some terms, and the facts of the holders in them."""
+    def known(self, terms: Sequence[Term], without: Holder | None = None) -> list[Term]:
+        """Return the literals among some terms, and the facts of the other holders in them."""
         self.deadline.check(3e-5 * len(terms))
         known = dict.fromkeys(term for term in terms if term.sort == BOOL)
         for _ in range(2):  # the facts of a task name the locals that have facts of their own
             for holder, values in [*self._found([*known])]:
-                if holder in self.facts:
+                if holder in self.facts and holder is not without:
                     known |= dict.fromkeys(self._instance(self.facts[holder], values))
         known |= dict.fromkeys(self.always_of([*terms, *known]))
         return [literal for literal in known if literal != TRUE]
@@ -218,7 +223,9 @@ class Flow:
             if literal not in self._premises:
                 self._premises[literal] = [*self._ending_with(literal)]
             for holder, values, premise in self._premises[literal]:
-                if known.issuperset(premise):
+                if holder.is_joint:
+                    yield from _completed(holder, values, literals)
+                elif known.issuperset(premise):
                     yield holder, values
 
     def _ending_with(self, literal: Term) -> Iterator[_Premise]:
@@ -231,3 +238,18 @@ class Flow:
                     premise = [substituted(part, values) for part in holder.premise]
                     if premise[-1] == literal:
                         yield holder, values, premise
+
+
+def _completed(
+    holder: Holder, values: dict[Var, Term], literals: Sequence[Term]
+) -> Iterator[tuple[Holder, dict[Var, Term]]]:
+    """Yield a joint holder with values for all its variables, if its premise is among literals."""
+    found = {**values}
+    unknown = [variable for variable in holder.variables if variable not in values]
+    for part in holder.premise:
+        pattern = substituted(part, values)
+        matches = (matched(pattern, literal, unknown) for literal in literals)
+        if (more := next((one for one in matches if one is not None), None)) is None:
+            return
+        found |= more
+    yield holder, found

@@ -6,7 +6,7 @@ value in other places. A value that comes from anywhere else, as from a request,
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -78,11 +78,27 @@ def _copies(flow: Flow, path: Path, sort: Sort) -> Iterator[_Copy]:
 def _of_local(
     flow: Flow, task: TaskState, local: _Place, copies: Collection[_Copy]
 ) -> Iterator[Candidate]:
-    absent: dict[_Place, list[str]] = {place: [] for place in _by_distance(copies)}
-    for label in task.locals[local.symbol]:
-        escaped = _escaped(flow, task, local, label, copies)
-        for place in absent.keys() - escaped:
-            absent[place].append(label)
+    """Yield where a value is not, then where else if the call is not delayed, or has not run."""
+    places = _by_distance(copies)
+    open_ = {label: {*places} for label in task.locals[local.symbol]}
+    for unset in dict.fromkeys(((), (*task.flags[1:],), (*task.flags,))):
+        absent: dict[_Place, list[str]] = {place: [] for place in places}
+        for label, own in open_.items():
+            for place in own - _escaped(flow, task, local, label, copies, unset):
+                absent[place].append(label)
+                own.remove(place)
+        given = [negation(Apply(flag, task.who)) for flag in unset]
+        yield from _absences(flow, task, local, absent, given)
+
+
+def _absences(
+    flow: Flow,
+    task: TaskState,
+    local: _Place,
+    absent: Mapping[_Place, Sequence[str]],
+    given: Sequence[Term],
+) -> Iterator[Candidate]:
+    """Yield that a local's value is not in some places, at some labels, if the `given` holds."""
     row = Apply(local.symbol, columns(flow.model, local.symbol.arguments))
     value, rows = row.arguments[local.column], Rows(flow.model)
     for (symbol, column), labels in absent.items():
@@ -92,13 +108,17 @@ def _of_local(
         other = Apply(symbol, (*others[:column], value, *others[column + 1 :]))
         for case in (case for case in rows.cases(other) if case[column] == value):
             found = Apply(symbol, case)
-            premises: list[Term] = [task.at(labels), row]
+            premises: list[Term] = [task.at(labels), *given, row]
             premises += (one.has_value(found) for one in flow.tasks if symbol in one.symbols)
             conclusion = negation(found)
             if symbol in task.symbols:  # the task itself may have it there
                 premises.append(found)
                 conclusion = conjunction(map(equal, task.who, case))
             yield Candidate(Kind.FACT, f"fresh {local.symbol.name}", rule(premises, conclusion))
+
+
+def _found_symbols(path: Path) -> set[Symbol]:
+    return {literal.symbol for literal in path.literals if isinstance(literal, Apply)}
 
 
 def _by_distance(copies: Collection[_Copy]) -> dict[_Place, None]:
@@ -110,9 +130,17 @@ def _by_distance(copies: Collection[_Copy]) -> dict[_Place, None]:
 
 
 def _escaped(
-    flow: Flow, task: TaskState, local: _Place, label: str, copies: Collection[_Copy]
+    flow: Flow,
+    task: TaskState,
+    local: _Place,
+    label: str,
+    copies: Collection[_Copy],
+    unset: Collection[Symbol],
 ) -> set[_Place]:
-    """Return the places outside the task's own state that a value may have reached by a label."""
+    """Return the places outside the task's own state that a value may have reached by a label.
+
+    The `unset` flags of the task say that its call there has no answer, or is not delayed.
+    """
     steps = flow.steps[task]
     draws = {copy.path for copy in copies if copy.drawn and copy.target == local}
     before = {label}
@@ -124,12 +152,28 @@ def _escaped(
         }.intersection(task.locals[local.symbol]).difference(before)
     ):
         before |= more
+    onward = [path for path, ends in steps.items() if not before.isdisjoint(ends)]
+
+    def can_be_past(flag: Symbol, site: str) -> bool:
+        """Whether a call that has set a flag can lie behind the task. A delayed one is unanswered."""
+        return any(
+            flag == task.flags[0] or task.flags[0] not in _found_symbols(path)
+            for path in onward
+            if task.origin(path) == site
+        )
 
     def has_happened(path: Path) -> bool:
         """Whether the run of the task that has drawn the value can have caused a step by now."""
         if task.instance(path) is None or not (path in draws or task.origin(path) in before):
             return False
-        return path not in steps or not before.isdisjoint(steps[path])
+        if path in steps:
+            return not before.isdisjoint(steps[path])
+        site = task.origin(path)
+        return all(
+            (site == label and flag not in unset) or can_be_past(flag, site)
+            for flag in task.flags
+            if path.gains.get(flag)
+        )
 
     own, escaped = set[_Place](), set[_Place]()
     count = -1

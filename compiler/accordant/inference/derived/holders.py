@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import chain, islice, product
 
@@ -21,6 +21,7 @@ from accordant.model.term import (
     Element,
     Equal,
     Sort,
+    Symbol,
     Term,
     Var,
     conjunction,
@@ -128,6 +129,8 @@ class Holder:
     label: str = ""
     answered: bool = False
     subject: Apply | None = None
+    is_joint: bool = False
+    """Whether its premise names the contents of several locals, so that facts can relate them."""
 
     @cached_property
     def row(self) -> Apply:
@@ -185,12 +188,13 @@ class Rows:
         return [tuple(chain(*one)) for one in islice(product(*parts), _CASES)]
 
 
-def holders_of(model: Model, tasks: Sequence[TaskState]) -> Iterator[Holder]:
-    """Yield the holders of a model, each after its parent."""
+def holders_of(model: Model, tasks: Mapping[TaskState, Collection[Path]]) -> Iterator[Holder]:
+    """Yield the holders of a model, each after its parent. Each task comes with its paths."""
     rows = Rows(model)
     for task in tasks:
         for label in task.labels:
-            yield from _of_site(model, rows, task, label)
+            steps = [path for path in tasks[task] if task.origin(path) == label]
+            yield from _of_site(model, rows, task, label, steps)
     of_tasks = {symbol for task in tasks for symbol in task.symbols}
     for update in model.initial:
         symbol = update.symbol
@@ -209,20 +213,58 @@ def holders_of(model: Model, tasks: Sequence[TaskState]) -> Iterator[Holder]:
             yield Holder(name, (negation(canonical(equal(row, initial))),), subject=row)
 
 
-def _of_site(model: Model, rows: Rows, task: TaskState, label: str) -> Iterator[Holder]:
+def _of_site(
+    model: Model, rows: Rows, task: TaskState, label: str, steps: Sequence[Path]
+) -> Iterator[Holder]:
+    """Yield the holders of a task at one label, from which some `steps` continue."""
     name = f"{task.task.role}.{task.task.name}"
     site = Holder(name, (task.at([label]),), None, task, label)
     parents = [(site, task.locals)]
     if label in task.sites:
         premise = (*site.premise, Apply(task.flags[0], task.who))
         parents.append((Holder(f"{name} answer", premise, site, task, label, True), task.answers))
+    contents: list[Apply] = []
     for parent, scopes in parents:
         yield parent
-        for symbol in (s for s, labels in scopes.items() if label in labels and s.result == BOOL):
+        symbols = [s for s, labels in scopes.items() if label in labels and s.result == BOOL]
+        for symbol in symbols:
             row = Apply(symbol, columns(model, symbol.arguments))
             yield from _with_cases(rows, _child(parent, (*parent.premise, row)))
             if len(row.arguments) == len(task.who) + symbol.unique:  # an option or a flag
                 yield _child(parent, (*parent.premise, negation(is_set(row))))
+        named = [_named_row(model, task, symbol) for symbol in symbols]
+        contents += (row for row in named if _is_always_set(task, row.symbol, parent, steps))
+        yield from _joint(rows, parent, contents, named)
+
+
+def _named_row(model: Model, task: TaskState, symbol: Symbol) -> Apply:
+    """Return a row of a local or an answer, with variables that no other one has."""
+    own = columns(model, symbol.arguments[len(task.who) :], f"column of {symbol.name}")
+    return Apply(symbol, (*task.who, *own))
+
+
+def _is_always_set(task: TaskState, symbol: Symbol, parent: Holder, steps: Sequence[Path]) -> bool:
+    """Whether a local or an answer is an option only because its type has no default value."""
+    if not symbol.unique or len(symbol.arguments) != len(task.who) + symbol.unique:
+        return False
+    read = [{one.symbol for one in path.literals if isinstance(one, Apply)} for path in steps]
+    return all(symbol in own for own in read if not parent.answered or task.flags[0] in own)
+
+
+def _joint(
+    rows: Rows, parent: Holder, contents: Sequence[Apply], named: Sequence[Apply]
+) -> Iterator[Holder]:
+    """Yield holders for all `contents` together, also with each case of one of the `named` rows."""
+    premises: list[tuple[Term, ...]] = [(*contents,)]
+    for row in named:
+        others = [content for content in contents if content != row]
+        if row not in contents:
+            premises.append((*others, row))
+        cases = (case for case in rows.cases(row) if case != row.arguments)
+        premises += ((*others, Apply(row.symbol, case)) for case in cases)
+    for premise in premises:
+        if len(premise) > 1:
+            yield replace(_child(parent, (*parent.premise, *premise)), is_joint=True)
 
 
 def _child(parent: Holder, premise: tuple[Term, ...]) -> Holder:

@@ -6,7 +6,7 @@ together with the derived facts that tie them to the arguments.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.carried import carried
@@ -23,6 +23,7 @@ from accordant.inference.derived.literals import (
 )
 from accordant.inference.derived.paths import Path, with_singles
 from accordant.model.forms import transform
+from accordant.model.system import Property
 from accordant.model.term import (
     TRUE,
     Apply,
@@ -37,13 +38,9 @@ from accordant.model.term import (
 )
 
 
-def of_late_calls(flow: Flow) -> Iterator[Candidate]:
-    """Yield the candidates for outlines, and for other invariants that say where a task waits."""
-    claims = [
-        clause
-        for claim in flow.model.properties
-        for clause in clauses(with_singles(flow.model, claim.formula))
-    ]
+def of_late_calls(flow: Flow, given: Iterable[Property | Candidate]) -> Iterator[Candidate]:
+    """Yield the candidates for those of some claims that say where a task waits, as outlines do."""
+    claims = [clause for one in given for clause in clauses(with_singles(flow.model, one.formula))]
     for task in flow.tasks:
         for path in (
             path for path in flow.paths if task.flags[1:] and path.gains.get(task.flags[1])

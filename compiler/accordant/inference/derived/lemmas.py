@@ -21,6 +21,7 @@ from accordant.model.term import (
     children,
     conjunction,
     disjunction,
+    free_variables,
     negation,
     subterms,
 )
@@ -45,12 +46,22 @@ def lemmas(flow: Flow) -> Iterator[Candidate]:
             if holder.task is None:
                 yield Candidate(Kind.FACT, holder.name, rule(holder.premise, fact))
             else:
-                key = holder.task, holder.name, holder.premise[1:], fact
+                key = holder.task, holder.name, _premise_for(holder, fact), fact
                 labels.setdefault(key, []).append(holder.label)
-        if (either := _cases(flow, holder)) != TRUE:
+        if not holder.is_joint and (either := _cases(flow, holder)) != TRUE:
             yield Candidate(Kind.CASES, holder.name, rule(holder.premise, either))
     for (task, name, premise, fact), some in labels.items():
         yield Candidate(Kind.FACT, name, rule((task.at(some), *premise), fact))
+
+
+def _premise_for(holder: Holder, fact: Term) -> tuple[Term, ...]:
+    """Return the premise of a task's holder without its label, and without contents of no use."""
+    if not holder.is_joint or holder.parent is None:
+        return holder.premise[1:]
+    used = free_variables(fact).difference(holder.parent.variables)
+    *contents, last = holder.premise[len(holder.parent.premise) :]
+    needed = (row for row in contents if not used.isdisjoint(free_variables(row)))
+    return (*holder.parent.premise[1:], *needed, last)
 
 
 def _of_mailbox(task: TaskState) -> Iterator[Candidate]:
@@ -78,7 +89,7 @@ def _context(flow: Flow, holder: Holder, facts: Facts) -> list[Term]:
     parent = holder.parent.parent if holder.parent and holder.is_case else holder.parent
     inherited = flow.facts.get(parent) if parent else None
     known = [] if inherited is None else inherited.formulas(flow.orders)
-    known += holder.premise
+    known += flow.known(holder.premise, without=holder) if holder.is_joint else holder.premise
     return [*known, *flow.always_of([*facts.literals, *(t for pair in facts.gaps for t in pair)])]
 
 

@@ -28,6 +28,7 @@ from accordant.model.term import (
     children,
     conjunction,
     disjunction,
+    equal,
     exists,
     free_variables,
     negation,
@@ -55,6 +56,11 @@ def canonical(term: Term) -> Term:
     if not children(term):
         return term
     term = rebuild(term, canonical)
+    match term:
+        case Quantified(kind="forall", variables=variables, body=Not(operand=Apply() as row)):
+            return negation(canonical(exists(variables, row)))  # as `s = {}` and `any` must agree
+        case _:
+            pass
     if isinstance(term, Quantified):
         height = sum(isinstance(part, Quantified) for part in subterms(term))
         order = dict.fromkeys(part for part in subterms(term.body) if part in term.variables)
@@ -153,6 +159,18 @@ def _solutions(literal: Term) -> Iterator[tuple[Var, Term]]:
                     yield side, other
         case _:
             pass
+
+
+def same_contents(literals: Iterable[Term]) -> Iterator[Term]:
+    """Yield that the contents are equal which some literals give to one option."""
+    first: dict[Term, tuple[Term, ...]] = {}
+    for row in literals:
+        if isinstance(row, Apply) and row.symbol.unique and row.symbol.mutable:
+            content = row.arguments[-row.symbol.unique :]
+            earlier = first.setdefault(is_set(row), content)
+            yield from (
+                canonical(equal(a, b)) for a, b in zip(content, earlier, strict=True) if a != b
+            )
 
 
 def isolated(variables: Collection[Var], literal: Term) -> Term:

@@ -169,6 +169,8 @@ class Path:
         atom: Term = Apply(symbol, tuple(row[: len(symbol.arguments)]))
         atom = atom if symbol.result == BOOL else canonical(equal(atom, row[-1]))
         for values, rest in self.making(variables, [atom if adds else negation(atom)]):
+            if substituted(atom, values) == TRUE:  # a function keeps this value
+                continue
             if adds or not is_contradictory({substituted(atom, values), *rest, *self.literals}):
                 unsolved = tuple(v for v in variables if v in row and v not in values)
                 yield Write(tuple(substituted(term, values) for term in row), rest, unsolved)

@@ -16,6 +16,7 @@ from accordant.inference.derived.literals import (
     cases,
     is_contradictory,
     literals_of,
+    same_contents,
     simplified,
     solved,
     substituted,
@@ -51,17 +52,30 @@ def preconditions(flow: Flow, carried: Iterable[Candidate]) -> Iterator[Candidat
     model = flow.model
     goals: list[tuple[str | Candidate, Term]] = [(p.name, p.formula) for p in model.properties]
     goals += ((candidate, candidate.formula) for candidate in carried)
+    first = [*_preconditions(flow, goals, again=False)]
+    yield from first
+    # Another task may continue first, as when both have won a compare-and-swap.
+    yield from _preconditions(flow, [(one, one.formula) for one in first], again=True)
+
+
+def _preconditions(
+    flow: Flow, goals: Sequence[tuple[str | Candidate, Term]], *, again: bool
+) -> Iterator[Candidate]:
+    """Yield those of some goals. If these are preconditions `again`, only shared state counts."""
+    model = flow.model
+    ignored = {symbol for task in flow.tasks for symbol in task.symbols} if again else set()
     split = [(goal, [*clauses(with_singles(model, formula))]) for goal, formula in goals]
     for path in flow.paths:
         if model.resumes(path.action) is None:
             continue
         flow.deadline.check()
+        assertions = () if again else path.action.assertions
         found: list[tuple[str | Candidate, Term]] = [
-            (assertion.name, path.read(assertion.formula)) for assertion in path.action.assertions
+            (assertion.name, path.read(assertion.formula)) for assertion in assertions
         ]
         for goal, own in split:
             for clause in own:
-                moves = threats(clause.body)
+                moves = (one for one in threats(clause.body) if one[0].symbol not in ignored)
                 if any(flow.stability.can_move(path, a.symbol, move) for a, move in moves):
                     before = simplified(canonical(clause.body), path.table)
                     changed = _changed(path, clause.variables, before, path.after(clause.body))
@@ -114,7 +128,8 @@ def _guarded(
 
     So it is with the minimum of a set that has a default.
     """
-    values, rest = solved(variables, literals_of(conjunction(premises)))
+    given = [*literals_of(conjunction(premises))]
+    values, rest = solved(variables, (*given, *same_contents(given)))
     stored = set[Var]().union(*(free_variables(one) for one in rest if isinstance(one, Apply)))
     loose = {v for v in variables if v.sort == INT} - stored
     for premise in rest if splits else ():

@@ -6,13 +6,15 @@ without an order both rises and falls when it is written.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from enum import Flag, auto
 
 from accordant.inference.derived.bounds import Orders, between, closed
 from accordant.inference.derived.holders import Holder
 from accordant.inference.derived.literals import simplified, substituted
 from accordant.inference.derived.paths import Path, Write
+from accordant.inference.derived.stages import Stages
+from accordant.inference.derived.write_once import WriteOnce
 from accordant.model.system import Crashed
 from accordant.model.term import (
     BOOL,
@@ -91,15 +93,18 @@ class Stability:
     def __init__(
         self,
         orders: Orders,
+        stages: Stages,
         paths: Sequence[Path],
         known: Callable[[Sequence[Term]], Sequence[Term]],
     ) -> None:
         self._orders, self._known = orders, known
+        self.stages = stages
+        self._write_once = WriteOnce(paths, self.is_stable)
         self.moves: dict[Symbol, dict[Path, Move]] = {}
         for path in paths:
             for symbol in path.updates:
                 self.moves.setdefault(symbol, {})[path] = self._move(path, symbol)
-        self._stable: dict[tuple[Holder | None, Term], bool] = {}
+        self._exposed: dict[tuple[Holder | None, Term], list[Apply]] = {}
         self._replaced: dict[tuple[Holder, Path], bool] = {}
 
     def _move(self, path: Path, symbol: Symbol) -> Move:
@@ -133,17 +138,30 @@ class Stability:
         """Whether a path can move a symbol in one of some directions."""
         return bool(self.moves.get(symbol, {}).get(path, _STILL) & move)
 
-    def is_stable(self, fact: Term, holder: Holder | None = None) -> bool:
-        """Whether a fact stays true for as long as its holder lasts; without one, for ever."""
-        if (holder, fact) not in self._stable:
-            self._stable[holder, fact] = all(
-                holder is not None and self._spares(path, holder, fact, applied)
-                for applied, move in threats(fact)
-                if holder is None or not holder.owns(applied)
-                for path, own in self.moves.get(applied.symbol, {}).items()
-                if own & move
-            )
-        return self._stable[holder, fact]
+    def is_stable(
+        self, fact: Term, holder: Holder | None = None, others: Collection[Term] = ()
+    ) -> bool:
+        """Whether a fact stays true for as long as its holder lasts; without one, for ever.
+
+        Some `others` that hold with it may show that an entry which it reads is not written again.
+        """
+        if (holder, fact) not in self._exposed:
+            self._exposed[holder, fact] = [*self._exposed_values(fact, holder)]
+        return all(
+            others and any(one in others for one in self._write_once.conditions(entry))
+            for entry in self._exposed[holder, fact]
+        )
+
+    def _exposed_values(self, fact: Term, holder: Holder | None) -> Iterator[Apply]:
+        """Yield the values by whose change some path can make a fact false."""
+        if self.stages.is_passed(fact):
+            return
+        for applied, move in threats(fact):
+            paths = (path for path, own in self.moves.get(applied.symbol, {}).items() if own & move)
+            if holder is not None and holder.owns(applied):
+                continue
+            if not all(holder and self._spares(path, holder, fact, applied) for path in paths):
+                yield applied
 
     def _spares(self, path: Path, holder: Holder, fact: Term, applied: Apply) -> bool:
         """Whether a path that changes a value either keeps a fact about it or ends its holder."""

@@ -7,7 +7,7 @@ far as equations and bounds allow. What another step could make false is left ou
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import combinations, islice, permutations, product
 
@@ -113,6 +113,7 @@ class Transfer:
         """Return the facts of a new holder, if some literals are `known` before the step."""
         holder = creation.holder
         after = [*dict.fromkeys(map(canonical, self._after(creation, known)))]
+        after += self._stability.stages.passed(after)
         naming = _Naming(holder, after, self._symbols)
         literals = dict.fromkeys(
             canonical(fact)
@@ -127,9 +128,9 @@ class Transfer:
             if not isinstance(literal, Truth)
             and literal not in holder.premise
             and not self._is_about_blank(literal)
-            and self._stability.is_stable(literal, holder)
+            and self._stability.is_stable(literal, holder, literals)
         )
-        return Facts(tuple(kept), self._gaps(holder, after, naming))
+        return Facts(tuple(kept), self._gaps(holder, after, naming, literals))
 
     def _after(self, creation: Creation, known: Sequence[Term]) -> Iterator[Term]:
         """Yield literals that hold after the step."""
@@ -147,6 +148,10 @@ class Transfer:
                 earlier.append(applied)
             return Apply(_earlier(applied.symbol), applied.arguments)
 
+        def keyed(applied: Apply) -> Term:
+            """Return the present entry at the key that it had before the step."""
+            return Apply(applied.symbol, tuple(map(aged, applied.arguments)))
+
         def updated(term: Term) -> Term:
             return simplified(substituted(path.after(term), values), table)
 
@@ -160,6 +165,8 @@ class Transfer:
                 yield literal
         for literal in afterwards(path, path.literals):
             yield substituted(literal, values)
+        for literal in self._stability.stages.passed(known):
+            yield transform(substituted(literal, values), keyed)
         for variable in creation.holder.variables:
             yield equal(variable, aged(made(variable)))
         for symbol, writes in path.gains.items():
@@ -222,7 +229,9 @@ class Transfer:
         sides = (side for equation in equations for side in children(equation))
         return any(isinstance(side, Apply) and side.symbol in self._blanks for side in sides)
 
-    def _gaps(self, holder: Holder, after: Iterable[Term], naming: _Naming) -> Gaps:
+    def _gaps(
+        self, holder: Holder, after: Iterable[Term], naming: _Naming, others: Collection[Term]
+    ) -> Gaps:
         bounds = [bound for literal in after for bound in self._orders.bounds(literal)]
         found: Gaps = {}
         every = [*closed(bounds).items()]
@@ -236,7 +245,8 @@ class Transfer:
                     isinstance(low, Apply) and low.symbol.kind == "zero" and not gap
                 ):
                     continue
-                if self._stability.is_stable(self._orders.formula(Bound(low, high, 0)), holder):
+                fact = self._orders.formula(Bound(low, high, 0))
+                if self._stability.is_stable(fact, holder, others):
                     found[low, high] = max(gap, found.get((low, high), gap))
         return found
 
