@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence, Set
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -59,7 +59,6 @@ def select(
 
     The `optional` invariants of the spec stay in its model only where no derived lemma will do.
     """
-    assert options.cache is not None
     deadline = Deadline(_SHARE * min(options.timeout, time_left()))
     advance = partial(progress, 0, 1)
     advance("deriving lemmas from the code")
@@ -69,26 +68,24 @@ def select(
         found = candidates(required, deadline.after_work(_DERIVATION), of_messages(one))
     except OutOfTime:
         return Selected(one)
-    written = declarations(one.model, found, spec_words(one.model, one.source.text))
-    whole, lemmas = _compiling(one, [*dict.fromkeys(written.values())])
-    if not lemmas:
-        return Selected(one)
-    order = [*(lemma.name for lemma in lemmas), *optional]
-    names = {*order}
-    offers = _Offers({c: d.name for c, d in written.items() if d.name in names})
     roots = sorted(_roots(required, options.only), key=lambda n: first is None or n != first.name)
-    for model in filter(None, (abstracted(whole.protocol, whole.model), whole.model)):
-        facts = usable(model, prove_facts(model, options.cache))
-        selection = OnDemand(model, facts, order, offers.groups, options.cache, options.seed)
-        needed = selection.select(roots, deadline, advance)
-        if selection.is_complete:
-            break
-    broken = _broken_outlines(one.model, selection, offers)
+    offered = [candidate for candidate in found if not candidate.is_second_order]
+    attempt = _Attempt(one, offered, optional)
+    if not attempt.lemmas:
+        return Selected(one)
+    selection, needed = attempt.select(roots, options, deadline, advance)
+    # Compiling a candidate costs more than most proofs, so these wait until they may be of use.
+    failed = attempt.candidates_named(selection.dropped) if selection.failed else set()
+    if more := [c for c in found if c.is_second_order and c.goal in failed]:
+        attempt = _Attempt(one, [*offered, *more], optional)
+        selection, needed = attempt.select(roots, options, deadline, advance)
+    whole = attempt.whole
+    broken = _broken_outlines(one.model, selection, attempt.offers)
     if broken:  # so that only those of their obligations are reported which no lemma proves
         selection.require(broken.keys())
         needed = selection.select([*broken, *roots], deadline, advance) | broken.keys()
-    unused = names - needed
-    likely = offers.of_kind[Kind.FACT] - needed - selection.dropped
+    unused = {*attempt.order} - needed
+    likely = attempt.offers.of_kind[Kind.FACT] - needed - selection.dropped
     properties = tuple(
         structs.replace(claim, span=broken.get(claim.name, claim.span))
         for claim in whole.model.properties
@@ -99,10 +96,46 @@ def select(
     protocol = structs.replace(whole.protocol, properties=claims)
     return Selected(
         replace(whole, protocol=protocol, model=model),
-        tuple(lemma for lemma in lemmas if lemma.name in needed),
+        tuple(lemma for lemma in attempt.lemmas if lemma.name in needed),
         tuple(claim for claim in whole.model.properties if claim.name in likely),
         selection.is_complete,
     )
+
+
+class _Attempt:
+    """The `whole` spec with `lemmas` for some candidates. The `optional` invariants come last."""
+
+    def __init__(
+        self, one: Compiled, offered: Sequence[Candidate], optional: Sequence[str]
+    ) -> None:
+        written = declarations(one.model, offered, spec_words(one.model, one.source.text))
+        self.whole, self.lemmas = _compiling(one, [*dict.fromkeys(written.values())])
+        self.order = [*(lemma.name for lemma in self.lemmas), *optional]
+        names = {*self.order}
+        self._names = {c: d.name for c, d in written.items() if d.name in names}
+        self.offers = _Offers(self._names)
+
+    def select(
+        self,
+        roots: Sequence[str],
+        options: VerifyOptions,
+        deadline: Deadline,
+        progress: Callable[[str], None],
+    ) -> tuple[OnDemand, set[str]]:
+        """Return the selection for some claims, and the candidates that it needs."""
+        cache, whole = options.cache, self.whole
+        assert cache is not None
+        for model in filter(None, (abstracted(whole.protocol, whole.model), whole.model)):
+            facts = usable(model, prove_facts(model, cache))
+            selection = OnDemand(model, facts, self.order, self.offers.groups, cache, options.seed)
+            needed = selection.select(roots, deadline, progress)
+            if selection.is_complete:
+                break
+        return selection, needed
+
+    def candidates_named(self, names: Set[str]) -> set[Candidate]:
+        """Return the candidates whose declarations have some names."""
+        return {candidate for candidate, name in self._names.items() if name in names}
 
 
 def _broken_outlines(model: Model, selection: OnDemand, offers: _Offers) -> dict[str, Span]:

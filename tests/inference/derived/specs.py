@@ -149,7 +149,81 @@ role Node:
             cached := some 0
 """
 
+TWO_LOCALS = """protocol TwoLocals
+opaque Key
+opaque Value
+request Put(key: Key, value: Value)
+output Stored(key: Key, value: Value)
+service Db:
+    cells: map Key to option Value
+    operation put(key: Key, value: Value): Value:
+        if cells[key] is some old: return old
+        cells[key] := some value
+        return value
+role Node:
+    async on request Put(key, value):
+        let stored = await Db.put(key, value)
+        await sleep(10)
+        output Stored(key, stored)
+safety there: forall k: Key, v: Value: output Stored(k, v) implies Db.cells[k] = some v
+"""
+
+STAGES = """protocol Stages
+opaque Id
+enum Status: Missing, Open, Closed
+request Create(id: Id, price: int)
+request Close(id: Id)
+output Quoted(id: Id, price: int)
+service Db:
+    status: map Id to Status = Missing
+    prices: map Id to int
+    operation create(id: Id, price: int): int:
+        if status[id] = Missing:
+            status[id] := Open
+            prices[id] := price
+        return prices[id]
+    operation close(id: Id):
+        if status[id] = Open: status[id] := Closed
+role Node:
+    async on request Create(id, price):
+        let quoted = await Db.create(id, price)
+        output Quoted(id, quoted)
+    async on request Close(id): await Db.close(id)
+safety created: forall i: Id: output Quoted(i, _) implies Db.status[i] != Missing
+"""
+
+PRICES = (
+    STAGES + "safety same: forall i: Id, p: int: output Quoted(i, p) implies p = Db.prices[i]\n"
+)
+
+PICKED = """protocol Picked
+opaque Id
+request Add(id: Id)
+request Take
+output Taken(id: Id)
+service Db:
+    known: set Id
+    waiting: set Id
+    operation add(id: Id):
+        known += id
+        waiting += id
+    operation take(): option Id:
+        if waiting = {}: return none
+        pick id in waiting
+        waiting -= id
+        return some id
+role Node:
+    async on request Add(id): await Db.add(id)
+    async on request Take:
+        if await Db.take() is some id: output Taken(id)
+safety was_added: forall i: Id: output Taken(i) implies i in Db.known
+"""
+
 FACTS = {
+    "two locals": (TWO_LOCALS, ("Stored(key, stored)", "Stored(key, value)")),
+    "an enum that moves forward": (STAGES, ("status[id] := Closed", "status[id] := Missing")),
+    "an entry written in one stage": (PRICES, ("    prices[id] := price", "prices[id] := price")),
+    "an element that was picked": (PICKED, ("        known += id\n", "")),
     "a failed match": (
         ABSENT,
         ("await sleep(10)", "cached := some 1\n            await sleep(10)"),

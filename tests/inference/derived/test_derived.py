@@ -19,6 +19,8 @@ CASES = FACTS | RULES
 PROOF_ONLY = VerifyOptions(timeout=3000, search=False, instances=False, vacuity=False)
 
 GUARDS = {
+    "checkout": ("if status[id] = Expired:", "if status[id] = Reserved:"),
+    "two_winners": ("if expected != version: return false", "if version < expected: return false"),
     "watermark_outline": ("min(in_flight, default=next)", "next"),
     "elector_outline": ("if leader is some and now < expires: return none", "pass"),
     "idle_task_answered": ("if uncommitted[position] is none: rows", "rows"),

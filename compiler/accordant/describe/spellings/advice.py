@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from accordant.describe.spellings import numbers
+from accordant.describe.spellings import numbers, offsets
 from accordant.describe.spellings.spelling import Spelling
 from accordant.typecheck.checked import Protocol
 
@@ -12,6 +12,7 @@ _FINDERS: tuple[Callable[[Protocol], Iterable[Spelling]], ...] = (
     numbers.counted_nodes,
     numbers.compared_sizes,
     numbers.packed_pairs,
+    offsets.batched_lists,
 )
 
 _MOST = 2

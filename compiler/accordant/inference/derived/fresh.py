@@ -155,7 +155,7 @@ def _escaped(
     onward = [path for path, ends in steps.items() if not before.isdisjoint(ends)]
 
     def can_be_past(flag: Symbol, site: str) -> bool:
-        """Whether a call that has set a flag can lie behind the task. A delayed one is unanswered."""
+        """Whether the task can have gone on from a call that has set one of its flags."""
         return any(
             flag == task.flags[0] or task.flags[0] not in _found_symbols(path)
             for path in onward

@@ -31,7 +31,8 @@ def seeds(model: Model, deadline: Deadline) -> list[Lemma]:
     if model.outlines:
         kinds.add(Kind.PRECONDITION)
     writer = Writer(model)
-    formulas = (part for c in found if c.kind in kinds for part in parts(writer.plain(c.formula)))
+    chosen = (one for one in found if one.kind in kinds and not one.is_second_order)
+    formulas = (part for one in chosen for part in parts(writer.plain(one.formula)))
     lemmas = (Lemma.saying(one) for one in dict.fromkeys(formulas) if _is_guarded(one))
     return [lemma for lemma in lemmas if _can_declare(model, lemma)]
 
