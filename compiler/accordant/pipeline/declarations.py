@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from itertools import starmap
 
 from msgspec import structs
 
@@ -25,6 +26,9 @@ _ONE = (
 
 _INFERRED = "inferred invariants"
 """What they are called in the cache."""
+
+_DERIVED = " derived"
+"""What follows the number of a cached declaration that can be read off the code."""
 
 
 def extended(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
@@ -90,7 +94,10 @@ def stored(
     for entries in () if cache is None else cache.near(_key(model, kind)):
         with suppress(ValueError):
             parts = sorted(entry.split("/", 2) for entry in entries)
-            found = tuple(Declaration(name, text) for _, name, text in parts)
+            found = tuple(
+                Declaration(name, text, derived=label.endswith(_DERIVED))
+                for label, name, text in parts
+            )
             _check_single(found)
             yield found
 
@@ -100,8 +107,12 @@ def keep(
 ) -> None:
     """Remember the invariants of a model."""
     if cache is not None and invariants:
-        numbered = enumerate(invariants)
-        cache.store(_key(model, kind), (f"{i:04}/{d.name}/{d.text}" for i, d in numbered))
+        cache.store(_key(model, kind), starmap(_entry, enumerate(invariants)))
+
+
+def _entry(number: int, declaration: Declaration) -> str:
+    mark = _DERIVED if declaration.derived else ""
+    return f"{number:04}{mark}/{declaration.name}/{declaration.text}"
 
 
 def _key(model: Model, kind: str) -> str:

@@ -4,10 +4,13 @@ from pathlib import Path
 
 import accordant
 import pytest
+from accordant.cache import Cache
 from accordant.inference.declaration import Declaration
 from accordant.pipeline import derived_selection
 from accordant.pipeline.claims import VerifyOptions
+from accordant.pipeline.declarations import keep, remembered
 from accordant.pipeline.derived import verify_with_derived
+from accordant.pipeline.sent_outlines import of_messages
 from accordant.verdict import Refuted
 
 from tests.compiling import compile_text
@@ -109,3 +112,23 @@ def test_a_candidate_that_does_not_compile_is_left_out():
     good = Declaration("good", "invariant good:\n    Db.value >= 0\n")
     unguarded = Declaration("bad", "invariant bad:\n    forall i: int: i < Db.value\n")
     assert derived_selection._compiling(compile_text(GUARD), [unguarded, good])[1] == [good]
+
+
+def test_the_cache_remembers_which_lemmas_are_derived(tmp_path):
+    one, cache = compile_text(GUARD), Cache(tmp_path)
+    own = Declaration("own", "invariant own:\n    Db.value >= 0\n")
+    bookkeeping = Declaration("more", "invariant more:\n    Db.value >= -1\n", derived=True)
+    keep(one.model, [own, bookkeeping], cache)
+    assert [found.derived for found in remembered(one, cache)] == [False, True]
+
+
+def test_an_outline_is_carried_to_a_message_with_a_local_that_is_not_sent():
+    text = edited(
+        (HERE / "watermark.accord").read_text(),
+        (
+            "            if fetched is some payload:",
+            "            invariant fetched is some implies offset < len(Broker.log)\n"
+            "            if fetched is some payload:",
+        ),
+    )
+    assert of_messages(compile_text(text))
