@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -13,7 +14,7 @@ from accordant.diagnostics import Severity, Span, SpecError
 from accordant.frontend import Compiled, abstracted
 from accordant.inference.declaration import Declaration
 from accordant.inference.derived.candidate import Candidate, Kind
-from accordant.inference.derived.derivation import candidates
+from accordant.inference.derived.derivation import candidates, further
 from accordant.inference.derived.stating import declarations
 from accordant.inference.printing.spec_names import spec_words
 from accordant.model.claims import assertions_of, selects_all
@@ -69,15 +70,16 @@ def select(
     except OutOfTime:
         return Selected(one)
     roots = sorted(_roots(required, options.only), key=lambda n: first is None or n != first.name)
-    offered = [candidate for candidate in found if not candidate.is_second_order]
-    attempt = _Attempt(one, offered, optional)
+    attempt = _Attempt(one, found, optional)
     if not attempt.lemmas:
         return Selected(one)
     selection, needed = attempt.select(roots, options, deadline, advance)
-    # Compiling a candidate costs more than most proofs, so these wait until they may be of use.
-    failed = attempt.candidates_named(selection.dropped) if selection.failed else set()
-    if more := [c for c in found if c.is_second_order and c.goal in failed]:
-        attempt = _Attempt(one, [*offered, *more], optional)
+    failed = attempt.candidates_named(selection.dropped) if selection.failed else []
+    more: list[Candidate] = []
+    with suppress(OutOfTime):
+        more = further(required, deadline.after_work(_DERIVATION), failed)
+    if more:
+        attempt = _Attempt(one, [*found, *more], optional)
         selection, needed = attempt.select(roots, options, deadline, advance)
     whole = attempt.whole
     broken = _broken_outlines(one.model, selection, attempt.offers)
@@ -133,9 +135,9 @@ class _Attempt:
                 break
         return selection, needed
 
-    def candidates_named(self, names: Set[str]) -> set[Candidate]:
+    def candidates_named(self, names: Set[str]) -> list[Candidate]:
         """Return the candidates whose declarations have some names."""
-        return {candidate for candidate, name in self._names.items() if name in names}
+        return [candidate for candidate, name in self._names.items() if name in names]
 
 
 def _broken_outlines(model: Model, selection: OnDemand, offers: _Offers) -> dict[str, Span]:

@@ -36,11 +36,6 @@ class Candidate:
     goal: str | Candidate = ""
     action: str = ""
 
-    @property
-    def is_second_order(self) -> bool:
-        """Whether it is a precondition of a precondition. They are many, and few are of use."""
-        return isinstance(self.goal, Candidate) and self.goal.kind is Kind.PRECONDITION
-
 
 def rule(premises: Iterable[Term], conclusion: Term) -> Term:
     """Return that some premises imply a conclusion, for all values of their free variables."""

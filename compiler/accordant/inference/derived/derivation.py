@@ -6,11 +6,11 @@ from collections.abc import Iterable
 
 from accordant.deadline import Deadline
 from accordant.inference.derived import fresh, rings
-from accordant.inference.derived.candidate import Candidate
+from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.late_calls import of_late_calls
 from accordant.inference.derived.lemmas import lemmas
-from accordant.inference.derived.preconditions import preconditions
+from accordant.inference.derived.preconditions import of_preconditions, preconditions
 from accordant.model.system import Model
 
 
@@ -25,3 +25,12 @@ def candidates(model: Model, deadline: Deadline, sent: Iterable[Candidate] = ())
     late = of_late_calls(flow, absences)
     every = (*lemmas(flow), *absences, *carried, *late, *preconditions(flow, carried))
     return [*dict.fromkeys((*every, *rings.lemmas(flow)))]
+
+
+def further(model: Model, deadline: Deadline, failed: Iterable[Candidate]) -> list[Candidate]:
+    """Return the candidates that may help some which have failed. Raises `OutOfTime`.
+
+    For all candidates these would be many, and compiling one costs more than most proofs.
+    """
+    goals = [candidate for candidate in failed if candidate.kind is Kind.PRECONDITION]
+    return [*dict.fromkeys(of_preconditions(Flow(model, deadline), goals))] if goals else []

@@ -52,10 +52,15 @@ def preconditions(flow: Flow, carried: Iterable[Candidate]) -> Iterator[Candidat
     model = flow.model
     goals: list[tuple[str | Candidate, Term]] = [(p.name, p.formula) for p in model.properties]
     goals += ((candidate, candidate.formula) for candidate in carried)
-    first = [*_preconditions(flow, goals, again=False)]
-    yield from first
-    # Another task may continue first, as when both have won a compare-and-swap.
-    yield from _preconditions(flow, [(one, one.formula) for one in first], again=True)
+    return _preconditions(flow, goals, again=False)
+
+
+def of_preconditions(flow: Flow, failed: Iterable[Candidate]) -> Iterator[Candidate]:
+    """Yield those of some preconditions, for where another task continues first.
+
+    So it is when two tasks seem to have won a compare-and-swap, and both answers are under way.
+    """
+    return _preconditions(flow, [(one, one.formula) for one in failed], again=True)
 
 
 def _preconditions(

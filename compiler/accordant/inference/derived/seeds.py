@@ -16,6 +16,9 @@ from accordant.model.term import INT, Apply, Quantified, Term, subterms
 _WORK = 3.0
 """The most work for deriving them."""
 
+_WORK_WITH_TASKS = 10.0
+"""The same for a model with tasks, on which the searches mostly fail without them."""
+
 
 def seeds(model: Model, deadline: Deadline) -> list[Lemma]:
     """Return the facts of a model, and what its outlines expand to. They are not proved.
@@ -23,7 +26,7 @@ def seeds(model: Model, deadline: Deadline) -> list[Lemma]:
     The other candidates depend on claims that are not inductive yet, or are large.
     """
     try:
-        found = candidates(model, deadline.after_work(_WORK))
+        found = candidates(model, deadline.after_work(_WORK_WITH_TASKS if model.tasks else _WORK))
     except OutOfTime:
         deadline.check()
         return []
@@ -31,7 +34,7 @@ def seeds(model: Model, deadline: Deadline) -> list[Lemma]:
     if model.outlines:
         kinds.add(Kind.PRECONDITION)
     writer = Writer(model)
-    chosen = (one for one in found if one.kind in kinds and not one.is_second_order)
+    chosen = (one for one in found if one.kind in kinds)
     formulas = (part for one in chosen for part in parts(writer.plain(one.formula)))
     lemmas = (Lemma.saying(one) for one in dict.fromkeys(formulas) if _is_guarded(one))
     return [lemma for lemma in lemmas if _can_declare(model, lemma)]
