@@ -240,7 +240,7 @@ role Client never crashes:
         assert shown[int(last) - 1].startswith(f"{node}: line 18: await Cell.put()")
 
 
-def test_a_failed_induction_names_late_calls_and_waiting_tasks():
+def test_a_failed_induction_is_written_as_formulas():
     text = """protocol P
 opaque Job
 request Run(job: Job)
@@ -259,17 +259,15 @@ invariant waits: forall w: Worker, j: Job: w.Run.awaits[j] = Jobs.finish implies
     model = model_of(text)
     finder = CounterexampleFinder(Context(model, model.properties, ()))
     actions = {title(model, action): action for action in model.actions}
-    for name, action, state in (
-        ("was_open", "a late effect of Jobs.finish", "delayed(Jobs.finish(j0))"),
-        (
-            "waits",
-            "the code after Jobs.add in line 11",
-            "w1.Run[j0] awaits Jobs.add in line 11, which has run",
-        ),
+    late = "delayed(Jobs.finish(j0))"
+    waiting = "w1.Run[j0] awaits Jobs.add in line 11, which has run"
+    for name, action, state, words in (
+        ("was_open", "a late effect of Jobs.finish", late, late),
+        ("waits", "the code after Jobs.add in line 11", "w1.Run.answered[j0] = true", waiting),
     ):
         obligation = Obligation("preserved", name, actions[action])
         found = finder.find(obligation, seconds=60)
-        assert f"\n  {state}\n" in counterexample_text(model, found)
+        assert f"\n  {words}\n" in counterexample_text(model, found)
         before = relevant(model, obligation, found).before
         assert state in before
         model_of(f"{text}invariant pasted: forall w1: Worker, j0: Job: {' and '.join(before)}\n")
