@@ -14,6 +14,7 @@ GUARDS = {
     "Ring": ("candidate > id", "candidate != id"),
     "Highest": (" and not beaten", ""),
     "Mutex": ("clock := max(clock, time)", "pass"),
+    "Lease": ("started + 14000", "now + 14000"),
 }
 
 

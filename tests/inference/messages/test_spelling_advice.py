@@ -7,10 +7,11 @@ from accordant.describe.failure import failure_of
 from accordant.describe.spellings.advice import spelling_advice
 from accordant.inference.find import Found
 from accordant.pipeline.claims import VerifyOptions, verify
-from accordant.pipeline.lemmas import unfinished
+from accordant.pipeline.lemmas import extended, unfinished
 from msgspec.structs import replace
 
 from tests.compiling import compile_text
+from tests.inference.patiently import CHECK, infer
 from tests.upgrade.verified import edited
 
 INTEGERS = (Path(__file__).parent / "ricart_agrawala_integers.accord").read_text()
@@ -68,3 +69,13 @@ def test_the_advice_is_reported_only_when_inference_has_failed():
     assert "counts messages" not in failure_of(report, "a.accord").advice
     inferred = unfinished(one, Found((), False, "time ran out"), report, options)
     assert "counts messages" in failure_of(replace(report, inferred=inferred), "a.accord").advice
+
+
+@pytest.mark.slow
+def test_a_comparison_of_the_sets_themselves_is_inferred():
+    """The other two pieces of advice lead to `INTEGERS`; see test_spellings.py."""
+    one = compile_text(edited(TWO_SIZES, ("size(replies) = size(asked)", "replies = asked")))
+    found = infer(one.model)
+    assert found.complete
+    report = verify(extended(one, found.invariants).model, CHECK)
+    assert all(result.status == "proved" for result in report.properties)
