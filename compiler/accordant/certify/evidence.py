@@ -137,6 +137,8 @@ class Finder:
             return ()
         parts = self._guard_parts.get(name, {}).items()
         unused = {step.before(part) for part, own in parts if own not in core}
+        # Two parts that differ only in the names of their variables are one to the checker.
+        unused -= {step.before(part) for part, own in parts if own in core}
         return tuple(number for number, part in enumerate(step.enabled) if part in unused)
 
     def _core(self, obligation: Obligation, ignores: tuple[int, ...]) -> tuple[str, ...]:
