@@ -86,6 +86,7 @@ safety asked: forall a: Applicant, h: Handle: h in a.handles implies requested R
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_inferred", [True, False])
+@pytest.mark.usefixtures("without_derived_lemmas")
 def test_liveness_gets_only_a_first_look_before_inference(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_inferred: bool
 ) -> None:

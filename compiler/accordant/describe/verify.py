@@ -76,7 +76,7 @@ def verification(
             if one.provided is not None
         ],
         restricted_roles=_restricted_roles(assumed),
-        inferred=[name for name in report.inferred.names if name not in report.inferred.derived],
+        inferred=list(report.inferred.names),
         inference_notes=list(report.inferred.notes),
         graph=_graph(report),
         failure=_failure(report, path),

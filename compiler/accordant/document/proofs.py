@@ -487,10 +487,11 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
     """The result of `verify` on one spec.
 
     `selected` is `--only`, and `given` are the properties that it assumed. `inferred` names the
-    inferred invariants. A proof holds for any number of nodes of the `roles`, except that the
-    assumptions in some lines may limit the `restricted_roles`. `cycles` take it out of the
-    decidable fragment, and are listed if the solver gave up. `rests_on` is the same as
-    `depends_on_assumptions`. A run that was interrupted lists the claims that are `not_decided`.
+    invariants that the spec does not state, whether inferred or derived from its code. A proof
+    holds for any number of nodes of the `roles`, except that the assumptions in some lines may
+    limit the `restricted_roles`. `cycles` take it out of the decidable fragment, and are listed if
+    the solver gave up. `rests_on` is the same as `depends_on_assumptions`. A run that was
+    interrupted lists the claims that are `not_decided`.
     """
 
     selected: list[str]

@@ -158,3 +158,25 @@ def test_an_outline_after_a_call_is_reported_with_the_step_that_comes_before_the
     assert "n1.Go awaits Db.prepare in line 16, which has run" in text
     assert "derived_" not in text
     assert ".answered" not in text
+
+
+def test_derived_lemmas_are_not_reported_as_claims_of_the_spec(tmp_path):
+    path = tmp_path / "greeting.accord"
+    path.write_text("""protocol Greeting
+request Go
+message Hello
+role Node never crashes:
+    greeted: bool
+    heard: set Node
+    on request Go:
+        greeted := true
+        broadcast Hello to Node
+    on Hello from peer: heard += peer
+safety honest: forall a, b: Node: b in a.heard implies b.greeted
+""")
+    data = accordant.verify(path, infer=False, jobs=1).data
+    assert data["status"] == "proved"
+    assert data["inferred"]
+    assert [one["name"] for one in data["properties"] if one["name"] not in data["inferred"]] == [
+        "honest"
+    ]
