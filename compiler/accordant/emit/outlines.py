@@ -7,6 +7,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from accordant.typecheck import checked, walk
+from accordant.typecheck.finiteness import uses_integers
 from accordant.typecheck.outlines import without_outlines
 
 
@@ -23,16 +24,21 @@ def without_proof_outline(protocol: checked.Protocol) -> checked.Protocol:
         return (str(part.variable.role), part.variable.name) in ghosts
 
     def rule(node: Any) -> Any:
+        if isinstance(node, checked.Perform):
+            return replace(node, procedure=replace(node.procedure, body=code(node.procedure.body)))
         return tuple(one for one in node if not updates_ghost(one)) if type(node) is tuple else node
 
+    def code(body: tuple[checked.Statement, ...]) -> tuple[checked.Statement, ...]:
+        return walk.rewritten(without_outlines(body), rule)
+
     def plain(role: checked.Role) -> checked.Role:
-        bodies = (walk.rewritten(without_outlines(one.body), rule) for one in role.handlers)
-        handlers = tuple(replace(h, body=b) for h, b in zip(role.handlers, bodies, strict=True))
+        handlers = tuple(replace(one, body=code(one.body)) for one in role.handlers)
         return replace(role, handlers=handlers, on_crash=rule(role.on_crash))
 
-    return replace(
+    bare = replace(
         protocol,
         roles=tuple(map(plain, protocol.roles)),
         properties=tuple(one for one in protocol.properties if one.name not in claims),
         outlines=(),
     )
+    return replace(bare, integers=uses_integers(bare))

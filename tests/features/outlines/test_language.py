@@ -136,6 +136,29 @@ def test_an_outline_changes_no_code_and_no_guard(name):
     assert guards[0] == guards[1]
 
 
+PLAIN = """protocol Plain
+opaque Id
+request Go(id: Id)
+role Node:
+    seen: set Id
+    procedure inner(id: Id):
+        # inner
+        seen += id
+    procedure outer(id: Id): inner(id)
+    on request Go(id):
+        # handler
+        outer(id)
+"""
+
+
+@pytest.mark.parametrize("place", ["# inner", "# handler"])
+@pytest.mark.parametrize("more", ["", "    count: int\n"])
+def test_the_integers_of_an_outline_are_not_in_the_module(place, more):
+    texts = (PLAIN + more, PLAIN.replace(place, "invariant size(seen) != -77") + more)
+    plain, outlined = (compile_text(text).protocol for text in texts)
+    assert emit(outlined, spec_path="p", proved=False) == emit(plain, spec_path="p", proved=False)
+
+
 def test_a_local_that_only_an_outline_reads_is_a_ghost_that_formulas_can_read():
     body = "let seq = await Db.read()\ninvariant is_past(seq)\nawait Db.add(id)"
     spec = compile_text(text_of(body) + "invariant past: forall n: Node: is_past(n.Go.seq)\n")
