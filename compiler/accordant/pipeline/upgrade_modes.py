@@ -140,12 +140,17 @@ def _check(checked: Checked, settings: VerifySettings, options: VerifyOptions, c
 
 
 def _forbidden(old: Report, new: Report) -> Reachable | None:
-    """Return a counterexample to an assertion of the old version, or to a claim that both make."""
+    """Return a counterexample to an assertion of the old version, or to a claim that both make.
+
+    An outline is an assertion of the model too, but only a lemma about its version.
+    """
     claims = {p.formula for p in new.model.properties if p.kind == "safety"}
+    outlines = {outline.span for outline in old.model.outlines}
     for result in old.properties:
         claim = result.property
         shared = claim.kind == "safety" and claim.formula in claims
-        if isinstance(result.execution, Reachable) and (shared or claim.kind == "assertion"):
+        asserted = claim.kind == "assertion" and claim.span not in outlines
+        if isinstance(result.execution, Reachable) and (shared or asserted):
             return result.execution
     return None
 

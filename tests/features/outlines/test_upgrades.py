@@ -46,6 +46,17 @@ def test_the_outlines_of_both_versions_prove_an_upgrade(tmp_path, monkeypatch):
 
 
 @pytest.mark.ci
+def test_a_false_outline_of_the_old_version_refutes_no_upgrade(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("v1.accord").write_text(edited(OLD, ("invariant id in seen", "invariant seen = {id}")))
+    Path("v2.accord").write_text(OLD)
+    result = accordant.verify(
+        "v2.accord", previous=["v1.accord"], jobs=1, infer=False, search=1, mode="stop"
+    )
+    assert (result.claim("stop").status, result.exit_code) == ("proved", 0)
+
+
+@pytest.mark.ci
 def test_an_outline_that_only_a_mixed_cluster_violates_refutes_no_upgrade(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("v1.accord").write_text(OLD)
