@@ -20,11 +20,21 @@ from typing import TypeAlias
 from accordant.diagnostics import Span
 from accordant.interpreter import expressions, operations
 from accordant.interpreter.binders import elements, is_builtin
-from accordant.interpreter.patterns import matcher
+from accordant.interpreter.patterns import Matcher, matcher
 from accordant.interpreter.scope import Code, Run, Scope, combined, packed
 from accordant.interpreter.spec import named, walk
 from accordant.interpreter.state import CLOCK, SHARED, STATE, Copy, Frame, Outline, Position, State
-from accordant.interpreter.values import ANY, INT, NONE, Map, Type, Undecided, Undefined, Value
+from accordant.interpreter.values import (
+    ANY,
+    BOOL,
+    INT,
+    NONE,
+    Map,
+    Type,
+    Undecided,
+    Undefined,
+    Value,
+)
 from accordant.syntax import tree
 
 Effect: TypeAlias = tuple[Run, dict[str, Type]]
@@ -129,6 +139,28 @@ def _scope_for(node: tree.Expression, scope: Scope) -> Scope:
     return _as_formula(scope) if "formula" in trial.uses else scope
 
 
+def _has_no_code(nodes: Sequence[tree.Statement | tree.Branch | tree.Case], scope: Scope) -> bool:
+    """Whether only claims and ghosts depend on the conditions here, which makes them formulas."""
+    inner: Sequence[tree.Statement | tree.Branch | tree.Case]
+    for node in nodes:
+        match node:
+            case tree.If():
+                inner = (*node.branches, *(node.otherwise or ()))
+            case tree.Match():
+                inner = node.cases
+            case tree.Branch() | tree.Case():
+                inner = node.body
+            case tree.Assign() | tree.Clear() if _is_to_ghost(node, scope):
+                inner = ()
+            case tree.Assert(ghost=True) | tree.Assume():
+                inner = ()
+            case _:
+                return False
+        if not _has_no_code(inner, scope):
+            return False
+    return not any(walk(nodes, tree.AskExpression)) and not any(walk(nodes, tree.AwaitExpression))
+
+
 # --- assignments -----------------------------------------------------------------------
 
 
@@ -146,6 +178,12 @@ def _variable(target: tree.Expression, scope: Scope) -> tuple[tree.VariableDecla
         own or scope.spec.declared[name],
         lambda f, value: f.state.put(f.node if own else SHARED, name, value),
     )
+
+
+def _is_to_ghost(node: tree.Assign | tree.Clear, scope: Scope) -> bool:
+    if isinstance(node, tree.Assign):
+        return _variable(node.target, scope)[0].kind == "ghost"
+    return _variable(tree.NameExpression(node.variable, node.span), scope)[0].kind == "ghost"
 
 
 def _writer(target: tree.Expression, scope: Scope) -> _Write:
@@ -266,7 +304,9 @@ def _let(node: tree.Let, scope: Scope) -> Effect:
 @effect.register
 def _if(node: tree.If, scope: Scope) -> Effect:
     branches = []
-    for branch in node.branches:
+    for index, branch in enumerate(node.branches):
+        if _has_no_code((*node.branches[index:], *(node.otherwise or ())), scope):
+            scope = _as_formula(scope)
         scope = _scope_for(branch.condition, scope)
         test = scope.condition(branch.condition)
         branches.append((test.run, block(branch.body, scope.binding(test.binds))))
@@ -276,24 +316,33 @@ def _if(node: tree.If, scope: Scope) -> Effect:
 
 @effect.register
 def _match(node: tree.Match, scope: Scope) -> Effect:
-    scope = _scope_for(node.subject, scope)
+    scope = _as_formula(scope) if _has_no_code((node,), scope) else _scope_for(node.subject, scope)
     subject, cases = scope.value(node.subject), []
-    for case in node.cases:
+    for index, case in enumerate(node.cases):
+        if _has_no_code(node.cases[index:], scope):
+            scope = _as_formula(scope)
         names: dict[str, Type] = {}
         match_ = matcher(case.pattern, subject.type, names)
         written = case.guard or tree.BoolLiteral(True, case.span)
         inner = _scope_for(written, scope.binding(names))
         guard = inner.condition(written)
-        cases.append((match_, guard.run, block(case.body, inner.binding(guard.binds))))
+        fits = _fits(subject, case.pattern, match_, scope)
+        cases.append((fits, guard.run, block(case.body, inner.binding(guard.binds))))
 
     def run(frame: Frame) -> None:
-        value = subject.run(frame)
-        for match_, guard, body in cases:
-            if match_(value, frame.names) and guard(frame):
+        for fits, guard, body in cases:
+            if fits(frame) and guard(frame):
                 body(frame)
                 return
 
     return run, {}
+
+
+def _fits(subject: Code, pattern: tree.Pattern, match_: Matcher, scope: Scope) -> Run:
+    """Return the test of a case. In a formula, only `_` fits an undefined subject."""
+    if isinstance(pattern, tree.NamePattern) and pattern.name.text == "_":
+        return lambda frame: True
+    return scope.defined(Code(BOOL, lambda frame: match_(subject.run(frame), frame.names))).run
 
 
 @effect.register
