@@ -18,7 +18,7 @@ from accordant.model.claims import selects_all
 from accordant.pipeline.claims import Progress, VerifyOptions, verify
 from accordant.pipeline.declarations import compiled_with, keep, remembered
 from accordant.pipeline.linearizable import Tell
-from accordant.verdict import FactResult, Inferred, Obligation, Report, Result
+from accordant.verdict import FactResult, Inferred, Obligation, PropertyResult, Report, Result
 
 _KIND = "derived lemmas"
 """What they are called in the cache."""
@@ -88,12 +88,15 @@ def _verify(
     progress: Progress,
     on_verdict: Tell,
 ) -> Report:
-    """Verify a spec that has been compiled with some lemmas."""
+    """Verify a spec that has been compiled with some lemmas, which `on_verdict` does not get."""
     names = tuple(lemma.name for lemma in lemmas)
     options = replace(options, derived=frozenset(names))
-    report = verify(
-        spec.model, options, progress, on_verdict, abstracted(spec.protocol, spec.model)
-    )
+
+    def tell(result: Result) -> None:
+        if not (isinstance(result, PropertyResult) and result.property.name in names):
+            on_verdict(result)
+
+    report = verify(spec.model, options, progress, tell, abstracted(spec.protocol, spec.model))
     texts = tuple((lemma.name, lemma.text) for lemma in lemmas)
     inferred = Inferred(names, text=text_of(lemmas), lemmas=texts, derived=names)
     return structs.replace(report, inferred=inferred)

@@ -87,6 +87,35 @@ def test_the_interpreter_refutes_a_false_outline(name):
     assert violation.claim == claim or (claim == AT_ITS_LINE and "line 11" in violation.claim)
 
 
+WITHOUT_CODE = {
+    "an outline": ("if flags[2]: invariant true", False),
+    "a ghost": ("if flags[2]: seen := true", False),
+    "a last branch": ("if done: done := false\n        elif flags[2]: invariant true", False),
+    "a match": (
+        "match flags[2]:\n            case true: invariant true\n            case false: pass",
+        False,
+    ),
+    "code in a later branch": ("if flags[2]: invariant true\n        else: done := true", True),
+}
+
+
+@pytest.mark.parametrize("name", WITHOUT_CODE)
+def test_the_interpreter_and_the_prover_agree_on_which_conditions_must_be_defined(name):
+    body, is_code = WITHOUT_CODE[name]
+    spec = compile_text(f"""protocol P
+request Go
+role Node:
+    flags: list bool
+    done: bool
+    ghost seen: bool
+    on request Go:
+        {body}
+""")
+    names = [one.name for action in spec.model.actions for one in action.assertions]
+    assert any("index in range" in name for name in names) == is_code
+    assert (search(Machine(spec_of(spec))).violation is not None) == is_code
+
+
 @pytest.mark.ci
 @pytest.mark.parametrize("name", FALSE)
 def test_a_false_outline_is_refuted_by_an_execution_that_the_interpreter_confirms(name):
@@ -160,9 +189,7 @@ def test_an_outline_after_a_call_is_reported_with_the_step_that_comes_before_the
     assert ".answered" not in text
 
 
-def test_derived_lemmas_are_not_reported_as_claims_of_the_spec(tmp_path):
-    path = tmp_path / "greeting.accord"
-    path.write_text("""protocol Greeting
+GREETING = """protocol Greeting
 request Go
 message Hello
 role Node never crashes:
@@ -173,7 +200,20 @@ role Node never crashes:
         broadcast Hello to Node
     on Hello from peer: heard += peer
 safety honest: forall a, b: Node: b in a.heard implies b.greeted
-""")
+"""
+
+
+@pytest.mark.parametrize("options", [(), ("--only", "honest"), ("--details",)])
+def test_only_details_list_the_derived_lemmas(options):
+    Path("p.accord").write_text(GREETING)
+    out = run("verify", "p.accord", "--no-infer", "--jobs", "1", *options).out
+    assert "1 lemma derived from the code" in out
+    assert ("derived_sent_hello" in out) == ("--details" in options)
+
+
+def test_derived_lemmas_are_not_reported_as_claims_of_the_spec(tmp_path):
+    path = tmp_path / "greeting.accord"
+    path.write_text(GREETING)
     data = accordant.verify(path, infer=False, jobs=1).data
     assert data["status"] == "proved"
     assert data["inferred"]

@@ -265,6 +265,10 @@ def _rest(document: Verification, details: bool) -> Iterator[str]:
     if derived := _derived(document):
         listed_ = "" if details else " (--details lists them)"
         yield f"  {plural(len(derived), 'lemma')} derived from the code{listed_}"
+    for node in document.graph if details else ():
+        if node.derived:
+            yield f"    {node.name:<42} {node.status}"
+            yield f"      {node.text.partition(': ')[2]}"
     parts = ", ".join(f"{count} {words}" for words, count in counts(document).items())
     yield f"  {plural(len(document.obligations), 'obligation')}{parts and f': {parts}'}"
     if document.profile is not None:
