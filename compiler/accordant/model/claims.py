@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 
 from accordant.model.system import Model, Property
 
@@ -20,6 +20,23 @@ def names_of(model: Model) -> tuple[str, ...]:
         *(action.name for action in model.actions),
         *(assertion.name for action in model.actions for assertion in action.assertions),
     )
+
+
+def outline_claims(model: Model) -> dict[str, tuple[str, ...]]:
+    """Return the names of each outline's claims, by the name that a summary gives the outline."""
+    places = {outline.span for outline in model.outlines}
+    found: dict[str, dict[str, None]] = {}
+    for claim in (*assertions_of(model), *model.properties):
+        if claim.span is not None and claim.span in places:
+            found.setdefault(f"invariant at line {claim.span.line}", {})[claim.name] = None
+    return {outline: tuple(names) for outline, names in found.items()}
+
+
+def selected(model: Model, only: Iterable[str]) -> tuple[str, ...]:
+    """Return the model's names for a selection, in which an outline stands for all its claims."""
+    outlines, known = outline_claims(model), names_of(model)
+    names = (name for given in only for name in outlines.get(given, (given,)))
+    return tuple(name for name in dict.fromkeys(names) if name in known)
 
 
 def selects_all(model: Model, only: Collection[str]) -> bool:

@@ -14,10 +14,10 @@ from accordant.cache import Cache, default_directory
 from accordant.deadline import ACTIVITY, OutOfTime, budget, limited
 from accordant.frontend import Compiled
 from accordant.interrupts import interruptible
-from accordant.model.claims import selects_all
+from accordant.model.claims import selected, selects_all
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, processes
-from accordant.pipeline.claims import Progress, VerifyOptions, names_of
+from accordant.pipeline.claims import Progress, VerifyOptions
 from accordant.pipeline.delays import with_delays
 from accordant.pipeline.lemmas import INFER_SECONDS, verify_with_found
 from accordant.pipeline.sizes import checked_sizes
@@ -45,7 +45,7 @@ def prove(
 
     `reached` also gets the verdicts that `on_verdict` has to wait for.
     """
-    only = tuple(name for name in settings.only if name in names_of(one.model))
+    only = selected(one.model, settings.only)
     options = options_of(settings, pool, only, search)
     options = dataclasses.replace(options, sizes=checked_sizes(one.model, settings))
     with interruptible(give_up=None):

@@ -21,7 +21,7 @@ from accordant.document.status import UNFINISHED
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_within, demanding
 from accordant.interrupts import on_interrupt
-from accordant.model.claims import names_of
+from accordant.model.claims import names_of, outline_claims, selected
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
 from accordant.pipeline.proof import prove
@@ -69,7 +69,7 @@ def verify(
     with worker_pool(settings.workers) as pool:
         for one, plan in zip(compiled, plans, strict=True):
             call.begin(one.model.name, Warnings.of(() if settings.previous else one.warnings))
-            if not settings.only or {*settings.only} & {*names_of(one.model)}:
+            if not settings.only or selected(one.model, settings.only):
                 own = sized_for(one.model, settings, models)
                 stream = _Stream(one, own, call)
                 stop = partial(stream.stop, upgrade=plan is not None)
@@ -168,7 +168,8 @@ class _Stream:
 
 def _check_selection(settings: VerifySettings, compiled: list[Compiled]) -> None:
     """Raise `UsageError` unless the names of `--only` exist, and suit the other options."""
-    known = list(dict.fromkeys(name for one in compiled for name in names_of(one.model)))
+    each = ((*names_of(one.model), *outline_claims(one.model)) for one in compiled)
+    known = list(dict.fromkeys(name for names in each for name in names))
     for name in settings.only:
         if name not in known:
             close = get_close_matches(name, known, 1)

@@ -82,6 +82,41 @@ def test_an_outline_that_is_false_only_later_is_refuted_in_its_row(report):
 
 
 @pytest.mark.ci
+def test_selecting_an_outline_by_the_name_of_its_row_selects_both_claims(report):
+    text = edited(BUSY, *FALSE["after a task of another key"][0])
+    assert rows(report(text, only=["invariant at line 11"])) == [
+        ("invariant at line 11", "refuted")
+    ]
+
+
+CALLED = """protocol Called
+request Go
+request Stop
+role Node:
+    ready: bool
+    procedure note(value: bool):
+        invariant value
+        ready := value
+    async procedure pause(value: bool):
+        invariant value or ready
+        await sleep(1)
+    async on request Go:
+        note(true)
+        await pause(true)
+        await pause(false)
+    on request Stop: note(false)
+"""
+
+
+@pytest.mark.ci
+def test_an_outline_of_a_procedure_has_one_row_for_all_calls(report):
+    inner, outer = ("invariant at line 7", "refuted"), ("invariant at line 10", "refuted")
+    assert rows(report(CALLED)) == [inner, outer]
+    assert rows(report(CALLED, only=[inner[0]])) == [inner]
+    assert f"\n{outer[0]} is violated by" in report(CALLED, only=[outer[0]])
+
+
+@pytest.mark.ci
 def test_whole_states_do_not_name_the_mailbox(report):
     text = report(ANSWERS, search=0.2, details=True)
     assert "n1.Go awaits Db.prepare in line 16, which has run" in text

@@ -15,7 +15,7 @@ WAITING_NOTE: Final = (
     "meanwhile; an implication can say until when it holds"
 )
 
-_CLAIM: Final = re.compile(r"(invariant at line \d+)( while waiting)?")
+_CLAIM: Final = re.compile(r"(invariant at line \d+)(?: while waiting|(?:, called at line \d+)*)")
 
 
 def outline_of(name: str) -> str | None:
@@ -26,7 +26,7 @@ def outline_of(name: str) -> str | None:
 
 def is_waiting(name: str) -> bool:
     """Whether a claim is that of an outline about its waiting task."""
-    return outline_of(name) not in (None, name)
+    return outline_of(name) is not None and name.endswith(" while waiting")
 
 
 def joined(claims: Iterable[Property]) -> list[Property]:
@@ -42,6 +42,8 @@ def _worst(name: str, claims: list[Property]) -> Property:
     worst = max(claims, key=lambda c: (c.status == "refuted", c.status == "unknown", c.fails))
     assumed = [*dict.fromkeys(one for claim in claims for one in claim.rests_on)]
     lemmas = max(claim.lemmas for claim in claims)
+    if all(is_waiting(claim.name) for claim in claims):  # nothing is known of its line
+        name = worst.name
     return replace(worst, kind="invariant", name=name, rests_on=assumed, lemmas=lemmas)
 
 

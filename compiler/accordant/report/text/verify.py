@@ -267,8 +267,8 @@ def _rest(document: Verification, details: bool) -> Iterator[str]:
         yield f"  {plural(len(derived), 'lemma')} derived from the code{listed_}"
     for node in document.graph if details else ():
         if node.derived:
-            yield f"    {node.name:<42} {node.status}"
-            yield f"      {node.text.partition(': ')[2]}"
+            yield f"    {node.name:<42} {'proved' if node.status == 'proved' else 'not proved'}"
+            yield f"      {node.text.removeprefix(f'invariant {node.name}: ')}"
     parts = ", ".join(f"{count} {words}" for words, count in counts(document).items())
     yield f"  {plural(len(document.obligations), 'obligation')}{parts and f': {parts}'}"
     if document.profile is not None:
@@ -336,7 +336,8 @@ def _executions(document: Verification, details: bool) -> Iterator[str]:
     claims = [one for one in claims if details or one.name not in derived]
     for one in (one for one in (*claims, *document.liveness) if one.execution is not None):
         if same := next((g for g in groups if g[0].execution == one.execution), None):
-            same.append(one)
+            if all(other.name != one.name for other in same):  # a line can be in several steps
+                same.append(one)
         else:
             groups.append([one])
     shown = [g for g in groups if any(one.name not in quiet for one in g)] or groups[:1]
