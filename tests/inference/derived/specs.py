@@ -301,6 +301,51 @@ RULES = {
     "an answer": (ANSWER, ("int = even", "int = even + 1")),
 }
 
+_PART = """protocol Part
+enum Item: Good, Bad
+union Entry: Empty, Number(n: int)
+request Go
+request Put(x: {type})
+service Db:
+    even: int
+    data: {type} = {initial}
+    copy: int
+    kept: {type} = {initial}
+    operation put(x: {type}):
+        even += 2
+        if {of_x}: data := x
+    operation read(): (int, {type}) = (even, data)
+    operation store(n: int, x: {type}):
+        copy := n
+        kept := x
+role Node:
+    async on request Put(x): await Db.put(x)
+    async on request Go:
+        let (n, x) = await Db.read()
+        invariant n % 2 = 0 and {of_x}
+        await Db.store(n, x)
+invariant source_is_good: Db.even % 2 = 0 and {of_data}
+safety copy_is_good: Db.copy % 2 = 0 and {of_kept}
+"""
+
+
+def _with_part(type_, initial, claim):
+    """Return a spec whose answer and late call have a part of some type, and its false twin."""
+    claims = {f"of_{name}": f"({claim.format(f'Db.{name}')})" for name in ("data", "kept")}
+    of_x = f"({claim.format('x')})"
+    text = _PART.format(type=type_, initial=initial, of_x=of_x, **claims)
+    return text, ("= (even, data)", "= (even + 1, data)")
+
+
+PARTS = {
+    "an option in an answer": _with_part("option int", "none", "{} is some k implies k % 2 = 0"),
+    "an optional union in an answer": _with_part(
+        "option Entry", "none", "{} is some Number(k) implies k % 2 = 0"
+    ),
+    "a set in an answer": _with_part("set Item", "{}", "Bad not in {}"),
+    "a map in an answer": _with_part("map Item to int", "{}", "{}[Bad] % 2 = 0"),
+}
+
 INTERFERENCE = """protocol Interference
 request Go
 request Clear

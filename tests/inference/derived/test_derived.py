@@ -14,11 +14,19 @@ from accordant.pipeline.sent_outlines import of_messages
 from accordant.verdict import Refuted
 
 from tests.compiling import compile_text
-from tests.inference.derived.specs import FACTS, GROWING, GUARD, INTERFERENCE, LATE_CALL, RULES
+from tests.inference.derived.specs import (
+    FACTS,
+    GROWING,
+    GUARD,
+    INTERFERENCE,
+    LATE_CALL,
+    PARTS,
+    RULES,
+)
 from tests.upgrade.verified import edited
 
 HERE = Path(__file__).parent
-CASES = FACTS | RULES
+CASES = FACTS | RULES | PARTS
 PROOF_ONLY = VerifyOptions(timeout=3000, search=False, instances=False, vacuity=False)
 
 GUARDS = {

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.carried import carried
 from accordant.inference.derived.clauses import Clause, clauses
+from accordant.inference.derived.entries import entries_in, packed_set
 from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.holders import TaskState
 from accordant.inference.derived.literals import (
@@ -80,8 +81,21 @@ def _of_call(flow: Flow, task: TaskState, path: Path, said: Sequence[Term]) -> I
     for symbol, writes in path.gains.items():
         for write in writes if symbol not in task.symbols else ():
             row = Apply(symbol, tuple(map(state.named, write.row)))
-            for formula in carried(flow.model, row, links, formulas):
+            for formula in _carried(flow, row, links, formulas):
                 yield Candidate(Kind.CARRIED, f"late {symbol.declared}", formula)
+
+
+def _carried(
+    flow: Flow, row: Apply, links: Sequence[Term], formulas: Sequence[Term]
+) -> Iterator[Term]:
+    """Carry formulas to a row. What they say of a set, they say of the argument made of it."""
+    arguments = [*row.arguments]
+    for position, argument in enumerate(row.arguments):
+        if (tie := packed_set(argument, f"argument {position}")) is not None:
+            arguments[position] = tie.value
+            links = [*map(tie.in_value, links)]
+            formulas = [*map(tie.in_value, formulas)]
+    return carried(flow.model, Apply(row.symbol, tuple(arguments)), links, formulas)
 
 
 class _Locals:
@@ -89,6 +103,7 @@ class _Locals:
 
     def __init__(self, task: TaskState, who: tuple[Term, ...], known: Sequence[Term]) -> None:
         self._task, self._who = task, who
+        self._arguments = [tie for tie in entries_in(known) if tie.stored.symbol in task.locals]
         self.rows: dict[Symbol, Apply] = {}
         for symbol in (symbol for symbol in task.locals if symbol.unique):
             if len(symbol.arguments) == len(who) + symbol.unique:
@@ -106,6 +121,8 @@ class _Locals:
 
     def named(self, term: Term) -> Term:
         """Return a term with variables in place of the locals."""
+        for tie in self._arguments:
+            term = tie.in_value(term)
         return canonical(transform(term, self._variable))
 
     def _variable(self, applied: Apply) -> Term:

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from accordant.inference.derived.candidate import Candidate, Kind, rule
 from accordant.inference.derived.clauses import clauses
+from accordant.inference.derived.entries import without_values
 from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.literals import (
     canonical,
@@ -123,7 +124,7 @@ def _before(path: Path, body: Term) -> Iterator[Term]:
         for values, premises in _guarded(variables, (*guard, *clause.premises)):
             conclusion = simplified(substituted(clause.conclusion, values), table_of(premises))
             if conclusion != TRUE and not is_contradictory({*premises}):
-                yield rule(premises, conclusion)
+                yield rule(*without_values(premises, conclusion))
 
 
 def _guarded(

@@ -295,13 +295,18 @@ class FormulaPrinter:
             pattern = part["pattern"].replace("?", name)
             tests.append(f"{part['whole']} is ({pattern})")
             text = text.replace(part[0], name)
-        if tests and isinstance(term, Quantified) and self._records(term, names) is None:
-            raise Inexpressible("a part of a tuple")  # it may depend on the bound variables
+        if tests and isinstance(term, Quantified) and self._binds_tuple(term, tests, names):
+            raise Inexpressible("a part of a tuple")
         return (
             (" and ".join((*tests, text if held >= AND else f"({text})")), AND)
             if tests
             else (text, held)
         )
+
+    def _binds_tuple(self, term: Quantified, tests: Sequence[str], names: Names) -> bool:
+        """Whether some patterns mention a variable of a quantifier, and so cannot precede it."""
+        bound = name_variables(term.variables, self.reserved.union(names.values()))
+        return not {*bound.values()}.isdisjoint(re.findall(r"\w+", " ".join(tests)))
 
     def _unnamed(self, term: Term, names: Names, yes: bool) -> tuple[str, int]:
         query = self._links.query(term)
