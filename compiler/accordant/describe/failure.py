@@ -7,14 +7,18 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from accordant.describe import common
-from accordant.describe.calls import part_of
+from accordant.describe.calls import part_of, title
 from accordant.describe.graph import Node, needed_by, proof_graph, results_of
+from accordant.diagnostics import Span
 from accordant.model.system import Action, Model
 from accordant.prove.obligations import uses_sums
 from accordant.verdict import NotReached, ObligationResult, Refuted, Report, Unknown
 
 _LONGER, _LEAST_SECONDS = 4, 300
 """After a timeout, the next run gets so many times the time, and at least the default."""
+
+_BY_OUTLINES = "An outline, which is an `invariant` in a task's code, often helps more than"
+_BY_OUTLINES += " inference: see docs/proofs.md."
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +53,7 @@ def failure_of(report: Report, path: str) -> Failure | None:
         return None
     nodes = proof_graph(report)
     chosen = _chosen(report, nodes)
-    advice, command, *options = _next(report, chosen)
+    advice, command, *options = _next(report, chosen, nodes)
     if report.inferred.spellings:
         advice = f"{' '.join(report.inferred.spellings)} Otherwise: {advice}"
     line = common.command(command, path, *options)
@@ -106,7 +110,9 @@ def _search(report: Report) -> tuple[NotReached | None, tuple[str, ...]]:
     return first, tuple(covered)
 
 
-def _next(report: Report, chosen: ObligationResult | None) -> tuple[str, ...]:
+def _next(
+    report: Report, chosen: ObligationResult | None, nodes: Mapping[str, Node]
+) -> tuple[str, ...]:
     """Return the advice, then the command's name and its options."""
     seconds = str(60 * math.ceil(max(_LEAST_SECONDS, _LONGER * report.seconds) / 60))
     longer = ("verify", "--timeout", seconds)
@@ -118,6 +124,8 @@ def _next(report: Report, chosen: ObligationResult | None) -> tuple[str, ...]:
         advice = "The proof would use the lemmas below. A short search did not refute them, but"
         advice += " they may be false. Add those that you believe, to see the step that"
         advice += " each one fails in."
+        if report.model.tasks:
+            advice += f" {_BY_OUTLINES}"
         if report.inferred.exhausted:
             return f"{advice} Inference continues from there:", "verify"
         return f"{advice} Inference continues from there, and may need more time:", *longer
@@ -142,16 +150,60 @@ def _next(report: Report, chosen: ObligationResult | None) -> tuple[str, ...]:
     if chosen.obligation.kind == "initial":
         return "Correct the claim or the initial values, then run:", *alone
     advice = "If the state before the step is unreachable, add an invariant that excludes it"
-    if where := _outline_place(report.model, chosen.obligation.action):
-        advice += f" (what this task knows goes into an `invariant` {where})"
+    if later := _later_violation(report, nodes[name], nodes):
+        advice = f"{later} {advice}"
+    if hint := _task_hint(report.model, nodes[name], chosen.obligation.action):
+        advice += f" ({hint})"
     if not gave_up:
         return f"{advice}, or let inference look for one:", "infer"
+    if gave_up == "time ran out" and report.model.tasks:
+        advice += ". If it is reachable, a `scenario` can lead the search for a bug there"
+        return f"{advice}. {_BY_OUTLINES} Then run:", "verify", "--no-infer", "--search", "2"
     if gave_up == "time ran out":
         advice += ". If it is reachable, a `scenario` can lead the search for a bug there"
         return f"{advice}. Or give both searches more time:", *longer
     if report.inferred.exhausted:
         advice += "; more time will not help inference"
+    if report.model.tasks:
+        return f"{advice}. {_BY_OUTLINES} Then run:", "verify"
     return f"{advice}. Inference continues from there:", "verify"
+
+
+def _later_violation(report: Report, claim: Node, nodes: Mapping[str, Node]) -> str:
+    """Return which step would violate an outline, if a claim is its precondition; else nothing."""
+    if claim.span is None or claim.name not in report.inferred.derived:
+        return ""
+    steps = (
+        title(report.model, action)
+        for result in report.obligations
+        if claim.name in result.uses and (action := result.obligation.action) is not None
+        if result.obligation.name not in report.inferred.derived and report.model.resumes(action)
+        if _line(nodes[result.obligation.name].span) == _line(claim.span)
+    )
+    step = next(filter(None, steps), "the code after an `await`")
+    return f"Line {claim.span.line} would fail later, when {step} runs."
+
+
+def _line(span: Span | None) -> tuple[str, int] | None:
+    """Return the file and line of a span. These stay the same when lemmas are appended."""
+    return None if span is None else (span.source.path, span.line)
+
+
+def _task_hint(model: Model, claim: Node, action: Action | None) -> str:
+    """Return where to write what excludes the state before a step that fails to keep a claim."""
+    if action is None or not (where := _outline_place(model, action)):
+        return ""
+    part = part_of(model, action)
+    if part is not None and part[1] == "answered":
+        # The outlines that follow an answer are what that step has to establish.
+        reached = {_line(assertion.span) for assertion in action.assertions}
+        if _line(claim.span) in reached & {_line(one.span) for one in model.outlines}:
+            site = part[0]
+            return (
+                f"a named one on the data that {site.service}.{site.operation} reads, or an "
+                f"`invariant` before line {site.span.line} on what the task knew by then"
+            )
+    return f"what this task knows goes into an `invariant` {where}"
 
 
 def _outline_place(model: Model, action: Action | None) -> str:
@@ -163,6 +215,5 @@ def _outline_place(model: Model, action: Action | None) -> str:
     site, kind = part
     if kind == "lands":
         call = f"{site.service}.{site.operation}(…)"
-        where = f"before each `await {call}`, and must stay true after the task has ended"
-        return f"{where}; a named invariant can speak of `delayed({call})`"
+        return f"before each `await {call}`, and must stay true after the task has ended"
     return f"{'after' if kind == 'answered' else 'before'} line {site.span.line}"

@@ -353,6 +353,7 @@ def unrefuted(one: Compiled, found: Found, seed: int) -> Found:
     """
     from accordant.modelcheck.search import Search, SearchOptions
 
+    found = replace(found, nearly=_for_users(one, found))
     if not (pasted := _to_paste(one, found)):
         return replace(found, nearly=())
     model, names = extended(one, pasted).model, {*claim_names(found.nearly)}
@@ -367,12 +368,37 @@ def unrefuted(one: Compiled, found: Found, seed: int) -> Found:
     return replace(found, nearly=kept)
 
 
-def _to_paste(one: Compiled, found: Found) -> tuple[Declaration, ...]:
-    """Return the nearly inductive lemmas after the declarations that they need, if they compile."""
-    needed = [*found.nearly]
+def _for_users(one: Compiled, found: Found) -> tuple[Declaration, ...]:
+    """Return the nearly inductive lemmas that name no answer under way and no late call.
+
+    These are the prover's bookkeeping. A user states the same idea as an outline.
+    """
+    names = (
+        name.removeprefix(f"{task.role}.") for task in one.model.tasks for name in task.mailbox
+    )
+    patterns = [rf"\.{re.escape(name)}\b" for name in names]
+    if one.model.calls:
+        patterns.append(r"\bdelayed\(")
+
+    def is_plain(lemma: Declaration) -> bool:
+        text = text_of(_with_auxiliaries(found, [lemma]))
+        return not any(re.search(pattern, text) for pattern in patterns)
+
+    return tuple(filter(is_plain, found.nearly)) if patterns else found.nearly
+
+
+def _with_auxiliaries(found: Found, lemmas: Sequence[Declaration]) -> list[Declaration]:
+    """Return some lemmas after the histories and definitions that they use."""
+    needed = [*lemmas]
     for declaration in reversed(found.invariants):
         if declaration.is_auxiliary and re.search(rf"\b{declaration.name}\b", text_of(needed)):
             needed.insert(0, declaration)
+    return needed
+
+
+def _to_paste(one: Compiled, found: Found) -> tuple[Declaration, ...]:
+    """Return the nearly inductive lemmas after the declarations that they need, if they compile."""
+    needed = _with_auxiliaries(found, found.nearly)
     try:
         extended(one, needed)
     except (SpecError, ValueError):
