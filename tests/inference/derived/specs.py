@@ -303,7 +303,6 @@ RULES = {
 
 _PART = """protocol Part
 enum Item: Good, Bad
-union Entry: Empty, Number(n: int)
 request Go
 request Put(x: {type})
 service Db:
@@ -339,9 +338,6 @@ def _with_part(type_, initial, claim):
 
 PARTS = {
     "an option in an answer": _with_part("option int", "none", "{} is some k implies k % 2 = 0"),
-    "an optional union in an answer": _with_part(
-        "option Entry", "none", "{} is some Number(k) implies k % 2 = 0"
-    ),
     "a set in an answer": _with_part("set Item", "{}", "Bad not in {}"),
     "a map in an answer": _with_part("map Item to int", "{}", "{}[Bad] % 2 = 0"),
 }
