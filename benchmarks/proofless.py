@@ -1,8 +1,8 @@
 """A spec's text without its proof: what is left for inference to start from.
 
-Invariants and facts go. So does every ghost that no safety property or assumption depends on, with
-its assignments, and with the assertions, definitions, scenarios and liveness claims that mention
-it. A claim goes too if its proof mentions that ghost, or uses a claim that has gone.
+Invariants, outlines and facts go. So does every ghost that no safety property or assumption depends
+on, with its assignments, and with the assertions, definitions, scenarios and liveness claims that
+mention it. A claim goes too if its proof mentions that ghost, or uses a claim that has gone.
 
 Dependencies are followed by name. A name that has two meanings can only keep more of the spec.
 """
@@ -141,8 +141,10 @@ def _cuts_in(block: Sequence[tree.Statement], unused: Set[str]) -> Iterator[_Cut
 
 
 def _goes(statement: tree.Statement, unused: Set[str]) -> bool:
-    """Whether a statement reads or assigns an unused ghost, or has only such statements in it."""
+    """Whether a statement is an outline, mentions an unused ghost, or has only such in it."""
     match statement:
+        case tree.Assert(outline=True):
+            return True
         case tree.If(branches=(tree.Branch(condition=head), *_)):
             pass
         case tree.For(domain=head) | tree.Match(subject=head):
@@ -159,7 +161,9 @@ def _blocks(statement: tree.Statement) -> list[Sequence[tree.Statement]]:
             return [*(branch.body for branch in branches), otherwise or ()]
         case tree.Match(cases=cases):
             return [case.body for case in cases]
-        case tree.For(body=body):
+        case tree.For(body=body) | tree.While(body=body):
             return [body]
+        case tree.Try(body=body, otherwise=otherwise):
+            return [body, otherwise]
         case _:
             return []

@@ -116,7 +116,7 @@ class RunCache(Cache):
         for core, sealed in self._proofs.get(digest, ()):
             if core <= hypotheses and sealed == seal(core):
                 return core
-        return self._lasting and self._lasting.find(digest, hypotheses, seal)
+        return self._lasting.find(digest, hypotheses, seal) if self._lasting else None
 
     def near(self, digest: str) -> tuple[frozenset[str], ...]:
         """See `Cache`."""

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from accordant.api.calls import Callback, calling
 from accordant.deadline import Deadline
 from accordant.describe.verify import verification
-from accordant.diagnostics import Source, SpecError
+from accordant.diagnostics import Severity, Source, SpecError
 from accordant.document.proofs import Property, Verification
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_source, compile_within
@@ -79,7 +79,7 @@ def _errors(one: Compiled, lemmas: Mapping[str, str]) -> Iterator[tuple[str, _Ve
         try:
             _with(one, {name: formula})
         except SpecError as error:
-            errors = (found for found in error.diagnostics if found.severity.value == "error")
+            errors = (found for found in error.diagnostics if found.severity is Severity.ERROR)
             texts = (f"{found.code.value}: {found.message}" for found in errors)
             yield name, _Verdict("does not compile", tuple(texts))
 

@@ -181,7 +181,7 @@ class Rows:
         signature, history = self._histories[row.symbol]
         parts = [[row.arguments[: 1 + (history.receiver is not None)]]]
         for field, tag, payload in signature.split(history, row.arguments):
-            own = cases_of(field.shape, payload) if payload else [()]
+            own: list[tuple[Term, ...]] = cases_of(field.shape, payload) if payload else [()]
             if not isinstance(tag, bool):
                 own = [(FALSE, *field.blanks), *((TRUE, *one) for one in own)]
             parts.append(own)

@@ -8,7 +8,7 @@ from typing import Final
 
 from accordant.cache import RunCache
 from accordant.deadline import Deadline
-from accordant.diagnostics import Source, SpecError
+from accordant.diagnostics import Severity, Source, SpecError
 from accordant.document.proofs import InferredOutline, OutlinedProof
 from accordant.frontend import Compiled, compile_source
 from accordant.inference.declaration import Declaration, claims, text_of
@@ -121,7 +121,7 @@ class _Selection:
     def _limited(self) -> VerifyOptions:
         return replace(self._options, timeout=max(_LEAST, self._deadline.remaining))
 
-    def _proved(self, outlines: set[Outline]) -> Set[Outline]:
+    def _proved(self, outlines: set[Outline]) -> set[Outline]:
         """Return those of some outlines that compile, and are proved with all the invariants."""
         for _ in range(_ROUNDS):
             if not outlines or self._deadline.remaining < _LEAST:
@@ -132,7 +132,8 @@ class _Selection:
                 if not failed:
                     return outlines
             except SpecError as error:
-                failed = {one.span.line for one in error.diagnostics if one.severity == "error"}
+                errors = (one for one in error.diagnostics if one.severity is Severity.ERROR)
+                failed = {one.span.line for one in errors}
             if failed.isdisjoint(lines):
                 break
             outlines = outlines - {lines[line] for line in failed if line in lines}
@@ -156,8 +157,8 @@ class _Selection:
         """Return the optional clauses that a proof uses; None if no proof is found."""
         if self._deadline.remaining < _LEAST:
             return None
-        taken = spec_words(self._one.model, self._one.source.text)
-        taken = {*taken, *(declaration.name for declaration in self._clauses)}
+        words = spec_words(self._one.model, self._one.source.text)
+        taken = {*words, *(declaration.name for declaration in self._clauses)}
         named: dict[str, Clause] = {}
         for clause in optional:
             named[numbered("clause", {*taken, *named})] = clause
