@@ -302,7 +302,9 @@ RULES = {
 }
 
 _PART = """protocol Part
+opaque Name
 enum Item: Good, Bad
+union Entry: Empty, Named(name: Name), Number(n: int)
 request Go
 request Put(x: {type})
 service Db:
@@ -336,8 +338,20 @@ def _with_part(type_, initial, claim):
     return text, ("= (even, data)", "= (even + 1, data)")
 
 
+def _with_unsent_part(type_, initial, claim):
+    """As `_with_part`, but the late call does not get that part."""
+    text, edit = _with_part(type_, initial, claim)
+    text = text.replace(f"store(n: int, x: {type_})", "store(n: int)")
+    return text.replace("store(n, x)", "store(n)").replace("        kept := x\n", ""), edit
+
+
 PARTS = {
     "an option in an answer": _with_part("option int", "none", "{} is some k implies k % 2 = 0"),
+    "an unused option in an answer": _with_unsent_part("option Name", "none", "true"),
+    "an unused map in an answer": _with_unsent_part("map Item to option int", "{}", "true"),
+    "a union in an answer that is not passed on": _with_unsent_part(
+        "Entry", "Empty", "{} is Number(k) implies k % 2 = 0"
+    ),
     "a set in an answer": _with_part("set Item", "{}", "Bad not in {}"),
     "a map in an answer": _with_part("map Item to int", "{}", "{}[Bad] % 2 = 0"),
 }

@@ -8,6 +8,7 @@ from accordant.inference.derived.candidate import rule
 from accordant.inference.derived.clauses import clauses
 from accordant.inference.derived.holders import columns
 from accordant.inference.derived.literals import (
+    applications,
     canonical,
     isolated,
     literals_of,
@@ -20,6 +21,9 @@ from accordant.model.system import Model
 from accordant.model.term import (
     TRUE,
     Apply,
+    Element,
+    Equal,
+    Or,
     Term,
     Var,
     conjunction,
@@ -49,6 +53,7 @@ def carried(
     equations = (isolated(unknown, one) for one in literals_of(conjunction(given)))
     values, ties = solved(unknown, equations)
     said = [part for formula in formulas for part in parts(substituted(formula, values))]
+    said += [one for part in said for one in _without_padding(part)]
     groups: dict[tuple[Term, ...], None] = {}
     for part in said:
         groups[part,] = None
@@ -66,6 +71,31 @@ def parts(formula: Term) -> Iterator[Term]:
         conclusion = simplified(substituted(clause.conclusion, values), table_of(premises))
         if (body := implication(conjunction(premises), conclusion)) != TRUE:
             yield canonical(forall(clause.variables, body))
+
+
+def _without_padding(formula: Term) -> Iterator[Term]:
+    """Yield a formula without its premises on the columns of a union that it does not speak of.
+
+    Such a premise says that the tag is some case, or else that a column of this case is blank.
+    """
+    for clause in clauses(formula):
+        read = free_variables(clause.conclusion)
+        kept = [
+            premise
+            for premise in clause.premises
+            if not (_is_padding(premise) and read.isdisjoint(free_variables(premise)))
+        ]
+        if len(kept) < len(clause.premises):
+            body = implication(conjunction(kept), clause.conclusion)
+            yield canonical(forall(clause.variables, body))
+
+
+def _is_padding(premise: Term) -> bool:
+    match premise:
+        case Or(operands=(Equal(left=Var(), right=Element()), Equal())):
+            return not applications([premise])
+        case _:
+            return False
 
 
 def _connected(start: Sequence[Term], others: Sequence[Term], known: Set[Var]) -> list[Term]:

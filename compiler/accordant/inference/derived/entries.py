@@ -25,6 +25,7 @@ from accordant.model.term import (
     Var,
     children,
     free_variables,
+    subterms,
 )
 
 
@@ -108,7 +109,25 @@ def without_values(premises: Sequence[Term], conclusion: Term) -> tuple[Sequence
         if all(value not in free_variables(term) for term in (*given, said)):
             premises = [premise for premise in given if premise != TRUE]
             conclusion = said
-    return premises, conclusion
+    return _without_unused_maps(premises, conclusion), conclusion
+
+
+def _without_unused_maps(premises: Sequence[Term], conclusion: Term) -> list[Term]:
+    """Return the premises without those that only give the entries of a map that nothing reads."""
+    universal = [one for one in premises if _is_universal(one)]
+    maps = {
+        part.arguments[0]
+        for premise in universal
+        for part in subterms(premise)
+        if isinstance(part, Operation) and part.operator == "get"
+    }
+    others = (one for one in (*premises, conclusion) if one not in universal)
+    unused = maps.difference(free_variables(conclusion), *map(free_variables, others))
+    return [one for one in premises if unused.isdisjoint(free_variables(one))]
+
+
+def _is_universal(premise: Term) -> bool:
+    return isinstance(premise, Quantified) and premise.kind == "forall"
 
 
 def _in_state(ties: Iterable[Entries], term: Term) -> Term:
@@ -118,5 +137,5 @@ def _in_state(ties: Iterable[Entries], term: Term) -> Term:
 
 
 def _is_about_only(value: Var, premise: Term) -> bool:
-    is_universal = isinstance(premise, Quantified) and premise.kind == "forall"
-    return is_universal and free_variables(premise) == {value} and not applications([premise])
+    is_alone = free_variables(premise) == {value} and not applications([premise])
+    return is_alone and _is_universal(premise)

@@ -32,6 +32,7 @@ from accordant.model.term import (
     Apply,
     Equal,
     Implies,
+    Ite,
     Or,
     Term,
     Var,
@@ -132,17 +133,32 @@ def _guarded(
 ) -> Iterator[tuple[dict[Var, Term], tuple[Term, ...]]]:
     """Yield the cases of some premises, solved. They are split where only cases define a value.
 
-    So it is with the minimum of a set that has a default.
+    So it is with the minimum of a set that has a default, and with an option in an answer on which
+    the code does not branch.
     """
     given = [*literals_of(conjunction(premises))]
     values, rest = solved(variables, (*given, *same_contents(given)))
     stored = set[Var]().union(*(free_variables(one) for one in rest if isinstance(one, Apply)))
     loose = {v for v in variables if v.sort == INT} - stored
     for premise in rest if splits else ():
-        if isinstance(premise, Or | Implies) and not loose.isdisjoint(free_variables(premise)):
+        if (tag := _tag(premise)) is not None and tag in variables:
+            alternatives = [(*rest, tag), (*rest, negation(tag))]
+        elif isinstance(premise, Or | Implies) and not loose.isdisjoint(free_variables(premise)):
             others = [one for one in rest if one != premise]
-            for case in cases(premise):
-                for more, own in _guarded(variables, (*others, *case), splits - 1):
-                    yield {v: substituted(t, more) for v, t in values.items()} | more, own
-            return
+            alternatives = [(*others, *case) for case in cases(premise)]
+        else:
+            continue
+        for alternative in alternatives:
+            for more, own in _guarded(variables, alternative, splits - 1):
+                yield {v: substituted(t, more) for v, t in values.items()} | more, own
+        return
     yield values, rest
+
+
+def _tag(premise: Term) -> Var | None:
+    """Return the variable of a premise which says that an option has a content if that is true."""
+    match premise:
+        case Ite(condition=Var() as tag, then=Apply() as row) if row.symbol.unique:
+            return tag
+        case _:
+            return None
