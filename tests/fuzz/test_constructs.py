@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 import pytest
 from accordant.interpreter import operations
 from accordant.model.liveness.calls import Calls
@@ -10,6 +12,9 @@ from accordant.modelcheck.scenarios import search
 
 from tests.fuzz.constructs import examine, texts_of
 from tests.fuzz.coverage import all_constructs, constructs_in
+from tests.fuzz.outline_specs import OutlinedSpec
+from tests.fuzz.services import spec_of_seed
+from tests.services.test_random_specs import OUTLINE_SEEDS
 
 pytestmark = pytest.mark.ci
 
@@ -21,7 +26,10 @@ SEEDS = (
 
 
 def test_every_construct_is_generated():
-    missing = all_constructs() - constructs_in(text for seed in SEEDS for text in texts_of(seed))
+    texts = [text for seed in SEEDS for text in texts_of(seed)]
+    # Outlines have a generator of their own, whose specs are compared with the interpreter.
+    texts += (spec_of_seed(seed, Counter(), OutlinedSpec).source.text for seed in OUTLINE_SEEDS)
+    missing = all_constructs() - constructs_in(texts)
     assert not missing, sorted(missing)
 
 
