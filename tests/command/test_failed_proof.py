@@ -12,7 +12,7 @@ import pytest
 from accordant.frontend import compile_file
 from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
-from accordant.pipeline import lemmas as inferred
+from accordant.pipeline import unfinished as inferred
 from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.verdict import Explored, NotReached, Refuted, Skipped, Unknown
 from msgspec.structs import replace

@@ -8,7 +8,7 @@ import pytest
 from accordant.inference import portfolio
 from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
-from accordant.pipeline import lemmas
+from accordant.pipeline import extended_proof, lemmas
 
 from tests.command.running import run
 from tests.command.test_json import printed
@@ -44,7 +44,7 @@ def pasted(output: str) -> str:
 def test_the_missing_quorum_fact_is_printed_and_completes_the_proof(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(lemmas, "_FACT_SECONDS", 300.0)
+    monkeypatch.setattr(extended_proof, "_FACT_SECONDS", 300.0)
     facts = pasted(run("verify", SELF_REMOVAL, "--no-infer", *QUICK).out)
     assert "exists q: Majority of (Node - n): true" in facts
     (spec := tmp_path / "spec.accord").write_text(SELF_REMOVAL.read_text() + facts)

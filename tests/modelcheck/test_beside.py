@@ -54,7 +54,7 @@ def test_it_ends_when_nobody_needs_it_any_more() -> None:
 @pytest.mark.ci
 def test_an_execution_ends_the_search_for_invariants(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(found, "_FIRST_SEARCH", 0.0)
-    monkeypatch.setattr(found, "_LEAST", 0.0)
+    monkeypatch.setattr(found, "LEAST_SECONDS", 0.0)
     one = compile_spec(SPEC)
     plain = replace(one, model=one.model.without_scenarios)
     report = found.verify_with_found(plain, VerifyOptions(), lambda *told: None, 60.0)

@@ -9,7 +9,7 @@ import pytest
 from accordant.frontend import compile_file
 from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
-from accordant.pipeline import infer, lemmas
+from accordant.pipeline import infer, lemmas, unfinished
 
 from tests.command.test_next_step import RELAY, SECOND
 from tests.inference.derived.off import without_derived_lemmas as without_derived_lemmas
@@ -167,6 +167,6 @@ def test_a_lemma_that_an_execution_refutes_is_not_suggested(
 def test_a_lemma_is_not_suggested_without_time_to_search(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(lemmas, "time_left", lambda: 1.0)
+    monkeypatch.setattr(unfinished, "time_left", lambda: 1.0)
     found = Found((), False, "time ran out", nearly=(SECOND,))
-    assert lemmas.unrefuted(compile_file(written(tmp_path, RELAY)), found, 0).nearly == ()
+    assert unfinished.unrefuted(compile_file(written(tmp_path, RELAY)), found, 0).nearly == ()

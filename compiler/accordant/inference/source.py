@@ -70,6 +70,7 @@ class Found:
     they suffice. `nearly` are a few unproved lemmas that hold in all samples and that an open claim
     needs. `exhausted`: every search ended before the time limit. `simplified`: the proof was of a
     simplified model, so the verifier may reject it. `work`: that of all searches; see `deadline`.
+    `stalled`: the search was stopped early, since nothing had improved for a while.
     """
 
     invariants: tuple[Declaration, ...]
@@ -82,6 +83,7 @@ class Found:
     exhausted: bool = False
     simplified: bool = False
     work: float = field(default=0.0, compare=False)
+    stalled: bool = False
 
 
 def last(seconds: float = LAST_SECONDS) -> Deadline:

@@ -624,7 +624,7 @@ class _Verification:
         if (found := found or self.finder.find(answer.obligation, work)) is None:
             return None
         if self.options.on_failure is not None:
-            self.options.on_failure(answer.obligation)
+            self.options.on_failure(ObligationResult(answer.obligation, Refuted(found), 0.0))
         return Refuted(found)
 
     def _larger_counterexample(self, answer: Answer) -> Refuted | None:

@@ -18,22 +18,31 @@ from accordant.model.claims import selects_all
 from accordant.pipeline.claims import Progress, VerifyOptions, verify
 from accordant.pipeline.declarations import compiled_with, keep, remembered
 from accordant.pipeline.linearizable import Tell
-from accordant.verdict import FactResult, Inferred, Obligation, PropertyResult, Report, Result
+from accordant.verdict import (
+    FactResult,
+    Inferred,
+    Obligation,
+    ObligationResult,
+    PropertyResult,
+    Refuted,
+    Report,
+    Result,
+)
 
 _KIND = "derived lemmas"
 """What they are called in the cache."""
 
 
 class _Failed(Exception):
-    """An `obligation` of the written proof is false."""
+    """An obligation of the written proof is false; the `result` has its counterexample."""
 
-    def __init__(self, obligation: Obligation) -> None:
+    def __init__(self, result: ObligationResult) -> None:
         super().__init__()
-        self.obligation = obligation
+        self.result = result
 
 
-def _fail(obligation: Obligation) -> None:
-    raise _Failed(obligation)
+def _fail(result: ObligationResult) -> None:
+    raise _Failed(result)
 
 
 def verify_with_derived(
@@ -53,10 +62,13 @@ def verify_with_derived(
     first: Obligation | None = None
     known = remembered(one, lasting, _KIND) if selects_all(one.model, options.only) else ()
     if known or not one.model.outlines:
+        spec = compiled_with(one, known)
         try:
-            return _verify(compiled_with(one, known), known, watching, progress, tell)
+            return _verify(spec, known, watching, progress, tell)
         except _Failed as failure:
-            first = failure.obligation
+            first = failure.result.obligation
+            if options.on_step is not None:
+                options.on_step(spec.model, failure.result)
     from accordant.pipeline.derived_selection import select
 
     chosen = select(one, options, progress, first)
@@ -64,6 +76,9 @@ def verify_with_derived(
     report = _verify(chosen.spec, chosen.lemmas, options, progress, tell)
     if not options.only and all(result.status == "proved" for result in report.properties):
         keep(one.model, chosen.lemmas, lasting, _KIND)
+    failing = [result for result in report.obligations if isinstance(result.verdict, Refuted)]
+    if failing and options.on_step is not None and report.status != "refuted":
+        options.on_step(report.model, failing[0])
     return report
 
 

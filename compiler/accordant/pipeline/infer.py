@@ -26,20 +26,14 @@ from accordant.options.kinds import PathLike, path_of
 from accordant.options.settings import InferSettings
 from accordant.pipeline.calls import Call, Extras, Warnings, processes
 from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.declarations import extended, keep, remembered
 from accordant.pipeline.derived import verify_with_derived
 from accordant.pipeline.derived_selection import select
-from accordant.pipeline.lemmas import (
-    attempt_with,
-    compiling,
-    extended,
-    keep,
-    remembered,
-    unfinished,
-    unrefuted,
-)
+from accordant.pipeline.lemmas import compiling
 from accordant.pipeline.liveness_inference import infer_proofs, with_proofs
 from accordant.pipeline.outlining.selection import outlined, with_outlines
 from accordant.pipeline.spec_file import replace_text
+from accordant.pipeline.unfinished import attempt_with, unfinished, unrefuted
 from accordant.verdict import FactProved, Report
 
 _REPORT_SECONDS = 10.0

@@ -8,9 +8,8 @@ from __future__ import annotations
 
 import math
 import os
-import re
 import time
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence, Set
+from collections.abc import Callable, Collection, Mapping, Sequence, Set
 from dataclasses import replace
 from functools import partial
 from itertools import count
@@ -19,42 +18,39 @@ from typing import TYPE_CHECKING
 from msgspec import structs
 
 from accordant.deadline import Deadline, allowance, budget, time_left
-from accordant.describe.failure import lacks_fact
-from accordant.describe.infer import exhausted_note, postponed_notes, unfinished_notes
-from accordant.describe.spellings.advice import spelling_advice
+from accordant.describe.infer import exhausted_note, postponed_notes
 from accordant.diagnostics import SpecError
-from accordant.finite.successors import apply
 from accordant.frontend import Compiled
-from accordant.inference.declaration import Declaration, claims, text_of
 from accordant.model.claims import selects_all
 from accordant.model.system import Model
 from accordant.modelcheck.background import Beside, Question
-from accordant.modelcheck.confirm import confirm_step, confirmed
+from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.needs import counterexample_sizes
 from accordant.pipeline.claims import FIRST_CHECK, Progress, VerifyOptions, verify
-from accordant.pipeline.declarations import claim_names
 from accordant.pipeline.declarations import extended as extended
 from accordant.pipeline.declarations import keep as keep
 from accordant.pipeline.declarations import remembered as remembered
 from accordant.pipeline.declarations import stored as stored
 from accordant.pipeline.derived import verify_with_derived
+from accordant.pipeline.extended_proof import (
+    LEAST_SECONDS,
+    is_proved,
+    missing_facts_of,
+    named,
+    verify_with,
+)
 from accordant.pipeline.linearizable import Tell, with_objects
 from accordant.pipeline.time_limit import report_in_time
+from accordant.pipeline.unfinished import unrefuted, with_some_proved
 from accordant.verdict import (
-    Counterexample,
     FactResult,
     Inferred,
     NotReached,
     Obligation,
-    ObligationResult,
     PropertyResult,
-    Proved,
     Reachable,
-    Refuted,
     Report,
     Result,
-    Unknown,
-    report_so_far,
 )
 
 if TYPE_CHECKING:
@@ -75,23 +71,11 @@ _FIRST_SEARCH = 2.0
 _SCENARIO_SHARE = 0.25
 """The share of inference's time for undecided scenarios that expect a violation."""
 
-_LEAST = 1.0
-"""Seconds without which the search for invariants does not begin."""
-
 _RETRIES = 2
 """Inference that has run out of candidates gets so many further seeds."""
 
 _NOTICEABLE = 20.0
 """Seconds of further waiting from which it is worth saying that inference has ended."""
-
-_FACT_SECONDS = 30.0
-"""Seconds at most for finding out which quorum facts a proof lacks."""
-
-_LEMMA_WORK = 2.5
-"""The work for a counterexample to a lemma, before it is suggested."""
-
-_ATTEMPT_SECONDS = 60.0
-"""Seconds at most for verifying a spec with the lemmas of a search that failed."""
 
 
 def compiling(one: Compiled, found: Found) -> Found:
@@ -164,34 +148,38 @@ def _verify_with_found(
     if not (claimed and selects_all(one.model, options.only)):
         return verify_with_derived(one, options, progress, on_verdict)
     quick = options  # these differ only for a spec that is not proved
-    if seconds >= _LEAST:
-        quick = replace(options, claim_search_seconds=max(_LEAST, _FIRST_SEARCH / max(1, wanted)))
+    if seconds >= LEAST_SECONDS:
+        quick = replace(
+            options, claim_search_seconds=max(LEAST_SECONDS, _FIRST_SEARCH / max(1, wanted))
+        )
         if known := remembered(one, options.cache):
-            report = _verify_with(one, known, quick, progress, reached)
-            if _is_proved(report):
+            report = verify_with(one, known, quick, progress, reached)
+            if is_proved(report):
                 return _report_rest(report, on_verdict)
     waiting = _Waiting(on_verdict, reached)
     report = verify_with_derived(one, quick, progress, waiting)
     derived = report.inferred
     is_hurried = quick.before_inference and all(r.status != "refuted" for r in report.properties)
     facts = missing_facts_of(one, (), report, options)
-    if facts and seconds >= _LEAST:
-        complete = _verify_with(one, facts, replace(options, search=False), progress)
-        if _is_proved(complete):
-            complete = _verify_with(one, facts, options, progress, reached)
-        if _is_proved(complete):
+    if facts and seconds >= LEAST_SECONDS:
+        complete = verify_with(one, facts, replace(options, search=False), progress)
+        if is_proved(complete):
+            complete = verify_with(one, facts, options, progress, reached)
+        if is_proved(complete):
             keep(one.model, facts, options.cache)
             return _report_rest(complete, on_verdict, waiting.reported)
-    inferred = Inferred(facts=_named(facts))
+    inferred = Inferred(facts=named(facts))
+    if options.quick:
+        seconds = 0.0
     usable = time_left() - min(_RESERVE * options.timeout, time_left() / 2)
     scenario_work = min(options.search_seconds, seconds * _SCENARIO_SHARE)
     searching = max(options.search_seconds, seconds if options.endless else 0)
     seconds = min(seconds, usable)
     unproved = [result for result in report.properties if result.status == "unknown"]
-    if unproved and report.status not in ("refuted", "vacuous") and seconds >= _LEAST:
+    if unproved and report.status not in ("refuted", "vacuous") and seconds >= LEAST_SECONDS:
         names = [result.property.name for result in unproved if result.execution is not None]
         work = math.inf if searching >= options.timeout else searching
-        until = Deadline(min(time_left(), usable + _LEAST))  # for the search's last answers
+        until = Deadline(min(time_left(), usable + LEAST_SECONDS))  # for the search's last answers
         hints = counterexample_sizes(one.model, report.obligations)
         question = Question(
             one.model, tuple(names), work, hints, options.endless, options.seed, options.jobs
@@ -210,15 +198,15 @@ def _verify_with_found(
                 found = _attempts(one, options, search, progress, left, open_, simplify)
                 found = found and compiling(one, found)
                 if found is not None and (found.complete or open_ <= {*found.proved}):
-                    complete = _verify_with(one, found.invariants, quick, progress, reached)
-                    if _is_proved(complete):
+                    complete = verify_with(one, found.invariants, quick, progress, reached)
+                    if is_proved(complete):
                         keep(one.model, found.invariants, options.cache)
                         return _report_rest(complete, on_verdict, waiting.reported)
-                if found is None or not found.simplified or end.remaining < _LEAST:
+                if found is None or not found.simplified or end.remaining < LEAST_SECONDS:
                     break
             if found is not None:
                 found = unrefuted(one, found, options.seed)
-                report = _with_some_proved(one, found, report, options, progress)
+                report = with_some_proved(one, found, report, options, progress)
                 inferred = report.inferred
                 left = min(work, until.remaining)
                 if found.exhausted and not search.has_ended and left > _NOTICEABLE:
@@ -226,10 +214,10 @@ def _verify_with_found(
                 progress(0, 1, "searching for a counterexample to the unproved properties")
                 search.wait(until.remaining)
             report = _with_answers(report, search.answers)
-    if unproved and is_hurried and report.status != "refuted":
+    if unproved and is_hurried and not options.quick and report.status != "refuted":
         report = _with_liveness_again(report, options, progress)
     if report.status == "refuted":
-        inferred = Inferred(notes=postponed_notes(report) if seconds >= _LEAST else ())
+        inferred = Inferred(notes=postponed_notes(report) if seconds >= LEAST_SECONDS else ())
     # The report is still about the model with the derived lemmas.
     lemmas = (*derived.lemmas, *(pair for pair in inferred.lemmas if pair not in derived.lemmas))
     inferred = structs.replace(
@@ -242,9 +230,9 @@ def _with_liveness_again(report: Report, options: VerifyOptions, progress: Progr
     """Give the time that is left to the liveness claims that a first look has not decided."""
     late = tuple(r.possibility.name for r in report.possibilities if r.status == "unknown")
     late += tuple(r.eventuality.name for r in report.eventualities if r.status == "unknown")
-    if not late or time_left() < 2 * _LEAST:
+    if not late or time_left() < 2 * LEAST_SECONDS:
         return report
-    chosen = replace(options, only=late, timeout=time_left() - _LEAST, vacuity=False)
+    chosen = replace(options, only=late, timeout=time_left() - LEAST_SECONDS, vacuity=False)
     again = verify(report.model, chosen, progress)
     possible = {result.possibility: result for result in again.possibilities}
     due = {result.eventuality: result for result in again.eventualities}
@@ -278,192 +266,6 @@ def _with_scenarios_again(
     return structs.replace(report, scenarios=tuple(results))
 
 
-def attempt_with(one: Compiled, found: Found, options: VerifyOptions, progress: Progress) -> Report:
-    """Return the report on a spec with the lemmas of a search that did not complete the proof.
-
-    It has their unsat cores, and minimal counterexamples to induction that satisfy them all. If
-    there is no time for that, it has only the step at which the search stopped.
-    """
-    seconds = min(_ATTEMPT_SECONDS, 0.8 * time_left())
-    if seconds >= _LEAST:
-        chosen = replace(options, timeout=seconds, search=False, instances=False, vacuity=False)
-        report = _verify_with(one, found.invariants, chosen, progress)
-    else:
-        unknown = [PropertyResult(p, "unknown", None, fails=True) for p in one.model.properties]
-        report = report_so_far(one.model, unknown)
-    refuted = any(isinstance(result.verdict, Refuted) for result in report.obligations)
-    if refuted or found.open is None or found.open.step is None or _is_proved(report):
-        return report
-    step, before = found.open.step, found.open.before
-    if any(assertion.name == found.broken for assertion in step.action.assertions):
-        obligation, after = Obligation("assertion", found.broken, step.action), None
-    else:
-        obligation = Obligation("preserved", found.broken, step.action)
-        after = apply(one.model, step.action, before, step.arguments)
-    confirm_step(one.model, before, step, after)
-    stopped = ObligationResult(obligation, Refuted(Counterexample(before, step, after)), 0.0)
-    others = (r for r in report.obligations if _about(r) != _about(stopped))
-    return structs.replace(report, obligations=(stopped, *others))
-
-
-def missing_facts_of(
-    one: Compiled, lemmas: Sequence[Declaration], report: Report, options: VerifyOptions
-) -> tuple[Declaration, ...]:
-    """Return quorum facts that prove obligations which fail only with impossible quorums.
-
-    `report` is on the spec with the `lemmas`. The facts are those in the new proofs' unsat cores.
-    """
-    lacking = [*filter(lacks_fact, report.obligations)]
-    seconds = min(_FACT_SECONDS, time_left() / 2)
-    if not lacking or report.status == "refuted" or seconds < _LEAST:
-        return ()
-    from accordant.inference.quorum_facts import further_facts, missing_facts
-
-    usual = [found.declaration for found in missing_facts(one.model, options.cache)]
-    only = tuple({result.obligation.name: None for result in lacking})
-    chosen = replace(options, only=only, search=False, instances=False, vacuity=False)
-    best: tuple[int, tuple[Declaration, ...]] = 0, ()
-    for candidates in dict.fromkeys(((*usual,), (*usual, *further_facts(one.model)))):
-        new = [fact for fact in candidates if fact not in lemmas]
-        if not new or best[0] == len(lacking):
-            continue
-        try:
-            model = extended(one, (*lemmas, *new)).model
-        except SpecError:  # the language has no such fact about these quorums
-            continue
-        again = verify(model, replace(chosen, timeout=seconds / 2))
-        closed = [
-            result
-            for result in again.obligations
-            if isinstance(result.verdict, Proved) and _about(result) in map(_about, lacking)
-        ]
-        if len(closed) > best[0]:
-            best = len(closed), tuple(f for f in new if any(f.name in r.uses for r in closed))
-    return best[1]
-
-
-def _named(declarations: Iterable[Declaration]) -> tuple[tuple[str, str], ...]:
-    return tuple((declaration.name, declaration.text) for declaration in declarations)
-
-
-def unrefuted(one: Compiled, found: Found, seed: int) -> Found:
-    """Return a result with only the nearly inductive lemmas that a search does not refute.
-
-    Without the time for that search, a lemma is not offered.
-    """
-    from accordant.modelcheck.search import Search, SearchOptions
-
-    found = replace(found, nearly=_for_users(one, found))
-    if not (pasted := _to_paste(one, found)):
-        return replace(found, nearly=())
-    model, names = extended(one, pasted).model, {*claim_names(found.nearly)}
-    model = structs.replace(model, properties=tuple(p for p in model.properties if p.name in names))
-    search, end = Search(model, SearchOptions(shorter=0.01, seed=seed)), Deadline(time_left() / 2)
-    kept = tuple(
-        lemma
-        for lemma, name in zip(found.nearly, claim_names(found.nearly), strict=True)
-        if end.remaining >= _LEMMA_WORK
-        and isinstance(search.find_violation(name, _LEMMA_WORK), NotReached)
-    )
-    return replace(found, nearly=kept)
-
-
-def _for_users(one: Compiled, found: Found) -> tuple[Declaration, ...]:
-    """Return the nearly inductive lemmas that name no answer under way and no late call.
-
-    These are the prover's bookkeeping. A user states the same idea as an outline.
-    """
-    names = (
-        name.removeprefix(f"{task.role}.") for task in one.model.tasks for name in task.mailbox
-    )
-    patterns = [rf"\.{re.escape(name)}\b" for name in names]
-    if one.model.calls:
-        patterns.append(r"\bdelayed\(")
-
-    def is_plain(lemma: Declaration) -> bool:
-        text = text_of(_with_auxiliaries(found, [lemma]))
-        return not any(re.search(pattern, text) for pattern in patterns)
-
-    return tuple(filter(is_plain, found.nearly)) if patterns else found.nearly
-
-
-def _with_auxiliaries(found: Found, lemmas: Sequence[Declaration]) -> list[Declaration]:
-    """Return some lemmas after the histories and definitions that they use."""
-    needed = [*lemmas]
-    for declaration in reversed(found.invariants):
-        if declaration.is_auxiliary and re.search(rf"\b{declaration.name}\b", text_of(needed)):
-            needed.insert(0, declaration)
-    return needed
-
-
-def _to_paste(one: Compiled, found: Found) -> tuple[Declaration, ...]:
-    """Return the nearly inductive lemmas after the declarations that they need, if they compile."""
-    needed = _with_auxiliaries(found, found.nearly)
-    try:
-        extended(one, needed)
-    except (SpecError, ValueError):
-        return ()
-    return tuple(needed)
-
-
-def unfinished(one: Compiled, found: Found, attempt: Report, options: VerifyOptions) -> Inferred:
-    """Return what is reported of a search that did not complete the proof."""
-    return Inferred(
-        notes=unfinished_notes(one, replace(found, open=None)),
-        reason=found.reason or "the prover gave up",
-        attempt=attempt,
-        lemmas=_named(found.invariants),
-        nearly=_named(_to_paste(one, found)),
-        exhausted=found.exhausted,
-        facts=_named(missing_facts_of(one, found.invariants, attempt, options)),
-        spellings=spelling_advice(one.protocol),
-    )
-
-
-def _with_some_proved(
-    one: Compiled, found: Found, report: Report, options: VerifyOptions, progress: Progress
-) -> Report:
-    """Return the report with the claims proved for which the inferred invariants suffice."""
-    if not found.invariants:
-        return structs.replace(report, inferred=unfinished(one, found, report, options))
-    open_ = [r.property.name for r in report.properties if r.status == "unknown"]
-    chosen = replace(options, only=(*open_, *(d.name for d in claims(found.invariants))))
-    attempt = attempt_with(one, found, chosen, progress)
-    report = structs.replace(report, inferred=unfinished(one, found, attempt, options))
-    again = {r.property.name: r for r in attempt.properties if r.property.name in open_}
-    if all(name in again and again[name].status == "proved" for name in open_):
-        return report  # the attempt was not checked for vacuity, so it completes no proof
-    decided = {_about(r): r for r in attempt.obligations if not isinstance(r.verdict, Unknown)}
-    obligations = tuple(
-        decided.get(_about(r), r) if r.obligation.name in again else r for r in report.obligations
-    )
-    failing = {r.obligation.name for r in obligations if not isinstance(r.verdict, Proved)}
-
-    def merged(old: PropertyResult) -> PropertyResult:
-        new = again.get(old.property.name)
-        if new is None:
-            return old
-        own = tuple(name for name in new.depends_on if name not in attempt.inferred.names)
-        if new.status == "proved":
-            return structs.replace(new, depends_on=own)
-        return structs.replace(
-            old, depends_on=own or old.depends_on, fails=old.property.name in failing
-        )
-
-    properties = tuple(map(merged, report.properties))
-    return structs.replace(report, properties=properties, obligations=obligations)
-
-
-def _about(result: ObligationResult) -> tuple[str, str, str | None]:
-    obligation = result.obligation
-    return obligation.kind, obligation.name, obligation.action.name if obligation.action else None
-
-
-def _is_proved(report: Report) -> bool:
-    """Whether all properties are proved; what else the report says is no matter of invariants."""
-    return all(result.status == "proved" for result in report.properties)
-
-
 def _with_answers(report: Report, answers: Mapping[str, Reachable | NotReached]) -> Report:
     """Return a report with what a longer search for executions has found of what is not proved."""
     properties = tuple(
@@ -495,7 +297,7 @@ def _attempts(
     """
     deadline = Deadline(seconds)
     best = find_beside(one, options, search, progress, seconds, simplify)
-    first = max(_LEAST, seconds - deadline.remaining)
+    first = max(LEAST_SECONDS, seconds - deadline.remaining)
     for retries in count():
         if best is None or best.complete or wanted <= {*best.proved}:
             break
@@ -590,26 +392,3 @@ def _find(
     # One processor looks for executions; if there is no other, the portfolio waits for it.
     others, busy = (1, options.search_seconds) if options.jobs == 2 else (options.jobs - 2, 0.0)
     return find_in_parallel(one.model, chosen, others, lambda text: progress(0, 1, text), busy)
-
-
-def _verify_with(
-    one: Compiled,
-    invariants: Sequence[Declaration],
-    options: VerifyOptions,
-    progress: Progress,
-    reached: Tell = lambda result: None,
-) -> Report:
-    """Verify a spec with some invariants more, like any other."""
-    report = verify(extended(one, invariants).model, options, progress, reached)
-    names = tuple(declaration.name for declaration in claims(invariants))
-    number = sum(property_.name in names for property_ in report.model.properties)
-    there = {property_.name for property_ in report.model.properties}
-    names += tuple(n for n in claim_names(invariants) if n in there and n not in names)
-    properties = tuple(
-        structs.replace(result, found=number)
-        if result.property.kind == "safety" and result.status == "proved"
-        else result
-        for result in report.properties
-    )
-    inferred = Inferred(names, (), text_of(invariants), lemmas=_named(invariants))
-    return structs.replace(report, properties=properties, inferred=inferred)

@@ -12,9 +12,9 @@ from accordant.modelcheck import LIVENESS_STATES
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
 
-    from accordant.model.system import Property
+    from accordant.model.system import Model, Property
     from accordant.prove.advice import Advisor
-    from accordant.verdict import Obligation
+    from accordant.verdict import ObligationResult
 
 Progress: TypeAlias = Callable[[int, int, str], None]
 """Called with how much is done, of how much, and a description of the current work."""
@@ -42,6 +42,8 @@ class VerifyOptions:
     `derived`: the names of the properties that were read off the code, on which there are no notes.
     `likely`: unproved invariants, which a counterexample to induction satisfies if it can.
     `on_failure` is called when an obligation has turned out to be false.
+    `on_step` gets a counterexample to induction while the search for a proof continues, and later
+    ones that satisfy more lemmas. `quick`: neither inference nor a long search follows.
     """
 
     timeout: float = 300.0
@@ -63,7 +65,9 @@ class VerifyOptions:
     advisor: Advisor | None = None
     derived: frozenset[str] = frozenset()
     likely: tuple[Property, ...] = ()
-    on_failure: Callable[[Obligation], None] | None = None
+    on_failure: Callable[[ObligationResult], None] | None = None
+    on_step: Callable[[Model, ObligationResult], None] | None = None
+    quick: bool = False
 
     @property
     def before_inference(self) -> bool:

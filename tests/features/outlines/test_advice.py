@@ -6,7 +6,7 @@ import accordant
 import pytest
 from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
-from accordant.pipeline import lemmas
+from accordant.pipeline import lemmas, unfinished
 
 from tests.compiling import compile_text
 from tests.inference.derived.off import without_derived_lemmas as without_derived_lemmas
@@ -64,7 +64,7 @@ def test_a_step_that_only_prepares_a_violation_names_the_code_that_commits_it(fa
 def test_only_lemmas_without_answers_and_late_calls_are_offered():
     plain = Declaration("even", "invariant even: Db.turns % 2 = 0\n")
     found = Found((), False, "time ran out", nearly=(*BOOKKEEPING, plain))
-    assert lemmas._for_users(compile_text(INTERFERENCE), found) == (plain,)
+    assert unfinished._for_users(compile_text(INTERFERENCE), found) == (plain,)
 
 
 @pytest.mark.ci
