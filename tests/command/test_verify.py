@@ -7,8 +7,10 @@ import re
 from pathlib import Path
 
 import pytest
+from accordant.describe.verify import verification
 from accordant.diagnostics import Source, Span
 from accordant.frontend import compile_file
+from accordant.report import render
 from accordant.verdict import (
     FactProved,
     FactResult,
@@ -217,11 +219,37 @@ def test_quorum_lines_read_well_with_any_name() -> None:
     facts = tuple(
         FactResult(kind, "Everyone", FactProved(), span) for kind in ("available", "monotone")
     )
-    lines = text_report(Report(model, (), facts, (), (), (), (), 0.0), "once.accord").splitlines()
+    document = verification(Report(model, (), facts, (), (), (), (), 0.0), "once.accord")
+    lines = render.text(document, details=True).splitlines()
     assert [line.split("  ")[2] for line in lines[2:4]] == [
         "Everyone: the set of all nodes is a quorum",
         "Everyone: every superset of a quorum is a quorum",
     ]
+
+
+QUORUMS = """protocol Quorums
+quorum Most of Node: 2 * size > total
+request Go
+role Node:
+    on request Go: pass
+fact meet: forall p, q: Most: exists n: Node: n in p and n in q
+safety trivial: forall n: Node: requested Go at n implies requested Go
+"""
+
+
+def test_the_short_report_has_only_the_facts_that_are_written_or_fail() -> None:
+    Path("q.accord").write_text(QUORUMS)
+    short = run("verify", "q.accord", "--jobs", "1").out
+    assert re.search(r"  quorums\n    meet +proved\n  safety\n", short)
+    assert "obligation" not in short
+    long = run("verify", "q.accord", "--jobs", "1", "--details").out
+    assert "Most: the set of all nodes is a quorum" in long
+    assert re.search(r"\d+ obligations?: ", long)
+
+    Path("q.accord").write_text(QUORUMS.replace("2 * size > total", "size > total"))
+    failed = run("verify", "q.accord", "--jobs", "1").out
+    assert re.search(r"Most: the set of all nodes is a quorum +refuted", failed)
+    assert "superset" not in failed
 
 
 def undecided(text: str, reason: str) -> list[str]:
@@ -232,7 +260,7 @@ def undecided(text: str, reason: str) -> list[str]:
     obligation = Obligation("preserved", "one_value", action)
     results = (ObligationResult(obligation, Unknown(reason), 0.0),)
     report = text_report(Report(model, (), (), results, (), (), (), 0.0), "open.accord")
-    return report.splitlines()[3:-2]
+    return report.splitlines()[2:-2]
 
 
 def test_what_the_solver_gives_up_comes_with_what_makes_it_hard(work: Path) -> None:
@@ -283,19 +311,21 @@ def test_where_time_ran_out_there_is_nothing_to_say_of_the_spec(work: Path) -> N
 # --- the cache -----------------------------------------------------------------------------------
 
 
-def counts(text: str) -> str:
-    return next(line for line in text.splitlines() if "obligations: " in line).strip()
+def counts(*options: str) -> str:
+    result = run("verify", "once.accord", "--details", *options)
+    assert result.code == 0
+    return next(line for line in result.out.splitlines() if "obligations: " in line).strip()
 
 
 def test_the_second_run_is_answered_from_the_cache(
     work: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("ACCORDANT_CACHE", str(work / "cache"))
-    assert "proved by the solver" in counts(run("verify", "once.accord").out)
-    again = counts(run("verify", "once.accord").out)
+    assert "proved by the solver" in counts()
+    again = counts()
     assert "(cached)" in again
     assert "solver" not in again
-    assert "(cached)" not in counts(run("verify", "once.accord", "--no-cache").out)
+    assert "(cached)" not in counts("--no-cache")
 
 
 @pytest.mark.parametrize("place", ["file", "file/below", "read-only"])
@@ -326,12 +356,10 @@ def test_an_option_names_the_cache(work: Path) -> None:
 
 def test_a_spoilt_cache_is_no_proof(work: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ACCORDANT_CACHE", str(work / "cache"))
-    run("verify", "once.accord")
+    counts()
     for entry in (work / "cache").rglob("*.json"):
         entry.write_bytes(b"\x00 not JSON")
-    result = run("verify", "once.accord")
-    assert result.code == 0
-    assert "(cached)" not in counts(result.out)
+    assert "(cached)" not in counts()
 
 
 # --- executions for the generated code -----------------------------------------------------------

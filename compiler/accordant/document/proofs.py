@@ -536,6 +536,10 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
         """The notes on the liveness claims that were not checked."""
         return [one for one in self.findings if one.kind == "on_demand"]
 
+    def states(self, fact: Fact) -> bool:
+        """Whether a fact is written in the spec, and neither implicit nor inferred."""
+        return fact.kind == "fact" and fact.name not in self.inferred
+
     def verdicts(self) -> Iterator[Fact | Property | ModelChecked | Scenario]:
         """Yield the verdicts on the spec's own claims, in the order of the report."""
         yield from self.facts

@@ -21,9 +21,6 @@ HEIGHT: Final = 27
 _LABEL: Final = 14
 """The column in which the text after a label starts."""
 
-_MANY: Final = 100
-"""From so many obligations on, their count says how near the proof is."""
-
 _STATUSES: Final = ("proved", "blocked", "open", "refuted")
 """From the best to the worst."""
 
@@ -122,6 +119,7 @@ def _status(report: Verification, failure: Failure) -> Iterator[Block]:
         yield Block("inference", report.inference_notes, 2)
     yield Block("checked", [*_checked(failure)], 4, "")
     notes = [f.message for f in report.findings if f.undecided or f.severity == "error"]
+    notes += (f"{fact.title}: {fact.status}" for fact in report.facts if fact.status != "proved")
     notes += (
         f"the marks of {one.name} do not explain an execution"
         for one in report.linearizabilities
@@ -145,14 +143,8 @@ def _proved(report: Verification, nodes: Sequence[Node]) -> Iterator[str]:
         yield plural(inferred, "inferred invariant")
     if derived := sum(node.derived for node in proved):
         yield plural(derived, "derived lemma")
-    facts = {(f.kind, f.name) for f in report.facts if f.status == "proved"}
-    facts |= {("fact", n.name) for n in nodes if n.kind == "fact" and n.status == "proved"}
-    if facts:
-        yield plural(len(facts), "quorum fact")
-    results = report.obligations
-    if len(results) >= _MANY:
-        done = sum(result.status == "proved" for result in results)
-        yield f"{done:,} of {len(results):,} obligations"
+    if facts := sum(fact.status == "proved" and report.states(fact) for fact in report.facts):
+        yield plural(facts, "quorum fact")
 
 
 def _is_of_outline(node: Node) -> bool:
@@ -181,7 +173,7 @@ def _with_joined_outlines(nodes: Sequence[Node]) -> Iterator[Node]:
 
 
 def _open(node: Node) -> str:
-    return f"{node.name} ({len(node.open)} obligations)" if len(node.open) > 1 else node.name
+    return f"{node.name} (in {len(node.open)} steps)" if len(node.open) > 1 else node.name
 
 
 def _checked(failure: Failure) -> Iterator[str]:

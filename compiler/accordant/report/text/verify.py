@@ -145,10 +145,15 @@ def _verdicts(document: Verification, details: bool) -> Iterator[str]:
 
 
 def _summarised(document: Verification) -> Iterator[_Verdict]:
-    """Yield the verdicts without derived lemmas, and with one for each outline."""
+    """Yield the verdicts on what the spec states, with one for each outline.
+
+    An implicit or inferred quorum fact is among them only if it is not proved.
+    """
     derived = _derived(document)
     outlines = joined(document.properties)
     for one in document.verdicts():
+        if isinstance(one, Fact) and one.status == "proved" and not document.states(one):
+            continue
         is_later = (
             one.kind == "assertion" if isinstance(one, Property) else not isinstance(one, Fact)
         )
@@ -221,7 +226,8 @@ def _model_checked(document: Verification, one: ModelChecked, details: bool) -> 
             words = f"holds in these instances{one.within}; not a proof for every number of nodes"
         remarks = [*_instances(one, details)]
         if one.proof is not None and one.proof.failure is None:
-            words = f"proved ({plural(one.proof.obligations, 'obligation')})"
+            count = plural(one.proof.obligations, "obligation")
+            words = f"proved ({count})" if details else "proved"
         elif one.proof is not None and one.status != "refuted":
             remarks.append(f"its proof {one.proof.outcome}: {one.proof.failure}")
             remarks += (f"  {line}" for line in (one.proof.counterexample or "").splitlines())
@@ -269,8 +275,9 @@ def _rest(document: Verification, details: bool) -> Iterator[str]:
         if node.derived:
             yield f"    {node.name:<42} {'proved' if node.status == 'proved' else 'not proved'}"
             yield f"      {node.text.removeprefix(f'invariant {node.name}: ')}"
-    parts = ", ".join(f"{count} {words}" for words, count in counts(document).items())
-    yield f"  {plural(len(document.obligations), 'obligation')}{parts and f': {parts}'}"
+    if details:
+        parts = ", ".join(f"{count} {words}" for words, count in counts(document).items())
+        yield f"  {plural(len(document.obligations), 'obligation')}{parts and f': {parts}'}"
     if document.profile is not None:
         yield from profile_lines(document.profile)
     if details:
@@ -291,7 +298,7 @@ def _rest(document: Verification, details: bool) -> Iterator[str]:
         if all(one.name != other.name for other, _ in failed[:index]):
             yield from _reachability(document, one, state)
     if more := [violation(one) for one, _ in failed[shown:]]:
-        yield from ("", f"  and {plural(len(more), 'more failed obligation')}:")
+        yield from ("", f"  and {plural(len(more), 'more failing step')}:")
         cut = more[_SHOWN:] if more[_SHOWN + 1 :] and not details else []
         yield from (f"    {line}" for line in more[: len(more) - len(cut)])
         yield from [f"    and {len(cut)} others"] * bool(cut)
