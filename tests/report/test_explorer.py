@@ -225,3 +225,54 @@ def test_only_the_page_itself_is_answered():
         assert status(None, {}) == 200
         assert status(save, {"Origin": f"http://{url.netloc}"}) == 200
         assert "scenario saved:" in Path("spec.accord").read_text()
+
+
+LOST_UPDATE = """protocol LostUpdate
+request Go
+output Done
+service Db:
+    n: int
+    operation get(): int: return n
+    operation put(value: int): n := value
+role Worker never crashes:
+    async on request Go:
+        let seen = await Db.get()
+        await Db.put(seen + 1)
+        output Done
+safety counted:
+    forall a, b: Worker: a != b and output Done at a and output Done at b implies Db.n >= 2
+"""
+
+
+@pytest.mark.ci
+def test_calls_have_the_numbers_of_the_report(monkeypatch):
+    file = spec(LOST_UPDATE)
+    result = run("verify", file, "--only", "counted", "--no-infer", "--jobs", "1", "--json")
+    reported = json.loads(result.out)[0]["properties"][0]["execution"]["steps"]
+    stepper = Stepper(file, "", "counted", Call())
+    assert len(stepper.found.trace.steps) > len(reported)
+
+    explorer = Explorer(stepper)
+    here = explorer.answer(Request("open"))
+    assert here.at == len(reported)
+    assert [step.node for step in here.execution.steps] == [step["node"] for step in reported]
+    for at in range(len(reported)):
+        assert explorer.answer(Request("look", 0, at)).at == at
+
+    monkeypatch.setattr("sys.stdin", io.StringIO("back 2\n"))
+    out = run("step", file, "--counterexample", "counted").out
+    assert f"2 steps back, {len(reported) - 2} steps left" in out
+
+
+def test_the_state_after_a_call_lacks_the_steps_that_came_before_its_answer():
+    stepper = Stepper(spec(LOST_UPDATE), "", None, Call())
+    explorer = Explorer(stepper)
+    here = explorer.answer(Request("open"))
+    steps = ("w1: .*Go", "w1.*get.*runs", "w2: .*Go", "w1.*get.*(->|→|answer)", "w2.*get.*runs")
+    for pattern in steps:
+        offer = next(n for n, text in enumerate(here.offers) if re.match(pattern, text))
+        here = explorer.answer(Request("take", here.revision, here.at, offer))
+    assert here.at == len(here.execution.steps) == 4
+    offers = explorer.answer(Request("look", here.revision, 2)).offers
+    assert any(re.match("w1.*put", text) for text in offers)
+    assert not any(re.match("w2.*get", text) for text in offers)

@@ -10,6 +10,7 @@ from contextlib import suppress
 from accordant.command.console import Silent, color, progress
 from accordant.describe.executions import shown_steps, trace_diagram, trace_text
 from accordant.describe.states import Painter, added, changes
+from accordant.describe.stepping import beginning
 from accordant.describe.verify import lasso_of
 from accordant.errors import UsageError
 from accordant.modelcheck.interactive import Offer
@@ -179,7 +180,12 @@ class _Session:
     def _back(self, words: list[str]) -> None:
         if words and not words[0].isdecimal():
             raise UsageError("`back` takes a number of steps")
-        count = self.path.back(int(words[0]) if words else 1)
+        shown = shown_steps(self.model, self.path.trace, self.stepper.refutation)
+        count = min(int(words[0]) if words else 1, len(shown))
+        kept = beginning(self.model, self.path.trace, shown[: len(shown) - count])
+        self.path.back(len(self.path.trace.steps))
+        for step, after in zip(kept.steps, kept.states[1:], strict=True):
+            self.path.take(Offer(step, after))
         left = plural(len(shown_steps(self.model, self.path.trace)), "step")
         print(f"{plural(count, 'step')} back, {left} left")
         self._list(self.path.offers)
@@ -213,9 +219,10 @@ class _Session:
 
     def _path(self) -> None:
         trace = self.path.trace
-        print(trace_text(self.model, trace))
+        found = self.stepper.refutation
+        print(trace_text(self.model, trace, found))
         if trace.steps:
-            print(f"\n{trace_diagram(self.model, trace)}")
+            print(f"\n{trace_diagram(self.model, trace, found=found)}")
 
 
 def _has(text: str, words: list[str]) -> bool:

@@ -15,11 +15,13 @@ from typing import Any, Literal
 
 import msgspec
 
-from accordant.describe.stepping import claims_at, drawn
+from accordant.describe.executions import Shown, shown_steps
+from accordant.describe.stepping import beginning, claims_at, drawn
 from accordant.errors import UsageError
 from accordant.pipeline.stepping import Stepper
 from accordant.report.html.document import Document, Part, Position, Spec
 from accordant.report.html.write import html
+from accordant.verdict import Reachable
 from accordant.version import VERSION
 
 _LONGEST = 4096
@@ -27,7 +29,10 @@ _LONGEST = 4096
 
 
 class Request(msgspec.Struct, frozen=True):
-    """What to do in the state `at` so many steps of the path with this `revision`."""
+    """What to do in the state `at` so many steps of the path with this `revision`.
+
+    Steps are counted as in a report.
+    """
 
     do: Literal["open", "reset", "look", "take", "scenario", "schedule"]
     revision: int = 0
@@ -43,6 +48,8 @@ class Explorer:
         self._stepper, self._path = stepper, stepper.path
         self._first = self._whole = stepper.path.with_starts
         self._revision = 0
+        self._shown: list[Shown] = []
+        self._open_whole()
 
     def page(self) -> str:
         """Return the page, which asks for the path when it has loaded."""
@@ -65,9 +72,9 @@ class Explorer:
             self._whole, self._revision = self._first, self._revision + 1
         if request.do in ("open", "reset"):
             return self._end()
-        if request.revision != self._revision or not 0 <= request.at <= len(self._whole.steps):
+        if request.revision != self._revision or not 0 <= request.at <= len(self._shown):
             return replace(self._end(), message="The path was changed in another window.")
-        path.open(self._whole, request.at)
+        path.open(beginning(stepper.model, self._whole, self._shown[: request.at]))
         try:
             if request.do == "take":
                 if not 0 <= request.offer < len(path.offers):
@@ -79,20 +86,25 @@ class Explorer:
             message = save[request.do](request.name) if request.do in save else ""
         except UsageError as error:
             message = str(error)
-        return replace(self._here(), message=message)
+        return replace(self._here(request.at), message=message)
+
+    @property
+    def _found(self) -> Reachable | None:
+        return self._stepper.found if self._whole is self._first else None
+
+    def _open_whole(self) -> None:
+        self._path.open(self._whole)
+        self._shown = shown_steps(self._stepper.model, self._whole, self._found)
 
     def _end(self) -> Position:
-        self._path.open(self._whole)
-        found = self._stepper.found if self._whole is self._first else None
-        return replace(self._here(), execution=drawn(self._path, found))
+        self._open_whole()
+        return replace(self._here(len(self._shown)), execution=drawn(self._path, self._found))
 
-    def _here(self) -> Position:
+    def _here(self, at: int) -> Position:
         path = self._path
         offers = tuple(map(self._stepper.text, path.offers))
         changing = sum(map(path.changes, path.offers))
-        return Position(
-            self._revision, len(path.trace.steps), (*claims_at(path),), offers, changing
-        )
+        return Position(self._revision, at, (*claims_at(path),), offers, changing)
 
 
 class _Server(ThreadingHTTPServer):

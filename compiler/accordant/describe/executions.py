@@ -101,12 +101,10 @@ class Shown:
     records: Sequence[str]
 
 
-def shown_steps(
-    model: Model, trace: Trace, found: Reachable | None = None, fold: bool = True
-) -> list[Shown]:
+def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> list[Shown]:
     """Return the steps of a report on an execution, which may be that of a verdict.
 
-    Those of a lasso include messages that were sent before. With `fold`, a call is one step.
+    Those of a lasso include messages that were sent before. A call is one step where possible.
     """
     painter = Painter(model, trace.states[0], trace.named, plain=True)
     endless = None if found is None else found.endless
@@ -134,7 +132,7 @@ def shown_steps(
         moments.append(calls.Moment(None if timed else node, text.event, quiet, crashes))
         before = after
     cuts = () if endless is None else (endless.since, endless.again)
-    entries = calls.folded(moments, cuts if fold else range(len(moments)))
+    entries = calls.folded(moments, cuts)
     number, steps = calls.numbers(entries), []
     for entry in entries:
         parts = [single[index] for index in entry.steps]
@@ -401,9 +399,9 @@ def integer_parameters(model: Model, state: Structure) -> tuple[tuple[str, int],
 # --- executions -----------------------------------------------------------------------------------
 
 
-def trace_text(model: Model, trace: Trace) -> str:
+def trace_text(model: Model, trace: Trace, found: Reachable | None = None) -> str:
     """Return an execution as numbered steps, each with what it wrote and sent."""
-    return _listing(model, trace, shown_steps(model, trace), None)
+    return _listing(model, trace, shown_steps(model, trace, found), None)
 
 
 def _listing(model: Model, trace: Trace, steps: Sequence[Shown], stable: int | None) -> str:
@@ -422,9 +420,11 @@ def _listing(model: Model, trace: Trace, steps: Sequence[Shown], stable: int | N
     return "\n".join((*lines, *history_lines(model, trace, numbers)))
 
 
-def trace_diagram(model: Model, trace: Trace, width: int = 100) -> str:
+def trace_diagram(
+    model: Model, trace: Trace, width: int = 100, found: Reachable | None = None
+) -> str:
     """Return an execution as a message-sequence diagram of at most `width` columns."""
-    return _diagram(model, trace, shown_steps(model, trace), width)
+    return _diagram(model, trace, shown_steps(model, trace, found), width)
 
 
 def _diagram(
@@ -472,12 +472,10 @@ def _unsent(model: Model, state: Structure, step: Step) -> Structure:
     return replace(state, relations={**state.relations, **others})
 
 
-def trace_data(
-    model: Model, trace: Trace, found: Reachable | None = None, fold: bool = True
-) -> Data:
+def trace_data(model: Model, trace: Trace, found: Reachable | None = None) -> Data:
     """Return an execution as JSON-ready data: elements, and steps with their changes."""
     painter = Painter(model, trace.states[0], trace.named, plain=True)
-    shown, steps = shown_steps(model, trace, found, fold), list[Data]()
+    shown, steps = shown_steps(model, trace, found), list[Data]()
     endless = None if found is None else found.endless
     stable = endless.again if endless is not None and endless.stable else None
     for one in shown:

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import product
 
-from msgspec import convert
+from msgspec import convert, structs
 
 from accordant.describe import common
-from accordant.describe.executions import trace_data
+from accordant.describe.executions import Shown, trace_data
 from accordant.describe.relevant import witness
 from accordant.describe.verify import lasso_of
 from accordant.document.common import Action, Execution
@@ -17,7 +17,7 @@ from accordant.finite.evaluate import carrier, evaluate
 from accordant.finite.naming import Naming
 from accordant.model.system import Eventuality, Model
 from accordant.modelcheck.interactive import Path
-from accordant.modelcheck.replay import violations
+from accordant.modelcheck.replay import replay, violations
 from accordant.report.html import document as page
 from accordant.report.html.executions import execution, handlers_of, lines_of, with_lasso
 from accordant.report.html.runs import unchecked_claims
@@ -25,9 +25,9 @@ from accordant.verdict import Reachable, Trace
 
 
 def drawn(path: Path, found: Reachable | None) -> page.Execution:
-    """Return a path with one row for each step of the model. It may be a verdict's execution."""
+    """Return a path with the steps that a report shows. It may be a verdict's execution."""
     model, trace = path.model, path.trace
-    data = convert(trace_data(model, trace, found, fold=False), Execution)
+    data = convert(trace_data(model, trace, found), Execution)
     handlers = handlers_of([Action(one.name, common.place(one.span)) for one in model.actions])
     broken = path.broken()
     if found is not None and any(one.name == found.name for one in model.scenarios):
@@ -38,13 +38,27 @@ def drawn(path: Path, found: Reachable | None) -> page.Execution:
     why = None if found is None else witness(model, found)
     shown = execution(data, handlers, title="The path", tone="plain", witness=why)
     if found is not None and found.endless is not None:
-        return with_lasso(shown, lasso_of(model, found, found.endless, fold=False))
+        return with_lasso(shown, lasso_of(model, found, found.endless))
     if found is not None and any(one.name == found.name for one in model.linearizabilities):
         return replace(shown, ending=f"{found.name} is violated: this history is not linearizable")
     if found is None or why is None:
         return shown
     verdict = "is false here" if found.name in broken else "is unreachable from this state"
     return replace(shown, ending=f"{found.name} {verdict}", ending_lines=lines_of(why.place))
+
+
+def beginning(model: Model, trace: Trace, shown: Sequence[Shown]) -> Trace:
+    """Return the part of an execution that the first steps of its report stand for.
+
+    A report joins a call with its outcome, although other steps may lie between. These are left
+    out, unless the rest cannot happen without them.
+    """
+    indices = sorted(index for step in shown for index in step.steps)
+    end = max(indices, default=-1) + 1
+    part = Trace(trace.states[: end + 1], trace.steps[:end])
+    if len(indices) < end:
+        part = replay(model, trace.states[0], [trace.steps[index] for index in indices]) or part
+    return structs.replace(trace, states=part.states, steps=part.steps)
 
 
 def claims_at(path: Path) -> Iterator[page.Claim]:

@@ -121,6 +121,9 @@ def with_verdict(
         case ScenarioResult():
             section, entry = "scenarios", _scenario(model, last)
     changes = {section: [*getattr(document, section), entry]}
+    written = {fact.name for fact in model.facts}
+    if isinstance(last, FactResult) and last.kind == "fact" and last.name not in written:
+        changes["inferred"] = [*document.inferred, last.name]
     return structs.replace(document, **changes, graph=_graph(report_so_far(model, results)))
 
 
@@ -427,13 +430,13 @@ def _assumes(model: Model, result: Result) -> Iterator[str]:
             yield f"not checked with lost messages: {reason}"
 
 
-def lasso_of(model: Model, found: Reachable, endless: Endless, fold: bool = True) -> doc.Lasso:
-    """Return how an execution continues forever. For `fold`, see `shown_steps`."""
+def lasso_of(model: Model, found: Reachable, endless: Endless) -> doc.Lasso:
+    """Return how an execution continues forever."""
     from accordant.describe.executions import shown_before, step_numbers
     from accordant.describe.links import lost
     from accordant.describe.stalls import why_stalled
 
-    numbers = step_numbers(model, found) if fold else {n: n for n in range(len(found.trace.states))}
+    numbers = step_numbers(model, found)
     cuts = endless.since, endless.again, len(found.trace.steps)
     since, start, steps = (shown_before(numbers, cut) for cut in cuts)
     endless = structs.replace(endless, since=since, again=start)
