@@ -170,6 +170,23 @@ def budget(seconds: float | None) -> Iterator[Deadline]:
         _limit.reset(token)
 
 
+class Account:
+    """Seconds for one job, whose phases may alternate with those of other jobs."""
+
+    def __init__(self, seconds: float) -> None:
+        self._left = seconds
+
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        """Give the body a `budget` of the seconds that are left, and deduct those that it takes."""
+        end = Deadline(self._left)
+        try:
+            with budget(self._left):
+                yield
+        finally:
+            self._left = end.seconds_left
+
+
 @contextmanager
 def last_resort(action: Callable[[], None] | None) -> Iterator[None]:
     """Call `action` from another thread if limited work in the body cannot be interrupted."""
@@ -205,6 +222,14 @@ def limited(seconds: float | None, work: Callable[[], _Result]) -> _Result:
             watchdog.stop()
             _watchdog.reset(token)
             signal.signal(signal.SIGVTALRM, outer or signal.SIG_DFL)
+
+
+def phase(doing: str, work: Callable[[], _Result], seconds: float | None = None) -> _Result:
+    """Do what `limited` does. The error says what was interrupted, unless an inner phase has."""
+    try:
+        return limited(seconds, work)
+    except OutOfTime as error:
+        raise OutOfTime(str(error) or f"the time limit was reached while {doing}") from None
 
 
 def detached(work: Callable[[], _Result]) -> _Result:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from accordant.deadline import OutOfTime, limited
+from accordant.deadline import phase
 from accordant.diagnostics import Diagnostic, Diagnostics, Source, SpecError
 from accordant.diagnostics.too_deep import too_deep
 from accordant.errors import InternalError, UsageError
@@ -42,10 +42,7 @@ def compile_file(path: Path) -> Compiled:
 
 def compile_within(path: Path, seconds: float | None) -> Compiled:
     """Do what `compile_file` does; raise `OutOfTime`, with a message, if it takes too long."""
-    try:
-        return limited(seconds, lambda: compile_file(path))
-    except OutOfTime:
-        raise OutOfTime(f"the time limit was reached while compiling {path}") from None
+    return phase(f"compiling {path}", lambda: compile_file(path), seconds)
 
 
 def compile_source(source: Source, imports: Sequence[Source] = ()) -> Compiled:

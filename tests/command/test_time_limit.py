@@ -7,13 +7,16 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 from contextlib import suppress
+from pathlib import Path
 
 import pytest
-from accordant import deadline
+from accordant import deadline, frontend
 from accordant.command.main import main
 from accordant.deadline import OutOfTime, budget, limited, time_left
 from accordant.model.term import BOOL, Iff, Var, symbols_of
+from accordant.pipeline import proof
 
 SPEC = """protocol Lamp
 request Press
@@ -123,6 +126,91 @@ def test_an_interrupted_verification_is_unknown(spec, monkeypatch, capsys, tmp_p
 def test_other_phases_obey_the_limit(spec, monkeypatch, command, phase):
     hang_in(monkeypatch, phase)
     assert main([command, spec]) == 3
+
+
+@pytest.fixture
+def wait(monkeypatch):
+    """Return a function that moves the clock forward."""
+    clock = time.monotonic
+    skipped = []
+    monkeypatch.setattr(time, "monotonic", lambda: clock() + sum(skipped))
+    return skipped.append
+
+
+def takes(monkeypatch, wait, module, name, seconds):
+    """Make a function slow. Return a list of the seconds that are left at each of its calls."""
+    real = getattr(module, name)
+    left = []
+
+    def slow(*arguments, **keywords):
+        left.append(time_left())
+        result = real(*arguments, **keywords)
+        wait(seconds)
+        return result
+
+    monkeypatch.setattr(module, name, slow)
+    return left
+
+
+@pytest.fixture
+def specs(spec, monkeypatch):
+    monkeypatch.chdir(Path(spec).parent)
+    names = ["first.accord", "second.accord"]
+    for name in names:
+        Path(name).write_text(SPEC.partition("possible")[0])
+    return names
+
+
+@pytest.mark.parametrize("command", ["verify", "build"])
+def test_all_specs_and_phases_share_a_limit_that_is_given(specs, monkeypatch, wait, command):
+    takes(monkeypatch, wait, frontend, "compile_file", 1000)
+    left = takes(monkeypatch, wait, proof, "verify_with_found", 3000)
+    assert main([command, *specs, "--timeout", "10000", "--jobs", "1"]) == 0
+    assert [round(seconds, -3) for seconds in left] == [8000, 5000]
+
+
+@pytest.mark.parametrize("command", ["verify", "build"])
+def test_each_spec_has_the_default_limit_for_all_of_its_phases(specs, monkeypatch, wait, command):
+    takes(monkeypatch, wait, frontend, "compile_file", 100)
+    left = takes(monkeypatch, wait, proof, "verify_with_found", 120)
+    assert main([command, *specs, "--jobs", "1"]) == 0
+    assert [round(seconds, -2) for seconds in left] == [200, 200]
+
+
+def test_a_spec_that_is_finished_in_time_is_built(specs, monkeypatch, wait, capsys):
+    real = proof.verify_with_found
+
+    def slow(one, options, advance, *more):
+        if one.source.path == specs[1]:
+            advance(0, 1, "a slow phase")
+            wait(10000)
+        return real(one, options, advance, *more)
+
+    monkeypatch.setattr(proof, "verify_with_found", slow)
+    assert main(["build", *specs, "--timeout", "1000", "--jobs", "1"]) == 2
+    assert "the time limit was reached" in capsys.readouterr().err
+    assert "Validated: yes." in Path("generated/first.py").read_text()
+    assert not Path("generated/second.py").exists()
+
+
+@pytest.mark.parametrize(
+    ("function", "doing"),
+    [
+        ("pipeline.independent_checks.certify", "checking the proof"),
+        ("pipeline.independent_checks.interpret", "running the interpreter"),
+        ("pipeline.build.emit", "generating the module"),
+    ],
+)
+def test_an_interrupted_check_passes_nothing(specs, monkeypatch, capsys, function, doing):
+    hang_in(monkeypatch, function)
+    message = f"the time limit was reached while {doing}"
+    assert main(["build", specs[0], "--jobs", "1"]) == 2
+    assert message in capsys.readouterr().err
+    assert not Path("generated/first.py").exists()
+    if "independent_checks" in function:
+        assert main(["verify", specs[0], "--check", "--certificate", "proof", "--jobs", "1"]) == 3
+        assert message in capsys.readouterr().out
+        assert not Path("proof").exists()
 
 
 def test_a_process_that_cannot_be_interrupted_ends(spec):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from argparse import Namespace
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from typing import Any, TypeVar
 
 from accordant_common.errors import without_passwords
@@ -15,6 +16,7 @@ from accordant.command.arguments import settings_of
 from accordant.command.console import color
 from accordant.command.main import report_errors
 from accordant.command.output import output
+from accordant.deadline import budget
 from accordant.errors import UsageError
 from accordant.interrupts import INTERRUPTED, interruptible
 from accordant.options import settings
@@ -32,9 +34,14 @@ def _run(
     kind: type[_Settings],
 ) -> int:
     """Run a pipeline that uses a solver in this process, on the `given` input."""
-    with output(options, command) as shown, interruptible():
+    with output(options, command) as shown, interruptible(), _whole_command(options):
         run(pipeline, given, settings_of(kind, options), shown)
     return shown.exit_code
+
+
+def _whole_command(options: Namespace) -> AbstractContextManager[object]:
+    """Let all files share a `--timeout` that is given. The default limit is for each of them."""
+    return budget(getattr(options, "timeout", None))
 
 
 def check(options: Namespace) -> int:
@@ -58,7 +65,7 @@ def check(options: Namespace) -> int:
 
 def verify(options: Namespace) -> int:
     """Run `accordant verify`."""
-    with output(options, "verify") as shown, interruptible():
+    with output(options, "verify") as shown, interruptible(), _whole_command(options):
         verify_all(options.files, settings_of(settings.VerifySettings, options), shown)
     return shown.exit_code
 

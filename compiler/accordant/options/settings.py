@@ -29,7 +29,7 @@ Mode: TypeAlias = Literal["stop", "rolling", "rollback"]
 MODES: Final[tuple[Mode, ...]] = ("stop", "rolling", "rollback")
 """The ways to upgrade a cluster. Each includes the executions of the one before."""
 
-TIME_LIMIT: Final = "time limit; what is undecided by then is unknown"
+TIME_LIMIT: Final = "time limit for the whole command; what is undecided by then is unknown"
 
 
 def option(kind: Kind, help: str, default: object = None, *flags: str) -> Any:

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from accordant.deadline import budget, time_left
+from accordant.deadline import Account, OutOfTime, phase, time_left
 from accordant.describe.common import on_demand, spec_header
 from accordant.describe.validation import validation as described
 from accordant.describe.verify import verification
@@ -45,22 +45,45 @@ if TYPE_CHECKING:
 BUILT: frozenset[Status] = frozenset(("proved", "as expected", "nothing claimed"))
 """What a spec may be found to be to be built: a module says itself if nothing was to be proved."""
 
+_EMITTING = "generating the module"
+
 
 def build(paths: Sequence[Path], given: BuildSettings, call: Call) -> list[Build]:
     """Build specs. Those that are proved are built even if others are refused."""
     settings, output, unproved, check = given.proof, given.output, given.unproved, given.check
-    compiled = [compile_within(path, settings.timeout) for path in paths]
+    accounts = [Account(settings.timeout) for _ in paths]
+    compiled = []
+    for path, account in zip(paths, accounts, strict=True):
+        with account.running():
+            compiled.append(compile_within(path, None))
     targets = _targets(paths, output, compiled)
-    plans = {target: plan_of(one, settings) for target, one in targets.items()}
-    proofs = {} if unproved else _proofs(targets, plans, settings, call)
-    refused = {path: proof.refusal for path, proof in proofs.items() if proof.refusal}
-    modules = {
-        target: _checked(one, target, proofs[target], settings, call, compare=check)
-        if target in proofs
-        else _Module(_text(one, target, _unproved(plans[target]), wording.UNPROVED), Validated(()))
-        for target, one in targets.items()
-        if target not in refused
-    }
+    plans = {}
+    for (target, one), account in zip(targets.items(), accounts, strict=True):
+        with account.running():
+            plans[target] = plan_of(one, settings)
+
+    # Each spec is finished before the next begins, so that time runs out on the last ones only.
+    proofs: dict[Path, _Proof] = {}
+    modules: dict[Path, _Module] = {}
+    refused: dict[Path, Diagnostic] = {}
+    models = [one.model for one in compiled]
+    with worker_pool(None if unproved else settings.workers) as pool:
+        for (target, one), account in zip(targets.items(), accounts, strict=True):
+            try:
+                with account.running():
+                    if unproved:
+                        modules[target] = _without_proof(one, target, plans[target])
+                        continue
+                    own = sized_for(one.model, settings, models)
+                    proof = proofs[target] = _proof(one, plans[target], own, pool, call)
+                    if proof.refusal is not None:
+                        refused[target] = proof.refusal
+                        continue
+                    modules[target] = _checked(one, target, proof, settings, call, compare=check)
+            except OutOfTime as error:
+                if error is call.raised:
+                    raise
+                refused[target] = _interrupted(one, error)
     wrong = [module.difference for module in modules.values() if module.difference]
     modules = {path: module for path, module in modules.items() if not module.difference}
     if not check:
@@ -207,21 +230,19 @@ def _checked(
     To `compare` is to get the same answer with any solver: the statement on the proof check is
     then taken from the existing module.
     """
-    call.begin(one.model.name)
     assert proof.report is not None
-    with budget(settings.timeout - (proof.upgrade or proof.report).seconds):
-        if compare:
-            return _validated(
-                one, target, proof, settings, call, rechecks.statement_in(_read(target) or "")
-            )
-        from accordant.pipeline.independent_checks import Contradicted, recheck
+    if compare:
+        return _validated(
+            one, target, proof, settings, call, rechecks.statement_in(_read(target) or "")
+        )
+    from accordant.pipeline.independent_checks import Contradicted, recheck
 
-        checking = replace(settings, check=True)
-        try:
-            found = recheck(one, proof.report, proof.upgrade, checking, call).checks
-        except Contradicted as error:
-            return _Module("", Validated(()), f"{error} {target} is not written.")
-        module = _validated(one, target, proof, settings, call, rechecks.statement(found.checker))
+    checking = replace(settings, check=True)
+    try:
+        found = recheck(one, proof.report, proof.upgrade, checking, call).checks
+    except Contradicted as error:
+        return _Module("", Validated(()), f"{error} {target} is not written.")
+    module = _validated(one, target, proof, settings, call, rechecks.statement(found.checker))
     return replace(module, check=found)
 
 
@@ -232,7 +253,7 @@ def _validated(
 
     `stated` are the header's lines on the proof check.
     """
-    text = _text(one, target, proof, stated + wording.statement(()))
+    text = phase(_EMITTING, lambda: _text(one, target, proof, stated + wording.statement(())))
     try:
         found = validated(text, one, time_left(), settings.cache is not False, call)
     except Exception as error:  # a bug in the validator must not withhold a proved module
@@ -286,33 +307,27 @@ def _assumed(one: Compiled, proof: _Proof) -> list[str]:
     return statements(one.model, proved, [*possible, *holding], upgrades)
 
 
-def _unproved(plan: Plan | None) -> _Proof:
-    return _Proof(None, () if plan is None else (recorded(plan, None),))
+def _without_proof(one: Compiled, target: Path, plan: Plan | None) -> _Module:
+    def text() -> str:
+        upgrades = () if plan is None else (recorded(plan, None),)
+        return _text(one, target, _Proof(None, upgrades), wording.UNPROVED)
+
+    return _Module(phase(_EMITTING, text), Validated(()))
 
 
-def _proofs(
-    targets: Mapping[Path, Compiled],
-    plans: Mapping[Path, Plan | None],
-    settings: VerifySettings,
-    call: Call,
-) -> dict[Path, _Proof]:
-    """Verify the spec of each module, and the upgrade to it if there is one."""
+def _proof(
+    one: Compiled, plan: Plan | None, settings: VerifySettings, pool: WorkerPool | None, call: Call
+) -> _Proof:
+    """Verify a spec, and the upgrade to it if there is one."""
     from accordant.pipeline.proof import prove
 
-    proofs, models = {}, [one.model for one in targets.values()]
-    with worker_pool(settings.workers) as pool:
-        for target, one in targets.items():
-            call.begin(one.model.name)
-            own = sized_for(one.model, settings, models)
-            if (plan := plans[target]) is not None:
-                proofs[target] = _upgrade(plan, own, pool, call)
-                continue
-            report = prove(one, own, pool, call, search=False)
-            document = verification(report, one.source.path, one.warnings)
-            call.report(document, Extras(one.source, Warnings.of(one.warnings)))
-            refusal = None if _may_build(report) else _refusal(one, report)
-            proofs[target] = _Proof(report, (), refusal)
-    return proofs
+    call.begin(one.model.name)
+    if plan is not None:
+        return _upgrade(plan, settings, pool, call)
+    report = prove(one, settings, pool, call, search=False)
+    document = verification(report, one.source.path, one.warnings)
+    call.report(document, Extras(one.source, Warnings.of(one.warnings)))
+    return _Proof(report, (), None if _may_build(report) else _refusal(one, report))
 
 
 def _may_build(report: Report) -> bool:
@@ -349,7 +364,13 @@ def _refusal(one: Compiled, report: Report) -> Diagnostic:
     """Say that a spec is not proved. Unless time ran out, `verify` has to search for the cause."""
     message = f"`{one.protocol.name}` is not proved, so it is not built"
     advice = f"run `accordant verify {one.source.path}` for details, or build it with --unproved"
-    if report.status == "unknown" and any(f.kind == "out_of_time" for f in report.findings):
-        message += ": the time limit was reached"
+    late = [finding.message for finding in report.findings if finding.kind == "out_of_time"]
+    if report.status == "unknown" and late:
+        message += f": {late[0]}"
         advice = f"raise it with --timeout, or run `accordant verify {one.source.path}` for details"
     return Diagnostic(Code.UNPROVED, message, one.protocol.span, advice)
+
+
+def _interrupted(one: Compiled, error: OutOfTime) -> Diagnostic:
+    message = f"`{one.protocol.name}` is not built: {str(error) or 'the time limit was reached'}"
+    return Diagnostic(Code.UNPROVED, message, one.protocol.span, "raise it with --timeout")

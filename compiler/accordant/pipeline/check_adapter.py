@@ -29,7 +29,7 @@ from accordant_runtime.types import OpaqueShape, inside
 from accordant.deadline import Deadline, OutOfTime, limited
 from accordant.document.histories import AdapterCheck, ShownCall
 from accordant.errors import UsageError
-from accordant.frontend import compile_file
+from accordant.frontend import compile_within
 from accordant.options.kinds import sizes_of
 from accordant.options.settings import AdapterSettings
 from accordant.pipeline.calls import Call, Extras
@@ -51,7 +51,7 @@ def check_adapter(
         asyncio.get_running_loop()
         raise UsageError("the check runs its own event loop; call it through `asyncio.to_thread`")
     if isinstance(source, Path) and source.suffix != ".py":
-        module = module_of(compile_file(source).protocol)
+        module = module_of(compile_within(source, settings.timeout).protocol)
     else:
         module = load(source, prefer_imported=True)
     call.begin(module.PROTOCOL)

@@ -33,7 +33,7 @@ from accordant.describe.log_steps import log_execution
 from accordant.describe.logs import log_check
 from accordant.document.runs import LogCheck
 from accordant.errors import UsageError
-from accordant.frontend import compile_file
+from accordant.frontend import compile_within
 from accordant.options.kinds import path_of
 from accordant.options.settings import LogSettings
 from accordant.pipeline.calls import Call, Extras
@@ -54,10 +54,11 @@ def check_log(logs: object, settings: LogSettings, call: Call) -> LogCheck:
         raise UsageError(f"logs: {logs!r:.60} is neither a path nor a list of paths or events")
     rest: Iterator[Any] = iter([logs] if isinstance(logs, str | os.PathLike) else logs)
     given = list(islice(rest, 1))
-    one, timeout = compile_file(settings.spec), settings.timeout
+    began, timeout = time.monotonic(), settings.timeout
+    one = compile_within(settings.spec, timeout)
     refuse_services(one.model, "the check of logs")
     call.begin(one.model.name)
-    began, module, reader = time.monotonic(), module_of(one.protocol), Reader(_mapper(settings.map))
+    module, reader = module_of(one.protocol), Reader(_mapper(settings.map))
 
     def continues(done: int, total: int) -> bool:
         call.advance(done, total, "lines")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -12,6 +13,7 @@ from accordant_common.files import drafting
 
 from accordant.cache.store import Store
 from accordant.certify.renewal import Renewed
+from accordant.deadline import budget, phase
 from accordant.describe.common import spec_header
 from accordant.describe.independent_checks import checker
 from accordant.document.proofs import ProofCheck, Scripts
@@ -35,7 +37,7 @@ def check_proof(file: Path, settings: CheckProofSettings, call: Call) -> ProofCh
     """Check a certificate for a spec and its upgrade."""
     folder, until = settings.smtlib, time.monotonic() + settings.timeout
     memory = None if settings.cache is False else Store().confirmed
-    with interruptible(give_up=None):
+    with interruptible(give_up=None), budget(settings.timeout):
         one = compile_within(settings.spec, settings.timeout)
         plan = plan_of(one, settings)
         call.begin(one.model.name, Warnings.of(one.warnings))
@@ -43,7 +45,8 @@ def check_proof(file: Path, settings: CheckProofSettings, call: Call) -> ProofCh
             given = read_certificate(file)
             if folder is not None:
                 _prepare(folder)
-            checked = check_certificate(
+            checking = partial(
+                check_certificate,
                 given,
                 one,
                 Options(until, processes(settings.jobs), memory, scripts=folder is not None),
@@ -53,6 +56,7 @@ def check_proof(file: Path, settings: CheckProofSettings, call: Call) -> ProofCh
                 plan.earlier if plan else (),
                 Renewed,
             )
+            checked = phase("checking the proof", checking)
         except Refused as error:
             arguments = plan.arguments if plan else one.source.path
             new = f"\n`accordant verify {arguments} --certificate FILE` writes a new certificate"

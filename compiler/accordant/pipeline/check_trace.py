@@ -16,7 +16,7 @@ from accordant.conformance.recorded import TraceError, read_recording, trace_fil
 from accordant.describe.trace import Witness, recorded_execution, trace_check
 from accordant.document.runs import TraceCheck
 from accordant.errors import UsageError
-from accordant.frontend import compile_file, is_built_from
+from accordant.frontend import compile_within, is_built_from
 from accordant.options.kinds import service_urls
 from accordant.options.settings import TraceSettings
 from accordant.pipeline.calls import Call, Extras
@@ -26,9 +26,10 @@ from accordant.pipeline.modules import load, module_of
 
 def check_trace(folder: Path, settings: TraceSettings, call: Call) -> TraceCheck:
     """Check that every step recorded in a directory is a step of the spec's model."""
-    one, module, timeout = compile_file(settings.spec), settings.module, settings.timeout
+    began, module, timeout = time.monotonic(), settings.module, settings.timeout
+    one = compile_within(settings.spec, timeout)
     call.begin(one.model.name)
-    began, seen, when = time.monotonic(), Witness(), settings.properties
+    seen, when = Witness(), settings.properties
     every = when if isinstance(when, int) else 0 if when == "never" else None
 
     safety_only = settings.safety_only

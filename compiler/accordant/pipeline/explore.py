@@ -34,14 +34,16 @@ _ARMED_SECONDS = 10.0
 
 def explore(path: Path, settings: ExploreSettings, call: Call) -> runs.Exploration:
     """Check every reachable state of finite instances, the smallest first."""
+    whole_command = Deadline(settings.time)
     one = compile_within(path, settings.time)
     warnings = Warnings.of(one.warnings)
     call.begin(one.model.name, warnings)
     one, size, operations = with_operations(one, dict(settings.size))
     sizes = instance_sizes(size, one.model)
+    default = None if sizes else _SECONDS
     options = ExploreOptions(
         sizes,
-        settings.time if settings.time or sizes else _SECONDS,
+        default if settings.time is None else max(0.0, whole_command.remaining),
         int(settings.memory * 2**30),
         symmetric=settings.symmetry,
         saved=default_directory(),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
@@ -11,7 +12,7 @@ from msgspec.structs import replace
 from accordant.cache import Cache
 from accordant.cache.store import Store
 from accordant.certify.writing import certify
-from accordant.deadline import time_left
+from accordant.deadline import OutOfTime, phase, time_left
 from accordant.describe.independent_checks import checker
 from accordant.document import proofs as doc
 from accordant.document.status import EXIT_CODES
@@ -53,12 +54,14 @@ def recheck(
 ) -> Rechecked:
     """Run the proof checker, and with `settings.check` the interpreter.
 
-    They take the time that the enclosing `budget` has left. Raises `Contradicted`.
+    They take the time that the enclosing `budget` has left. Raises `Contradicted`, and `OutOfTime`
+    if one of them has to be interrupted.
     """
     path, interpreted = one.source.path, None
     with interruptible(give_up=None):
         try:
-            certificate, checked = _certify(one, report, upgrade, settings, call)
+            checking = partial(_certify, one, report, upgrade, settings, call)
+            certificate, checked = phase("checking the proof", checking)
         except Refused as error:
             reason = f"the proof checker refuses the prover's certificate: {error}"
             raise Contradicted(wording.contradicted(path, reason)) from error
@@ -67,12 +70,16 @@ def recheck(
             raise Contradicted(wording.contradicted(path, wording.rejection(data)))
         if settings.check:
             call.advance(0, 1, "running the interpreter")
-            interpreted = interpret(one, report)
-            interpreted += Interpreted() if upgrade is None else interpret_upgrade(upgrade)
+            interpreted = phase("running the interpreter", lambda: _interpret(one, report, upgrade))
             if interpreted.disagreement is not None:
                 raise Contradicted(wording.contradicted(path, interpreted.disagreement))
     run = None if interpreted is None else _interpreter(interpreted)
     return Rechecked(certificate, checked, doc.Checks(data, run))
+
+
+def _interpret(one: Compiled, report: Report, upgrade: Upgrade | None) -> Interpreted:
+    found = interpret(one, report)
+    return found if upgrade is None else found + interpret_upgrade(upgrade)
 
 
 def _interpreter(found: Interpreted) -> doc.Interpreter:
@@ -116,7 +123,10 @@ def with_checks(
     call: Call,
 ) -> doc.Verification:
     """Return a document with the checks that the settings ask for, and write its certificate."""
-    found = recheck(one, report, upgrade, settings, call)
+    try:
+        found = recheck(one, report, upgrade, settings, call)
+    except OutOfTime as error:
+        return _unchecked(document, error, settings)
     check = found.checks
     if settings.certificate is not None:
         reason = missing(found.certificate, found.checked, one, upgrade is None or upgrade.safe)
@@ -128,3 +138,15 @@ def with_checks(
     if not EXIT_CODES[document.status] and (doubt := wording.doubt(check)):
         return replace(document, status="unknown", check=replace(check, doubt=doubt))
     return replace(document, check=check)
+
+
+def _unchecked(
+    document: doc.Verification, error: OutOfTime, settings: VerifySettings
+) -> doc.Verification:
+    """Return a document whose checks were interrupted. It does not pass."""
+    message = str(error)
+    if settings.certificate is not None:
+        message += f", so {settings.certificate} is not written"
+    note = doc.Finding("note", "out_of_time", document.protocol, message, None, True)
+    status = document.status if EXIT_CODES[document.status] else "unknown"
+    return replace(document, status=status, findings=[*document.findings, note])

@@ -48,13 +48,14 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
     time, jobs, path = settings.time, processes(settings.jobs), path_of("spec", spec, library.spec)
     if settings.write and path != Path(spec):
         raise UsageError(f"`{spec}` is bundled; copy it first: accordant library --copy {spec}")
+    whole_command = Deadline(time)
     one = compile_within(path, time)
     one = dataclasses.replace(one, model=one.model.with_marks)
     call.begin(one.model.name)
     proofs = None if settings.cache is False else Cache(default_directory())
-    with budget(time), interruptible(give_up=None):
+    with budget(whole_command.remaining), interruptible(give_up=None):
         found = Found(remembered(one, proofs), True)
-        end = Deadline(time - min(_REPORT_SECONDS, time / 20))
+        end = Deadline(whole_command.remaining - min(_REPORT_SECONDS, time / 20))
         again = VerifyOptions(
             time, jobs, cache=proofs, search=False, instances=False, objects=False
         )

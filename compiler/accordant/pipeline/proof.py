@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from accordant.cache import Cache, default_directory
-from accordant.deadline import ACTIVITY, OutOfTime, budget, limited
+from accordant.deadline import ACTIVITY, OutOfTime, budget, limited, time_left
 from accordant.frontend import Compiled
 from accordant.interrupts import interruptible
 from accordant.model.claims import selected, selects_all
@@ -48,8 +48,9 @@ def prove(
     only = selected(one.model, settings.only)
     options = options_of(settings, pool, only, search)
     options = dataclasses.replace(options, sizes=checked_sizes(one.model, settings))
+    phases = ["preparing"]
     with interruptible(give_up=None):
-        with budget(settings.timeout) as deadline, _progress(call) as advance:
+        with budget(settings.timeout) as deadline, _progress(call, phases) as advance:
             seconds = infer_seconds(settings, settings.timeout)
             report = verify_with_found(
                 one, options, advance, seconds, on_verdict, call.warn, reached
@@ -59,7 +60,7 @@ def prove(
                 report = with_delays(report, one, options.cache)
         late = report.status == "unknown" and deadline.remaining <= 0
         if late and all(finding.kind != "out_of_time" for finding in report.findings):
-            report = out_of_time(report, "raise it with --timeout")
+            report = out_of_time(report, phases[-1])
         partial_ = not selects_all(one.model, options.only)
         if partial_ and settings.infer and report.status == "not inductive":
             note = "Invariants are not inferred with --only; verify the whole spec to infer them."
@@ -68,13 +69,18 @@ def prove(
 
 
 @contextmanager
-def _progress(call: Call) -> Iterator[Progress]:
-    """Yield a callback for phases. What a search is `working_on` is added to the latest phase."""
+def _progress(call: Call, in_time: list[str]) -> Iterator[Progress]:
+    """Yield a callback for phases. What a search is `working_on` is added to the latest phase.
+
+    The last phase that begins before the time limit is left in `in_time`.
+    """
     phase = ""
 
     def advance(done: int, total: int, text: str) -> None:
         nonlocal phase
         phase = text
+        if time_left() > 0:
+            in_time[:] = [text]
         call.advance(done, total, text)
 
     token = ACTIVITY.set(lambda text: call.advance(0, 1, f"{phase}: {text}"))

@@ -23,7 +23,7 @@ from msgspec import structs
 from accordant import library
 from accordant.conformance import CheckingError
 from accordant.conformance.coverage import unfired
-from accordant.deadline import Deadline, OutOfTime, limited, time_left
+from accordant.deadline import Deadline, OutOfTime, limited, phase, time_left
 from accordant.describe.common import header
 from accordant.describe.simulate import run_again, simulation
 from accordant.document import runs
@@ -71,7 +71,7 @@ def simulate(given: Path, settings: SimulateSettings, call: Call) -> runs.Run:
         with ExitStack() as files:
             run = _maelstrom if settings.maelstrom else partial(_simulate, files=files)
             work = partial(run, path, settings, call)
-            return work() if settings.timeout is None else limited(settings.timeout, work)
+            return phase(f"simulating {path}", work, settings.timeout)
     except CheckingError as error:
         advice = "" if settings.play else ", or run without checks with --check off"
         raise UsageError(f"{error}{advice}") from None

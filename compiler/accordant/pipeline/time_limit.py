@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from accordant.deadline import OutOfTime, limited
+from accordant.deadline import OutOfTime, limited, time_left
 from accordant.model.system import Model, Property
 from accordant.prove.options import Progress
 from accordant.verdict import (
@@ -41,7 +41,8 @@ def report_in_time(
 
     def advance(done: int, total: int, text: str) -> None:
         nonlocal phase
-        phase = text
+        if time_left() > 0:
+            phase = text
         progress(done, total, text)
 
     def keep(result: Result) -> None:

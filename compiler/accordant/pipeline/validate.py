@@ -3,27 +3,35 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
+from accordant.deadline import Account, OutOfTime, phase, time_left
 from accordant.describe.common import header
 from accordant.describe.validation import validation
 from accordant.document.modules import Validation
+from accordant.frontend import Compiled
 from accordant.options.settings import ValidateSettings
 from accordant.pipeline.calls import Call, Extras, Warnings
 from accordant.pipeline.module_source import ModuleSource, NotGenerated, read_module, spec_of
 from accordant.pipeline.unread_parts import compare
-from accordant.pipeline.validator_run import validated
+from accordant.pipeline.validator_run import Validated, validated
+from accordant.validation.result import Check
 
 
 def validate(paths: Sequence[Path], settings: ValidateSettings, call: Call) -> list[Validation]:
     """Validate modules. All input is read first, so that errors show at once."""
     modules, timeout, documents = _modules(paths), settings.timeout, []
-    specs = [spec_of(module, settings.spec, timeout, "--spec") for module in modules]
-    for module, one in zip(modules, specs, strict=True):
+    accounts = [Account(timeout) for _ in modules]
+    specs = []
+    for module, account in zip(modules, accounts, strict=True):
+        with account.running():
+            specs.append(spec_of(module, settings.spec, timeout, "--spec"))
+    for module, one, account in zip(modules, specs, accounts, strict=True):
         call.begin(one.model.name, module.warning)
-        unread = compare(module, one, settings.previous, timeout)
-        found = validated(module.text, one, timeout, settings.cache is not False, call)
-        checks = (*found.checks, *unread)
+        with account.running():
+            found = _validated(module, one, settings, call)
+        checks = found.checks
         verdicts = validation(checks)
         document = Validation(
             **header(module.path, one.model.name, verdicts.status),
@@ -35,6 +43,19 @@ def validate(paths: Sequence[Path], settings: ValidateSettings, call: Call) -> l
         call.report(document, Extras(warnings=Warnings(module.warning), objects={"checks": checks}))
         documents.append(document)
     return documents
+
+
+def _validated(
+    module: ModuleSource, one: Compiled, settings: ValidateSettings, call: Call
+) -> Validated:
+    """Return the verdicts on the code, and on the parts that the validator does not read."""
+    try:
+        comparing = partial(compare, module, one, settings.previous, settings.timeout)
+        unread = phase("comparing the module with a new one", comparing)
+    except OutOfTime as error:
+        return Validated((Check("", "all parts", "undecided", str(error)),), out_of_time=True)
+    found = validated(module.text, one, time_left(), settings.cache is not False, call)
+    return Validated((*found.checks, *unread), found.out_of_time)
 
 
 def _modules(paths: Sequence[Path]) -> list[ModuleSource]:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from accordant.deadline import budget
+from accordant.deadline import Account, phase
 from accordant.describe.verify import verification, with_verdict
 from accordant.document.proofs import Verification
 from accordant.document.status import UNFINISHED
@@ -61,19 +61,27 @@ def verify(
         check_writable(settings.certificate)
 
     # Compile all specs before any is proved, so that errors show at once.
-    compiled = [demanding(compile_within(path, settings.timeout), settings.only) for path in paths]
+    accounts = [Account(settings.timeout) for _ in paths]
+    compiled = []
+    for path, account in zip(paths, accounts, strict=True):
+        with account.running():
+            one = compile_within(path, None)
+            compiled.append(phase(f"compiling {path}", partial(demanding, one, settings.only)))
     _check_selection(settings, compiled)
-    plans = [None if settings.only else plan_of(one, settings) for one in compiled]
+    plans = []
+    for one, account in zip(compiled, accounts, strict=True):
+        with account.running():
+            plans.append(None if settings.only else plan_of(one, settings))
 
     documents, models = [], [one.model for one in compiled]
     with worker_pool(settings.workers) as pool:
-        for one, plan in zip(compiled, plans, strict=True):
+        for one, plan, account in zip(compiled, plans, accounts, strict=True):
             call.begin(one.model.name, Warnings.of(() if settings.previous else one.warnings))
             if not settings.only or selected(one.model, settings.only):
                 own = sized_for(one.model, settings, models)
                 stream = _Stream(one, own, call)
                 stop = partial(stream.stop, upgrade=plan is not None)
-                with budget(settings.timeout), on_interrupt(stop):
+                with account.running(), on_interrupt(stop):
                     documents.append(_verify(one, plan, own, pool, call, keep, stream))
     return documents
 
