@@ -13,7 +13,7 @@ from msgspec import structs
 from accordant.cache import Cache
 from accordant.deadline import GRACE, Deadline, OutOfTime, time_left
 from accordant.inference.declaration import Declaration
-from accordant.inference.derived.seeds import seeds
+from accordant.inference.derived.seeds import as_lemmas, seeds
 from accordant.inference.ledger import Ledger
 from accordant.inference.lemma import Lemma
 from accordant.inference.logs.schema import Schema
@@ -25,7 +25,7 @@ from accordant.inference.sampling.store import Store
 from accordant.inference.search.cti import Claim
 from accordant.inference.simplify import Simplified
 from accordant.model.system import Model
-from accordant.model.term import symbols_of
+from accordant.model.term import Term, symbols_of
 from accordant.modelcheck.scope import Scope
 from accordant.prove.facts import prove_facts, usable
 from accordant.verdict import Counterexample, FactProved, FactResult
@@ -46,7 +46,8 @@ class Options:
 
     `native`: whether instances may be compiled. `name`: the key of earlier lemmas in the `cache`,
     if the search should start from them. `swapped`: start with the search that seems less suited to
-    the model. `simplify`: search simplified models too.
+    the model. `simplify`: search simplified models too. `earlier`: formulas that held of an earlier
+    version of the spec, from which the searches start.
     """
 
     seconds: float = 120.0
@@ -58,6 +59,7 @@ class Options:
     name: str = ""
     swapped: bool = False
     simplify: bool = True
+    earlier: tuple[Term, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,6 +129,13 @@ class Problem:
         """The candidates that can be read off the code."""
         return seeds(self.plain, self.deadline)
 
+    @cached_property
+    def earlier(self) -> list[Lemma]:
+        """The candidates from an earlier version of the spec."""
+        symbols = {*self.plain.symbols}
+        formulas = (one for one in self.options.earlier if symbols >= symbols_of(one))
+        return as_lemmas(self.plain, formulas)
+
     @property
     def taken(self) -> set[str]:
         """The names that no lemma can have."""
@@ -183,11 +192,11 @@ class Source(ABC):
         """Return what is proved and what is open, if it has candidates but no proof."""
 
     def _known(self) -> list[Lemma]:
-        """Return the derived lemmas, and the other sources' inductive ones without histories."""
+        """Return the derived, the earlier and the others' inductive lemmas, without histories."""
         symbols = {*self.problem.model.symbols}
         others = (source.inductive() or () for source in self.problem.sources if source is not self)
         lemmas = (claim for claims in others for claim in claims if isinstance(claim, Lemma))
-        every = dict.fromkeys((*self.problem.derived, *lemmas))
+        every = dict.fromkeys((*self.problem.derived, *self.problem.earlier, *lemmas))
         return [one for one in every if symbols >= symbols_of(one.formula)]
 
     def _facts(self, used: Collection[str]) -> list[Declaration]:

@@ -11,7 +11,7 @@ from itertools import starmap
 from msgspec import structs
 
 from accordant.cache import Cache, key_of
-from accordant.diagnostics import Source, SpecError
+from accordant.diagnostics import Severity, Source, SpecError
 from accordant.frontend import Compiled, compile_source
 from accordant.inference.declaration import Declaration, text_of
 from accordant.inference.printing.spec_names import spec_words
@@ -26,6 +26,9 @@ _ONE = (
 
 _INFERRED = "inferred invariants"
 """What they are called in the cache."""
+
+_COMPILATIONS = 4
+"""How often the lemmas are compiled, each time without those that had an error."""
 
 _DERIVED = " derived"
 """What follows the number of a cached declaration that can be read off the code."""
@@ -63,6 +66,29 @@ def compiled_with(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
     facts = tuple(structs.replace(f, span=None) if f.name in names else f for f in more.model.facts)
     model = structs.replace(more.model, properties=properties, facts=facts, scenarios=scenarios)
     return Compiled(one.source, more.protocol, model, one.warnings)
+
+
+def with_those_that_compile(
+    one: Compiled, lemmas: list[Declaration]
+) -> tuple[Compiled, list[Declaration]]:
+    """Return the spec with those of some lemmas that compile, such as by having their guards."""
+    first = len(one.source.text.rstrip().split("\n")) + 2
+    for _ in range(_COMPILATIONS):
+        try:
+            return compiled_with(one, lemmas), lemmas
+        except SpecError as error:
+            errors = (found.span for found in error.diagnostics if found.severity is Severity.ERROR)
+            wrong = {span.line for span in errors if span.source.path == one.source.path}
+            kept, line = [], first
+            for lemma in lemmas:
+                end = line + lemma.text.count("\n") + 1
+                if wrong.isdisjoint(range(line, end)):
+                    kept.append(lemma)
+                line = end
+            lemmas = kept if kept != lemmas else []
+        except ValueError:
+            break
+    return one, []
 
 
 def claim_names(declarations: Sequence[Declaration]) -> tuple[str, ...]:

@@ -1,13 +1,15 @@
-"""The proof of a spec with derived lemmas, where its written proof does not suffice.
+"""The stages of a proof that need no inference: the written proof, shallow bugs, derived lemmas.
 
-They are declarations of the language, like inferred ones. The spec is compiled with them and
-verified like any other, so their derivation is not trusted.
+Derived lemmas are declarations of the language, like inferred ones. The spec is compiled with them
+and verified like any other, so their derivation is not trusted.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from msgspec import structs
 
@@ -16,12 +18,12 @@ from accordant.frontend import Compiled, abstracted
 from accordant.inference.declaration import Declaration, text_of
 from accordant.model.claims import selects_all
 from accordant.pipeline.claims import Progress, VerifyOptions, verify
-from accordant.pipeline.declarations import compiled_with, keep, remembered
+from accordant.pipeline.declarations import claim_names, compiled_with, keep, remembered
 from accordant.pipeline.linearizable import Tell
 from accordant.verdict import (
+    FactProved,
     FactResult,
     Inferred,
-    Obligation,
     ObligationResult,
     PropertyResult,
     Refuted,
@@ -29,14 +31,17 @@ from accordant.verdict import (
     Result,
 )
 
+if TYPE_CHECKING:
+    from accordant.pipeline.derived_selection import Selected
+
 _KIND = "derived lemmas"
 """What they are called in the cache."""
 
 
 class _Failed(Exception):
-    """An obligation of the written proof is false; the `result` has its counterexample."""
+    """A proof does not suffice. The `result` has a counterexample to induction, if one is known."""
 
-    def __init__(self, result: ObligationResult) -> None:
+    def __init__(self, result: ObligationResult | None = None) -> None:
         super().__init__()
         self.result = result
 
@@ -51,35 +56,89 @@ def verify_with_derived(
     progress: Progress = lambda done, total, text: None,
     on_verdict: Tell = lambda result: None,
 ) -> Report:
-    """Verify a spec, with those derived lemmas that its proof needs.
+    """Verify a spec, with those derived lemmas that its proof needs."""
+    stages = Stages(one, options, progress, on_verdict)
+    return stages.written() or stages.report(stages.select())
 
-    The written proof comes first, and ends at its first counterexample to induction. A spec with an
-    outline starts with the derivation, since an outline is written for it.
-    """
-    lasting, tell = options.cache, _once(on_verdict)
-    options = replace(options, cache=RunCache(lasting))
-    watching = replace(options, on_failure=_fail)
-    first: Obligation | None = None
-    known = remembered(one, lasting, _KIND) if selects_all(one.model, options.only) else ()
-    if known or not one.model.outlines:
-        spec = compiled_with(one, known)
+
+class Stages:
+    """The stages for one spec, which share their proofs. `lemmas` are those of the last report."""
+
+    def __init__(
+        self, one: Compiled, options: VerifyOptions, progress: Progress, on_verdict: Tell
+    ) -> None:
+        self._one, self._progress = one, progress
+        self._lasting = options.cache
+        self._options = replace(options, cache=RunCache(options.cache))
+        self._tell = _once(on_verdict)
+        self._failure: ObligationResult | None = None
+        self.lemmas: tuple[Declaration, ...] = ()
+
+    def written(self) -> Report | None:
+        """Return the report on the written proof; None at its first counterexample to induction.
+
+        The lemmas that were derived for this very model count as written. Without these an outline
+        is not tried, since it is written for them.
+        """
+        one, options = self._one, self._options
+        if selects_all(one.model, options.only):
+            self.lemmas = remembered(one, self._lasting, _KIND)
+        if one.model.outlines and not self.lemmas:
+            return None
+        spec, watching = compiled_with(one, self.lemmas), replace(options, on_failure=_fail)
         try:
-            return _verify(spec, known, watching, progress, tell)
+            return verify_derived(spec, self.lemmas, watching, self._progress, self._tell)
         except _Failed as failure:
-            first = failure.result.obligation
-            if options.on_step is not None:
+            self._failure = failure.result
+            if options.on_step is not None and failure.result is not None:
                 options.on_step(spec.model, failure.result)
-    from accordant.pipeline.derived_selection import select
+        return None
 
-    chosen = select(one, options, progress, first)
-    options = replace(options, likely=chosen.likely)
-    report = _verify(chosen.spec, chosen.lemmas, options, progress, tell)
-    if not options.only and all(result.status == "proved" for result in report.properties):
-        keep(one.model, chosen.lemmas, lasting, _KIND)
-    failing = [result for result in report.obligations if isinstance(result.verdict, Refuted)]
-    if failing and options.on_step is not None and report.status != "refuted":
-        options.on_step(report.model, failing[0])
-    return report
+    def select(self) -> Selected:
+        """Return the derived lemmas that the claims need."""
+        from accordant.pipeline.derived_selection import select
+
+        first = None if self._failure is None else self._failure.obligation
+        return select(self._one, self._options, self._progress, first)
+
+    def report(self, chosen: Selected) -> Report:
+        """Return the report on the spec with the lemmas that were chosen."""
+        options = replace(self._options, likely=chosen.likely)
+        report = verify_derived(chosen.spec, chosen.lemmas, options, self._progress, self._tell)
+        self.lemmas = chosen.lemmas
+        if not options.only and all(result.status == "proved" for result in report.properties):
+            keep(self._one.model, chosen.lemmas, self._lasting, _KIND)
+        failing = [result for result in report.obligations if isinstance(result.verdict, Refuted)]
+        if failing and options.on_step is not None and report.status != "refuted":
+            options.on_step(report.model, failing[0])
+        return report
+
+
+def if_proved(
+    lemmas: Sequence[Declaration],
+    options: VerifyOptions,
+    reached: Tell,
+    attempt: Callable[[VerifyOptions, Tell], Report],
+) -> Report | None:
+    """Return the report of an attempt with lemmas that are only a guess, if it proves everything.
+
+    It ends as soon as a property, or a fact among the lemmas, is seen not to be proved.
+    """
+    guessed = claim_names(lemmas)
+
+    def watch(result: Result) -> None:
+        if isinstance(result, PropertyResult) and result.status != "proved":
+            raise _Failed
+        is_guess = isinstance(result, FactResult) and result.name in guessed
+        if is_guess and not isinstance(result.verdict, FactProved):
+            raise _Failed
+        reached(result)
+
+    with suppress(_Failed):
+        report = attempt(replace(options, on_failure=_fail), watch)
+        if all(result.status == "proved" for result in report.properties):
+            return report
+    return None
 
 
 def _once(on_verdict: Tell) -> Tell:
@@ -96,7 +155,7 @@ def _once(on_verdict: Tell) -> Tell:
     return tell
 
 
-def _verify(
+def verify_derived(
     spec: Compiled,
     lemmas: Sequence[Declaration],
     options: VerifyOptions,

@@ -10,7 +10,7 @@ from functools import partial
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, time_left
-from accordant.diagnostics import Severity, Span, SpecError
+from accordant.diagnostics import Span
 from accordant.frontend import Compiled, abstracted
 from accordant.inference.declaration import Declaration
 from accordant.inference.derived.candidate import Candidate, Kind
@@ -20,7 +20,7 @@ from accordant.inference.printing.spec_names import spec_words
 from accordant.model.claims import assertions_of, selects_all
 from accordant.model.system import Model, Property
 from accordant.pipeline.claims import Progress, VerifyOptions
-from accordant.pipeline.declarations import compiled_with
+from accordant.pipeline.declarations import with_those_that_compile
 from accordant.pipeline.sent_outlines import of_messages
 from accordant.prove.facts import prove_facts, usable
 from accordant.prove.on_demand import OnDemand
@@ -31,9 +31,6 @@ _SHARE = 0.7
 
 _DERIVATION = 10.0
 """The most work for reading the candidates off the code."""
-
-_COMPILATIONS = 4
-"""How often the candidates are compiled, each time without those that had an error."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,7 +108,7 @@ class _Attempt:
         self, one: Compiled, offered: Sequence[Candidate], optional: Sequence[str]
     ) -> None:
         written = declarations(one.model, offered, spec_words(one.model, one.source.text))
-        self.whole, self.lemmas = _compiling(one, [*dict.fromkeys(written.values())])
+        self.whole, self.lemmas = with_those_that_compile(one, [*dict.fromkeys(written.values())])
         self.order = [*(lemma.name for lemma in self.lemmas), *optional]
         names = {*self.order}
         self._names = {c: d.name for c, d in written.items() if d.name in names}
@@ -163,25 +160,6 @@ def _roots(model: Model, only: Sequence[str]) -> list[str]:
     if selects_all(model, only) or any(action.name in only for action in model.actions):
         return names
     return [name for name in names if name in only]
-
-
-def _compiling(one: Compiled, lemmas: list[Declaration]) -> tuple[Compiled, list[Declaration]]:
-    """Return the spec with those of some lemmas that compile, such as by having their guards."""
-    first = len(one.source.text.rstrip().split("\n")) + 2
-    for _ in range(_COMPILATIONS):
-        try:
-            return compiled_with(one, lemmas), lemmas
-        except SpecError as error:
-            errors = (found.span for found in error.diagnostics if found.severity is Severity.ERROR)
-            wrong = {span.line for span in errors if span.source.path == one.source.path}
-            kept, line = [], first
-            for lemma in lemmas:
-                end = line + lemma.text.count("\n") + 1
-                if wrong.isdisjoint(range(line, end)):
-                    kept.append(lemma)
-                line = end
-            lemmas = kept if kept != lemmas else []
-    return one, []
 
 
 class _Offers:

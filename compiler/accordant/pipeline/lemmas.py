@@ -21,6 +21,7 @@ from accordant.deadline import Deadline, allowance, budget, time_left
 from accordant.describe.infer import exhausted_note, postponed_notes
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled
+from accordant.inference.declaration import Declaration
 from accordant.model.claims import selects_all
 from accordant.model.system import Model
 from accordant.modelcheck.background import Beside, Question
@@ -31,7 +32,7 @@ from accordant.pipeline.declarations import extended as extended
 from accordant.pipeline.declarations import keep as keep
 from accordant.pipeline.declarations import remembered as remembered
 from accordant.pipeline.declarations import stored as stored
-from accordant.pipeline.derived import verify_with_derived
+from accordant.pipeline.derived import Stages, verify_with_derived
 from accordant.pipeline.extended_proof import (
     LEAST_SECONDS,
     is_proved,
@@ -39,6 +40,8 @@ from accordant.pipeline.extended_proof import (
     named,
     verify_with,
 )
+from accordant.pipeline.guesses import Guesses
+from accordant.pipeline.last_run import earlier_formulas, record
 from accordant.pipeline.linearizable import Tell, with_objects
 from accordant.pipeline.time_limit import report_in_time
 from accordant.pipeline.unfinished import unrefuted, with_some_proved
@@ -147,26 +150,28 @@ def _verify_with_found(
     claimed = wanted or any(action.assertions for action in one.model.actions)
     if not (claimed and selects_all(one.model, options.only)):
         return verify_with_derived(one, options, progress, on_verdict)
+    infers = seconds >= LEAST_SECONDS
     quick = options  # these differ only for a spec that is not proved
-    if seconds >= LEAST_SECONDS:
-        quick = replace(
-            options, claim_search_seconds=max(LEAST_SECONDS, _FIRST_SEARCH / max(1, wanted))
-        )
-        if known := remembered(one, options.cache):
-            report = verify_with(one, known, quick, progress, reached)
-            if is_proved(report):
-                return _report_rest(report, on_verdict)
+    if infers:
+        first = max(LEAST_SECONDS, _FIRST_SEARCH / max(1, wanted))
+        quick = replace(options, claim_search_seconds=first)
     waiting = _Waiting(on_verdict, reached)
-    report = verify_with_derived(one, quick, progress, waiting)
+    stages = Stages(one, quick, progress, waiting)
+    if infers:
+        report = _without_long_search(one, stages, Guesses(one, quick, progress, reached), options)
+    else:
+        report = stages.written() or stages.report(stages.select())
+    if is_proved(report):
+        return _report_rest(report, on_verdict, waiting.reported)
     derived = report.inferred
     is_hurried = quick.before_inference and all(r.status != "refuted" for r in report.properties)
     facts = missing_facts_of(one, (), report, options)
-    if facts and seconds >= LEAST_SECONDS:
+    if facts and infers:
         complete = verify_with(one, facts, replace(options, search=False), progress)
         if is_proved(complete):
             complete = verify_with(one, facts, options, progress, reached)
         if is_proved(complete):
-            keep(one.model, facts, options.cache)
+            _keep(one, facts, options)
             return _report_rest(complete, on_verdict, waiting.reported)
     inferred = Inferred(facts=named(facts))
     if options.quick:
@@ -200,11 +205,12 @@ def _verify_with_found(
                 if found is not None and (found.complete or open_ <= {*found.proved}):
                     complete = verify_with(one, found.invariants, quick, progress, reached)
                     if is_proved(complete):
-                        keep(one.model, found.invariants, options.cache)
+                        _keep(one, found.invariants, options)
                         return _report_rest(complete, on_verdict, waiting.reported)
                 if found is None or not found.simplified or end.remaining < LEAST_SECONDS:
                     break
             if found is not None:
+                record(one, options.cache, found.invariants, inferred=True, sufficed=False)
                 found = unrefuted(one, found, options.seed)
                 report = with_some_proved(one, found, report, options, progress)
                 inferred = report.inferred
@@ -224,6 +230,29 @@ def _verify_with_found(
         inferred, names=derived.names, text=derived.text, lemmas=lemmas, derived=derived.derived
     )
     return _report_rest(structs.replace(report, inferred=inferred), on_verdict, waiting.reported)
+
+
+def _without_long_search(
+    one: Compiled, stages: Stages, guesses: Guesses, options: VerifyOptions
+) -> Report:
+    """Return the report of the first cheap attempt that proves a spec, or else of the last one."""
+    if report := guesses.before_written():
+        return report
+    if (report := stages.written()) is None:
+        if report := guesses.last_run():
+            return report
+        chosen = stages.select()
+        if not chosen.suffice and (report := guesses.first_try()):
+            return report
+        report = stages.report(chosen)
+    if is_proved(report):
+        record(one, options.cache, stages.lemmas, inferred=False)
+    return report
+
+
+def _keep(one: Compiled, invariants: Sequence[Declaration], options: VerifyOptions) -> None:
+    keep(one.model, invariants, options.cache)
+    record(one, options.cache, invariants, inferred=True)
 
 
 def _with_liveness_again(report: Report, options: VerifyOptions, progress: Progress) -> Report:
@@ -389,6 +418,7 @@ def _find(
     chosen = Options(
         seconds, options.seed, options.jobs, options.cache, name=name, simplify=simplify
     )
+    chosen = replace(chosen, earlier=earlier_formulas(one, options.cache))
     # One processor looks for executions; if there is no other, the portfolio waits for it.
     others, busy = (1, options.search_seconds) if options.jobs == 2 else (options.jobs - 2, 0.0)
     return find_in_parallel(one.model, chosen, others, lambda text: progress(0, 1, text), busy)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from accordant.deadline import Deadline, OutOfTime
 from accordant.inference.derived.candidate import Kind
 from accordant.inference.derived.carried import parts
@@ -34,9 +36,13 @@ def seeds(model: Model, deadline: Deadline) -> list[Lemma]:
     if model.outlines:
         kinds.add(Kind.PRECONDITION)
     writer = Writer(model)
-    chosen = (one for one in found if one.kind in kinds)
-    formulas = (part for one in chosen for part in parts(writer.plain(one.formula)))
-    lemmas = (Lemma.saying(one) for one in dict.fromkeys(formulas) if _is_guarded(one))
+    return as_lemmas(model, (writer.plain(one.formula) for one in found if one.kind in kinds))
+
+
+def as_lemmas(model: Model, formulas: Iterable[Term]) -> list[Lemma]:
+    """Return those parts of some closed formulas that a spec can declare."""
+    every = dict.fromkeys(part for formula in formulas for part in parts(formula))
+    lemmas = (Lemma.saying(one) for one in every if _is_guarded(one))
     return [lemma for lemma in lemmas if _can_declare(model, lemma)]
 
 

@@ -102,8 +102,7 @@ class Search:
 
     def run(self) -> Stuck | None:
         """Find lemmas until all that is wanted is proved; None if it is. Raises `OutOfTime`."""
-        self._origins = dict.fromkeys(origins(self._evidence))
-        self.argument.lemmas |= self._origins
+        self._add_origins()
         while (broken := self._next_open()) is not None:
             claim, found = broken
             if self._excluded >= self._restart_at:
@@ -113,6 +112,23 @@ class Search:
             elif found is None or not self._block(claim, found):
                 return Stuck(claim.name, None if self._explainer.gave_up else found)
         return None
+
+    def run_houdini(self) -> bool:
+        """Drop the first lemmas that are not inductive, and add none; return whether they suffice.
+
+        Raises `OutOfTime`.
+        """
+        self._add_origins()
+        while (broken := self._next_open()) is not None:
+            claim, _ = broken
+            if not isinstance(claim, Lemma):
+                return False
+            self._drop([claim])
+        return True
+
+    def _add_origins(self) -> None:
+        self._origins = dict.fromkeys(origins(self._evidence))
+        self.argument.lemmas |= self._origins
 
     def restart(self, seed: int) -> None:
         """Keep only the universal lemmas that are inductive by themselves, and change the seed."""

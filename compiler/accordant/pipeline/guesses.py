@@ -1,0 +1,87 @@
+"""Whole proofs that cost little to guess: those of earlier runs, and the first try at inference."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from accordant.diagnostics import SpecError
+from accordant.frontend import Compiled
+from accordant.inference.declaration import Declaration
+from accordant.pipeline.claims import Progress, VerifyOptions
+from accordant.pipeline.declarations import keep, remembered, with_those_that_compile
+from accordant.pipeline.derived import if_proved, verify_derived
+from accordant.pipeline.extended_proof import verify_with
+from accordant.pipeline.last_run import recall, record
+from accordant.pipeline.linearizable import Tell
+from accordant.verdict import Report
+
+
+class Guesses:
+    """The guesses for one spec. Each method returns a report in which all is proved, or None."""
+
+    def __init__(
+        self, one: Compiled, options: VerifyOptions, progress: Progress, reached: Tell
+    ) -> None:
+        self._one, self._options = one, options
+        self._progress, self._reached = progress, reached
+        self._last = recall(one, options.cache)
+        self._tried: set[tuple[Declaration, ...]] = {()}
+
+    def before_written(self) -> Report | None:
+        """Try the invariants of this very model, then the last run's if its claims were the same.
+
+        With other claims the written proof comes first, since it may now need no lemma.
+        """
+        report = self._inferred(remembered(self._one, self._options.cache))
+        if report is None and self._last.has_claims_of(self._one):
+            return self.last_run()
+        return report
+
+    def last_run(self) -> Report | None:
+        """Try those lemmas of the last run that still compile."""
+        last = self._last
+        # `build` does not search. Its modules count the obligations, whatever ran before.
+        is_wanted = last.sufficed and (last.inferred or self._options.search)
+        if not is_wanted or last.lemmas in self._tried:
+            return None
+        self._progress(0, 1, "trying the lemmas of the last run")
+        spec, lemmas = with_those_that_compile(self._one, [*last.lemmas])
+        report = self._inferred(lemmas) if last.inferred else self._derived(spec, lemmas)
+        self._tried.add(last.lemmas)
+        return report
+
+    def first_try(self) -> Report | None:
+        """Try the provenance lemmas of a small spec."""
+        from accordant.inference.first_try import first_try
+        from accordant.inference.source import Options
+
+        options = Options(seed=self._options.seed, cache=self._options.cache)
+        found = first_try(self._one.model, options, partial(self._progress, 0, 1))
+        return None if found is None else self._inferred(found.invariants)
+
+    def _inferred(self, lemmas: Sequence[Declaration]) -> Report | None:
+        if tuple(lemmas) in self._tried:
+            return None
+        self._tried.add(tuple(lemmas))
+
+        def attempt(options: VerifyOptions, tell: Tell) -> Report:
+            return verify_with(self._one, lemmas, options, self._progress, tell)
+
+        try:
+            report = if_proved(lemmas, self._options, self._reached, attempt)
+        except SpecError:
+            return None
+        if report is not None:
+            keep(self._one.model, lemmas, self._options.cache)
+            record(self._one, self._options.cache, lemmas, inferred=True)
+        return report
+
+    def _derived(self, spec: Compiled, lemmas: Sequence[Declaration]) -> Report | None:
+        def attempt(options: VerifyOptions, tell: Tell) -> Report:
+            return verify_derived(spec, lemmas, options, self._progress, tell)
+
+        report = if_proved(lemmas, self._options, self._reached, attempt) if lemmas else None
+        if report is not None:
+            record(self._one, self._options.cache, lemmas, inferred=False)
+        return report

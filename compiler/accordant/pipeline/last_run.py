@@ -1,0 +1,71 @@
+"""The lemmas of the last run on a file, which the next run tries first, also after an edit.
+
+They are only hints: the edited spec is compiled with them and verified like any other.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+
+from msgspec import Struct
+
+from accordant.cache import Cache, key_of
+from accordant.frontend import Compiled
+from accordant.inference.declaration import Declaration
+from accordant.model.term import Term
+from accordant.pipeline.declarations import with_those_that_compile
+
+
+class LastRun(Struct, frozen=True):
+    """The `lemmas` that a run has proved. `claims` is a digest of the properties that it had.
+
+    `inferred`: they are from inference, and not all read off the code.
+    `sufficed`: they completed the proof.
+    """
+
+    lemmas: tuple[Declaration, ...] = ()
+    claims: str = ""
+    inferred: bool = False
+    sufficed: bool = False
+
+    def has_claims_of(self, one: Compiled) -> bool:
+        """Whether only the code of a spec has changed since."""
+        return self.claims == _claims(one)
+
+
+def recall(one: Compiled, cache: Cache | None) -> LastRun:
+    """Return what is recorded for the file of a spec."""
+    found = None if cache is None else cache.get(_key(one), LastRun)
+    return found or LastRun()
+
+
+def record(
+    one: Compiled,
+    cache: Cache | None,
+    lemmas: Sequence[Declaration],
+    *,
+    inferred: bool,
+    sufficed: bool = True,
+) -> None:
+    """Record the lemmas of a run. Those of a failed one do not replace a whole proof."""
+    if cache is not None and (sufficed or not recall(one, cache).sufficed):
+        cache.put(_key(one), LastRun(tuple(lemmas), _claims(one), inferred, sufficed))
+
+
+def earlier_formulas(one: Compiled, cache: Cache | None) -> tuple[Term, ...]:
+    """Return what the inferred lemmas of the last run say about the spec as it is now."""
+    last = recall(one, cache)
+    if not last.inferred:
+        return ()
+    spec, lemmas = with_those_that_compile(one, [*last.lemmas])
+    names = {lemma.name for lemma in lemmas}
+    return tuple(claim.formula for claim in spec.model.properties if claim.name in names)
+
+
+def _key(one: Compiled) -> str:
+    return key_of("last run", os.path.abspath(one.source.path), one.model.name)
+
+
+def _claims(one: Compiled) -> str:
+    return key_of([claim.formula for claim in one.model.properties])
