@@ -74,7 +74,7 @@ def edited(mutant: Mutant) -> dict[str, str] | None:
 def verify(mutant: Mutant, spec: str, directory: Path, *more: str) -> tuple[int, Any]:
     """Run the compiler that is in `directory`; return its exit code, and its report or errors."""
     command = [sys.executable, "-m", "accordant", "verify", "spec.accord", "--json", "--jobs=1"]
-    command += ["--timeout=120", "--search=10", *mutant.options, *more]
+    command += ["--timeout=120", "--search=10", "--infer-time=10", *mutant.options, *more]
     command += [] if mutant.infer else ["--no-infer"]
     files = {"spec.accord": spec, "library.accord": mutant.library}
     for number, text in enumerate(mutant.previous, 1):

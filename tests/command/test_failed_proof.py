@@ -22,7 +22,7 @@ from tests.inference.specimens import REGISTRATION
 
 pytestmark = pytest.mark.usefixtures("without_derived_lemmas")
 
-QUICK = ("--jobs", "1", "--search", "0.2")
+QUICK = ("--jobs", "1", "--search", "0.2", "--infer-time", "0.2")
 HURRIED = {"search": 0.2, "infer_time": 5, "timeout": 120, "jobs": 1, "cache": False}
 
 CHAIN = '''\

@@ -16,7 +16,7 @@ from tests.command.test_json import printed
 SELF_REMOVAL = Path(__file__).parent / "self_removal.accord"
 pytestmark = pytest.mark.usefixtures("without_derived_lemmas")
 
-QUICK = ("--jobs", "1", "--search", "0.2")
+QUICK = ("--jobs", "1", "--search", "0.2", "--infer-time", "0.2")
 
 RELAY = """\
 protocol Relay

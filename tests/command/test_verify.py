@@ -63,7 +63,7 @@ def test_a_refutation_shows_an_execution() -> None:
 
 
 def test_the_search_for_an_execution_takes_as_long_as_it_may() -> None:
-    result = run("verify", "forgetful.accord", "--search", "0.000001")
+    result = run("verify", "forgetful.accord", "--search", "0.000001", "--no-infer")
     assert result.code == 1
     assert "one_value is violated by this execution" not in result.out
     assert "No execution was found: nothing was searched within the time limit" in result.out
@@ -473,6 +473,6 @@ def test_each_execution_is_told_once(work: Path) -> None:
 
 @pytest.mark.slow
 def test_a_fact_is_asked_for_where_no_invariant_helps() -> None:
-    told = run("verify", SPECS / "seats_not_provable.accord", "--search", "2").out
+    told = run("verify", SPECS / "seats_not_provable.accord", "--search=2", "--infer-time=2").out
     assert "The proof needs a `fact` about these quorums." in told
     assert "needs another invariant" not in told

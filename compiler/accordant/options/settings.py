@@ -133,8 +133,7 @@ class VerifySettings(ProofSettings):
     infer: bool = option(FLAG, "do not infer missing invariants", True)
     infer_time: float | None = option(
         SECONDS,
-        "time limit for invariant inference (default: until `--timeout`; with `--search` 240, or "
-        "its value if that is below 60 or above 240)",
+        "time limit for invariant inference (default: until `--timeout`)",
     )
     counterexamples: int = option(COUNT, "show up to N different counterexamples per property", 1)
     seed: int = option(INTEGER, "the random seed", 0)

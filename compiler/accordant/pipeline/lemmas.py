@@ -59,9 +59,6 @@ from accordant.verdict import (
 if TYPE_CHECKING:
     from accordant.inference.find import Found
 
-INFER_SECONDS = 240.0
-"""Seconds for which invariants are looked for if only the search for executions is limited."""
-
 _RESERVE = 0.1
 """The share of the time limit that is kept for checking what the searches have found."""
 

@@ -19,7 +19,7 @@ from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, processes
 from accordant.pipeline.claims import Progress, VerifyOptions
 from accordant.pipeline.delays import with_delays
-from accordant.pipeline.lemmas import INFER_SECONDS, verify_with_found
+from accordant.pipeline.lemmas import verify_with_found
 from accordant.pipeline.sizes import checked_sizes
 from accordant.pipeline.time_limit import out_of_time
 from accordant.verdict import Report, Result
@@ -51,7 +51,7 @@ def prove(
     phases = ["preparing"]
     with interruptible(give_up=None):
         with budget(settings.timeout) as deadline, _progress(call, phases) as advance:
-            seconds = infer_seconds(settings, settings.timeout)
+            seconds = infer_seconds(settings)
             report = verify_with_found(
                 one, options, advance, seconds, on_verdict, call.warn, reached
             )
@@ -140,11 +140,8 @@ def _search_seconds(settings: VerifySettings) -> float:
     return settings.search or VerifyOptions().search_seconds
 
 
-def infer_seconds(options: VerifySettings, unlimited: float = INFER_SECONDS) -> float:
-    """Return how long inference may take; `unlimited` if no option limits it."""
-    if not options.infer:
+def infer_seconds(settings: VerifySettings) -> float:
+    """Return how long inference may take."""
+    if not settings.infer:
         return 0.0
-    if options.infer_time is not None or options.search is None:
-        return options.infer_time or unlimited
-    hurried = options.search < VerifyOptions().search_seconds
-    return options.search if hurried else max(options.search, INFER_SECONDS)
+    return settings.infer_time or settings.timeout

@@ -40,9 +40,10 @@ BOOKKEEPING = (
 def failure(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
-    def verify(text, **options):
+    def verify(text, infer_time=0.2, **options):
         Path("p.accord").write_text(text)
-        return accordant.verify("p.accord", jobs=1, search=0.2, **options).data["failure"]
+        result = accordant.verify("p.accord", jobs=1, search=0.2, infer_time=infer_time, **options)
+        return result.data["failure"]
 
     return verify
 

@@ -8,7 +8,7 @@ from accordant.cache import Cache
 from accordant.inference.declaration import Declaration
 from accordant.pipeline import derived_selection
 from accordant.pipeline.claims import VerifyOptions
-from accordant.pipeline.declarations import keep, remembered
+from accordant.pipeline.declarations import keep, remembered, with_those_that_compile
 from accordant.pipeline.derived import verify_with_derived
 from accordant.pipeline.sent_outlines import of_messages
 from accordant.verdict import Refuted
@@ -119,7 +119,7 @@ def test_a_protocol_is_proved_as_written_but_not_without_its_guard(name):
 def test_a_candidate_that_does_not_compile_is_left_out():
     good = Declaration("good", "invariant good:\n    Db.value >= 0\n")
     unguarded = Declaration("bad", "invariant bad:\n    forall i: int: i < Db.value\n")
-    assert derived_selection._compiling(compile_text(GUARD), [unguarded, good])[1] == [good]
+    assert with_those_that_compile(compile_text(GUARD), [unguarded, good])[1] == [good]
 
 
 def test_the_cache_remembers_which_lemmas_are_derived(tmp_path):
