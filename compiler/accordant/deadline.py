@@ -25,7 +25,7 @@ from contextvars import ContextVar
 from copy import copy
 from traceback import walk_stack
 from types import FrameType
-from typing import Final, TypeVar
+from typing import Final, NamedTuple, TypeVar
 
 from accordant_common import PACKAGES
 from accordant_common.errors import AccordantError
@@ -79,14 +79,55 @@ def spend(work: float) -> None:
         own.pause()
 
 
-ACTIVITY: Final[ContextVar[Callable[[str], None] | None]] = ContextVar("activity", default=None)
-"""Where `working_on` reports."""
+class Activity(NamedTuple):
+    """What a context is doing: `done` of `total` parts of a `phase`, and how far a search is."""
+
+    report: Callable[[int, int, str], None]
+    phase: str = ""
+    done: int = 0
+    total: int = 1
+    detail: str = ""
+
+    def show(self) -> None:
+        """Report it."""
+        self.report(self.done, self.total, ": ".join(filter(None, (self.phase, self.detail))))
+
+
+ACTIVITY: Final[ContextVar[Activity | None]] = ContextVar("activity", default=None)
+"""Searches that take turns have a context each, so none reports under another's phase."""
+
+
+@contextmanager
+def reporting(report: Callable[[int, int, str], None]) -> Iterator[Callable[[int, int, str], None]]:
+    """Send the body's progress to `report`. Yield the callback for its phases."""
+    token = ACTIVITY.set(Activity(report))
+    try:
+        yield enter_phase
+    finally:
+        ACTIVITY.reset(token)
+
+
+def enter_phase(done: int, total: int, phase: str) -> None:
+    """Say what this context does from now on, for a progress bar."""
+    if (activity := ACTIVITY.get()) is not None:
+        ACTIVITY.set(activity := Activity(activity.report, phase, done, total))
+        activity.show()
 
 
 def working_on(text: str) -> None:
-    """Say how far a long search has come, for a progress bar."""
-    if (report := ACTIVITY.get()) is not None:
-        report(text)
+    """Say how far a long search has come within its phase."""
+    if (activity := ACTIVITY.get()) is not None:
+        ACTIVITY.set(activity := activity._replace(detail=text))
+        activity.show()
+
+
+@contextmanager
+def meanwhile(text: str) -> Iterator[None]:
+    """Say what the body does within the phase, and afterwards again what was said before."""
+    before = ACTIVITY.get()
+    working_on(text)
+    yield
+    working_on("" if before is None else before.detail)
 
 
 class Deadline:

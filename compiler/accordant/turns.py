@@ -18,7 +18,7 @@ from typing import Generic, Protocol, TypeAlias, TypeVar
 
 from greenlet import getcurrent, greenlet
 
-from accordant.deadline import METER, Meter, detached, meter, spend
+from accordant.deadline import ACTIVITY, METER, Meter, detached, meter, spend
 
 _RATIO = 3
 """In `in_turns`, the ratio between the work of a search and that of the next one."""
@@ -95,6 +95,8 @@ def _resumed(run: Callable[[], _Result], context: Context) -> Turns[_Result]:
     try:
         while not running.dead:
             before, own.due = own.done, own.done + _TURN
+            if (activity := context.get(ACTIVITY)) is not None:
+                activity.show()
             result = running.switch()
             spend(own.done - before)
             yield result if running.dead else None

@@ -499,6 +499,7 @@ class Report(Struct, frozen=True):
 
     `given`: the names of the properties that proofs depend on and that were not looked at, since
     only actions were selected. `abstracted`: all `obligations` were proved with opaque payloads.
+    `not_tried`: the work that a quick run has left out, in words.
     """
 
     model: Model
@@ -517,6 +518,7 @@ class Report(Struct, frozen=True):
     eventualities: tuple[EventualityResult, ...] = ()
     linearizabilities: tuple[LinearizabilityResult, ...] = ()
     abstracted: bool = False
+    not_tried: tuple[str, ...] = ()
 
     @property
     def in_instances(self) -> tuple[PossibilityResult | EventualityResult, ...]:

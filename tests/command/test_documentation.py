@@ -135,9 +135,9 @@ def test_every_command_in_the_manual_parses(page: Path) -> None:
         ("Run `accordant simulate --check never`.", 1),
         ("    accordant verify\n", 1),
         ("    accordant cluster heal|mend|status\n", 1),
-        ("```console\n$ accordant verify a \\\n  --quick\n```", 1),
-        ("```sh\ncd a && bin/accordant verify a --quick  # a comment\n```", 1),
-        ("```yaml\n  - run: accordant verify a --quick\n```", 1),
+        ("```console\n$ accordant verify a \\\n  --hasty\n```", 1),
+        ("```sh\ncd a && bin/accordant verify a --hasty  # a comment\n```", 1),
+        ("```yaml\n  - run: accordant verify a --hasty\n```", 1),
     ],
 )
 def test_wrong_commands_are_detected(text: str, errors: int) -> None:

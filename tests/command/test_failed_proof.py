@@ -227,11 +227,11 @@ def test_long_names_and_a_large_state_still_fit():
 
 
 def test_verdicts_that_were_held_back_are_printed_on_interrupt(monkeypatch):
-    def interrupted(one, settings, pool, call, tell, reached):
+    def interrupted(one, settings, pool, call, tell, reached, **_):
         reached(verify(one.model, VerifyOptions()).properties[0])
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("accordant.pipeline.verify.prove", interrupted)
+    monkeypatch.setattr("accordant.pipeline.so_far.prove", interrupted)
     result = run("verify", spec(ONCE), "--no-cache")
     assert result.code == 130
     assert re.search(r"one_value +proved", result.out)

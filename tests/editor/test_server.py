@@ -12,7 +12,7 @@ from lsprotocol import types
 from pygls.exceptions import JsonRpcException
 from pygls.uris import to_fs_path
 
-from tests.command.running import FORGETFUL, ONCE
+from tests.command.running import FORGETFUL, ONCE, WEAK
 from tests.command.running import run as command
 from tests.editor.client import Editor, at, editor, run
 from tests.editor.test_names import SPEC
@@ -182,6 +182,34 @@ def test_verdicts_stand_above_properties(tmp_path: Path) -> None:
             assert (await shown()).title == "verify"
             await clicked(await shown())
             assert (await shown()).title == "proved"
+
+    run(session())
+
+
+@pytest.mark.slow
+def test_the_quick_answer_is_shown_while_inference_runs(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("ACCORDANT_CACHE", str(tmp_path / "cache"))
+    uri = (tmp_path / "weak.accord").as_uri()
+    line = WEAK[: WEAK.index("safety one_value")].count("\n")
+
+    async def session() -> None:
+        async with editor(tmp_path) as client:
+
+            async def title() -> str:
+                params = types.CodeLensParams(types.TextDocumentIdentifier(uri))
+                return lens(await client.text_document_code_lens_async(params), line).title
+
+            client.open(uri, WEAK)
+            assert await title() == "verify"
+            refreshed = client.refreshed
+            params = types.ExecuteCommandParams("accordant.verify", [uri])
+            running = asyncio.ensure_future(client.workspace_execute_command_async(params))
+            await client.until(lambda: client.refreshed >= refreshed + 2)
+            assert await title() == "not proved by the quick check: show the failing step"
+            assert (await running)["status"] == "proved"
+            assert await title() == "proved"
 
     run(session())
 

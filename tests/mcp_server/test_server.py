@@ -164,6 +164,16 @@ def test_a_proof_has_no_counterexamples_although_its_scenarios_have_executions()
     assert "Scenarios that can happen: put." in found["reach"]
 
 
+@pytest.mark.slow
+def test_a_quick_answer_says_what_was_not_tried(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("ACCORDANT_CACHE", str(Path.cwd() / "cache"))
+    Path("x.accord").write_text(WEAK)
+    found = answer("verify", spec="x.accord", quick=True, compact=True, timeout=600)
+    assert found["status"] == "not inductive"
+    assert "Not tried, since `quick` was set: inference, " in found["reach"]
+    assert "does not preserve one_value" in found["report"]
+
+
 LATE = "eventually late on demand: forall s: Store: true leads to s.kept != none\n"
 ASSUMED = "const keeper: set Store\nassume one: keeper != {}\n"
 

@@ -7,6 +7,7 @@ import os
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
 
@@ -21,6 +22,7 @@ from accordant.pipeline.calls import Call, Extras
 
 if TYPE_CHECKING:
     from accordant.document.common import Document
+    from accordant.document.proofs import Verification
 
 Callback: TypeAlias = Callable[[Progress], object]
 _Input = TypeVar("_Input")
@@ -35,9 +37,12 @@ class Observed(Call):
     def __init__(self, callback: Callback | None) -> None:
         self.results: list[Any] = []
         self._callback = callback
+        self._has_preview = False
+        self._activity: tuple[str, int, int | None] = "", 0, None
 
     def advance(self, done: int, total: int | None, message: str) -> None:
         """Report what is being done."""
+        self._activity = message, done, total
         self._send(Progress(self.protocol, message, done, total))
 
     def warn(self, text: str) -> None:
@@ -48,6 +53,13 @@ class Observed(Call):
     def report(self, document: Document, extras: Extras) -> None:
         """Report a document as a result."""
         self.deliver(result_of(document, extras))
+
+    def preview(self, load: Callable[[], Verification] | None) -> None:
+        """Offer a provisional document as a text, which is made only if it is asked for."""
+        if load is not None or self._has_preview:
+            self._has_preview = load is not None
+            text = partial(_provisional_text, load)
+            self._send(Progress(self.protocol, *self._activity, provisional=text))
 
     def deliver(self, result: Result) -> None:
         """Report a result."""
@@ -62,6 +74,12 @@ class Observed(Call):
         except Exception as error:
             self.raised = error
             raise
+
+
+def _provisional_text(load: Callable[[], Verification] | None) -> str:
+    from accordant.report.text.verify import provisional_lines
+
+    return "" if load is None else "".join(f"{line}\n" for line in provisional_lines(load()))
 
 
 def run(

@@ -53,6 +53,7 @@ def verify(
     mode: Mode | None = None,
     only: str | Iterable[str] = (),
     timeout: float = VerifySettings.timeout,
+    quick: bool = False,
     search: float | None = None,
     infer: bool = True,
     infer_time: float | None = None,

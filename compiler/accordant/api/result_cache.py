@@ -28,8 +28,8 @@ from accordant.pipeline.earlier_specs import earlier_specs
 if TYPE_CHECKING:
     from accordant.document.common import Document
 
-_IRRELEVANT = frozenset({"jobs", "workers", "cache"})
-"""Settings on which no verdict depends."""
+_IRRELEVANT = frozenset({"jobs", "workers", "cache", "quick"})
+"""Settings on which no stored verdict depends. One that `quick` has cut short is not stored."""
 
 
 class ResultCache:

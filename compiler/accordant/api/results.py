@@ -130,7 +130,9 @@ class Progress:
     """An event of a running call.
 
     It has a `warning`, or a `result` (so far, or final), or else says what is being done: `done` of
-    `total` units of the present phase, which `message` names.
+    `total` units of the present phase, which `message` names. If more is known of a spec than has
+    been reported, the latter kind also has `provisional`. That returns a text, possibly empty,
+    which replaces the previous one.
     """
 
     protocol: str
@@ -139,6 +141,7 @@ class Progress:
     total: int | None = None
     result: Result | None = field(default=None, kw_only=True)
     warning: str = field(default="", kw_only=True)
+    provisional: Callable[[], str] | None = field(default=None, kw_only=True)
 
 
 @dataclass(frozen=True, repr=False)

@@ -6,7 +6,7 @@ import os
 import re
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final, TextIO
@@ -16,6 +16,7 @@ from accordant_common.text_files import printable
 from accordant.document.status import EXIT_CODES
 
 if TYPE_CHECKING:
+    from rich.live import Live
     from rich.text import Text
 
 _GREEN, _RED, _YELLOW = 32, 31, 33
@@ -47,25 +48,37 @@ class Silent:
     def __call__(self, done: int, total: int | None, text: str, title: str | None = None) -> None:
         """Do nothing."""
 
+    def preview(self, text: Callable[[], str]) -> None:
+        """Do nothing, not even make the text."""
+
     def write(self, text: str, stream: TextIO | None = None) -> None:
         """Write a part of the result, to standard output by default."""
         print(text, end="", file=stream or sys.stdout, flush=True)
 
 
 class Bar(Silent):
-    """A line of progress on standard error. It makes room for what is written meanwhile."""
+    """A line of progress on standard error, below a preview of the result.
+
+    Both make room for what is written meanwhile, and are erased at the end.
+    """
 
     def __init__(self, title: str) -> None:
         # Imported here: a command whose output is piped shows no bar and need not load it.
         from rich.console import Console
-        from rich.live import Live
 
         self._title, self._start = title, time.monotonic()
         self._state: tuple[int, int | None, str] = 0, None, ""
+        self._preview: list[Text] = []
+        self._console = Console(stderr=True)
+        self.live = self._new_live()
+
+    def _new_live(self) -> Live:
+        from rich.live import Live
+
         # The result goes to standard output all the same, which may be a file.
-        self.live = Live(
-            console=Console(stderr=True),
-            get_renderable=self._line,
+        return Live(
+            console=self._console,
+            get_renderable=self._screen,
             transient=True,
             redirect_stdout=False,
         )
@@ -73,6 +86,21 @@ class Bar(Silent):
     def __call__(self, done: int, total: int | None, text: str, title: str | None = None) -> None:
         """Show how much is done, of how much, and a word on what is being done."""
         self._title, self._state = title or self._title, (done, total, text)
+
+    def preview(self, text: Callable[[], str]) -> None:
+        """Show a text in place of the last one."""
+        from rich.text import Text
+
+        self._preview = [Text(printable(line)) for line in text().splitlines()]
+
+    def _screen(self) -> Text:
+        from rich.text import Text
+
+        lines = self._preview
+        room = max(0, self._console.height - 2)  # what scrolls out of the window cannot be erased
+        if len(lines) > room:
+            lines = [*lines[: max(0, room - 1)], Text("… (Ctrl-C stops, and prints all of this)")]
+        return Text("\n", no_wrap=True, overflow="ellipsis").join([*lines, self._line()])
 
     def _line(self) -> Text:
         from rich.text import Text
@@ -90,6 +118,7 @@ class Bar(Silent):
         if text:
             self.live.stop()
             super().write(text, stream)
+            self.live = self._new_live()  # the old one would erase as many lines as it had
             self.live.start()
 
 
@@ -99,5 +128,9 @@ def progress(title: str, *, enabled: bool = True) -> Iterator[Silent]:
     if not enabled or not sys.stderr.isatty():
         yield Silent()
         return
-    with (bar := Bar(title)).live:
+    bar = Bar(title)
+    bar.live.start()
+    try:
         yield bar
+    finally:
+        bar.live.stop()

@@ -36,6 +36,8 @@ class Output:
             self._bar.write(colored if color(sys.stderr) else event.warning, sys.stderr)
         elif event.result is None:
             self._bar(event.done, event.total, event.message, event.protocol)
+            if event.provisional is not None:
+                self._bar.preview(event.provisional)
         elif event.result.command == self._command:
             self._show(event.result)
         elif self._publisher.wanted:  # the proof of what is built, which may claim nothing

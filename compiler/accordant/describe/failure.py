@@ -154,11 +154,13 @@ def _next(
         advice = f"{later} {advice}"
     if hint := _task_hint(report.model, nodes[name], chosen.obligation.action):
         advice += f" ({hint})"
+    if "inference" in report.not_tried:
+        return f"{advice}, or let a run without `--quick` look for one, and for a bug:", "verify"
     if not gave_up:
         return f"{advice}, or let inference look for one:", "infer"
     if gave_up == "time ran out" and report.model.tasks:
         advice += ". If it is reachable, a `scenario` can lead the search for a bug there"
-        return f"{advice}. {_BY_OUTLINES} Then run:", "verify", "--no-infer", "--search", "2"
+        return f"{advice}. {_BY_OUTLINES} Then run:", "verify", "--quick"
     if gave_up == "time ran out":
         advice += ". If it is reachable, a `scenario` can lead the search for a bug there"
         return f"{advice}. Or give both searches more time:", *longer

@@ -12,17 +12,19 @@ from accordant.describe import common
 from accordant.describe.calls import title
 from accordant.describe.common import place, range_of
 from accordant.describe.failure import failure_of
-from accordant.describe.graph import proof_graph
+from accordant.describe.graph import claim_text, proof_graph
 from accordant.describe.liveness_proof import liveness_proof
 from accordant.diagnostics import Diagnostic, Span
 from accordant.document import proofs as doc
 from accordant.document.common import Exclusion, Execution, Witness
 from accordant.model.assumptions import Assumed, of_claim, of_model, written
+from accordant.model.claims import assertions_of
 from accordant.model.layout import symbols_in
 from accordant.model.system import Axiom, Eventuality, Linearizability, Model, Possibility
 from accordant.model.term import Symbol, symbols_of
 from accordant.model.text import show_condition
 from accordant.report.text.instances import MONOTONE, seen, skipped
+from accordant.report.text.outlines import outline_of
 from accordant.report.text.plurals import plural
 from accordant.verdict import (
     Endless,
@@ -34,6 +36,7 @@ from accordant.verdict import (
     Impossible,
     LinearizabilityResult,
     NotReached,
+    Obligation,
     ObligationResult,
     PossibilityResult,
     Possible,
@@ -81,6 +84,7 @@ def verification(
         graph=_graph(report),
         failure=_failure(report, path),
         profile=profile,
+        not_tried=list(report.not_tried),
         cycles=list(cycles(model)) if any("solver" in reason for reason in reasons) else [],
         roles=[role.name for role in model.roles if not role.single],
         quorums=[quorum.sort.name for quorum in model.quorums],
@@ -102,29 +106,35 @@ def verification(
     )
 
 
-def with_verdict(
-    document: doc.Verification, model: Model, results: Sequence[Result]
+def with_verdicts(
+    document: doc.Verification, model: Model, results: Sequence[Result], first: int = 0
 ) -> doc.Verification:
-    """Return an unfinished document with the last of the `results` that are known by now."""
-    entry: object
-    match last := results[-1]:
-        case FactResult():
-            section, entry = "facts", _fact(model, last)
-        case PropertyResult():
-            section, entry = "properties", _property(model, last)
-        case LinearizabilityResult():
-            section, entry = "linearizabilities", _linearizable(model, document.file, last)
-        case PossibilityResult():
-            section, entry = "possibilities", _checked(model, document.file, last.possibility, last)
-        case EventualityResult():
-            section, entry = "eventualities", _checked(model, document.file, last.eventuality, last)
-        case ScenarioResult():
-            section, entry = "scenarios", _scenario(model, last)
-    changes = {section: [*getattr(document, section), entry]}
+    """Return an unfinished document with the `results`, of which it has those before `first`."""
     written = {fact.name for fact in model.facts}
-    if isinstance(last, FactResult) and last.kind == "fact" and last.name not in written:
-        changes["inferred"] = [*document.inferred, last.name]
-    return structs.replace(document, **changes, graph=_graph(report_so_far(model, results)))
+    for result in results[first:]:
+        section, entry = _entry(model, document.file, result)
+        changes = {section: [*getattr(document, section), entry]}
+        if isinstance(result, FactResult) and result.kind == "fact" and result.name not in written:
+            changes["inferred"] = [*document.inferred, result.name]
+        document = structs.replace(document, **changes)
+    return structs.replace(document, graph=_graph(report_so_far(model, results)))
+
+
+def _entry(model: Model, path: str, result: Result) -> tuple[str, object]:
+    """Return the field of a document that a verdict belongs to, and its entry there."""
+    match result:
+        case FactResult():
+            return "facts", _fact(model, result)
+        case PropertyResult():
+            return "properties", _property(model, result)
+        case LinearizabilityResult():
+            return "linearizabilities", _linearizable(model, path, result)
+        case PossibilityResult():
+            return "possibilities", _checked(model, path, result.possibility, result)
+        case EventualityResult():
+            return "eventualities", _checked(model, path, result.eventuality, result)
+        case ScenarioResult():
+            return "scenarios", _scenario(model, result)
 
 
 def execution(model: Model, found: object) -> Execution | None:
@@ -235,10 +245,7 @@ def _failure(report: Report, path: str) -> doc.Failure | None:
     if (result := failure.obligation) is not None:
         chosen = _obligation(failure.model, result)
         if isinstance(result.verdict, Refuted):
-            from accordant.describe.relevant import relevant
-
-            found = relevant(failure.model, result.obligation, result.verdict.counterexample)
-            shown = convert(found, doc.Relevant, from_attributes=True)
+            shown = _relevant(failure.model, result.obligation, result.verdict)
     return doc.Failure(
         name=None if chosen is None else chosen.name,
         action=None if chosen is None else chosen.action,
@@ -253,6 +260,36 @@ def _failure(report: Report, path: str) -> doc.Failure | None:
         additions=[doc.Lemma(*one) for one in report.inferred.facts or report.inferred.nearly],
         exhausted=report.inferred.exhausted,
     )
+
+
+def provisional_step(model: Model, result: ObligationResult) -> doc.ProvisionalStep:
+    """Return a counterexample to induction of a claim that has a place in the spec."""
+    assert isinstance(result.verdict, Refuted)
+    name = result.obligation.name
+    claim = next(one for one in (*model.properties, *assertions_of(model)) if one.name == name)
+    assert claim.span is not None
+    is_outline = any(outline.span == claim.span for outline in model.outlines)
+    derived = is_outline and outline_of(name) is None
+    goal = _obligation(model, result)
+    node = doc.Node(
+        name=name,
+        kind=claim.kind,
+        inferred=derived,
+        status="open",
+        text=claim_text({}, name, claim.span),
+        needs=[],
+        open=[goal.action],
+        line=claim.span.line,
+        derived=derived,
+    )
+    return doc.ProvisionalStep(node, goal, _relevant(model, result.obligation, result.verdict))
+
+
+def _relevant(model: Model, obligation: Obligation, verdict: Refuted) -> doc.Relevant:
+    from accordant.describe.relevant import relevant
+
+    found = relevant(model, obligation, verdict.counterexample)
+    return convert(found, doc.Relevant, from_attributes=True)
 
 
 def _searched(search: object) -> doc.Searched | None:

@@ -353,6 +353,14 @@ class Failure(Record, frozen=True):
     exhausted: bool = False
 
 
+class ProvisionalStep(Record, frozen=True):
+    """A counterexample to induction of a `claim`, from a run that was still looking for lemmas."""
+
+    claim: Node
+    obligation: Obligation
+    relevant: Relevant
+
+
 class SlowObligation(Goal, frozen=True):
     """An obligation that was proved again.
 
@@ -491,7 +499,8 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
     holds for any number of nodes of the `roles`, except that the assumptions in some lines may
     limit the `restricted_roles`. `cycles` take it out of the decidable fragment, and are listed if
     the solver gave up. `rests_on` is the same as `depends_on_assumptions`. A run that was
-    interrupted lists the claims that are `not_decided`.
+    interrupted lists the claims that are `not_decided`, and may have a `provisional` step. A quick
+    run lists the work that was `not_tried`, if that could change the report.
     """
 
     selected: list[str]
@@ -525,6 +534,8 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
     check: Checks | None = None
     not_decided: list[str] | None = None
     restricted_roles: dict[str, list[int]] = {}
+    provisional: ProvisionalStep | None = None
+    not_tried: list[str] = []
 
     @property
     def liveness(self) -> list[ModelChecked]:

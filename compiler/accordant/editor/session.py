@@ -258,7 +258,9 @@ class Session:
             elif verdict.execution is None:
                 command = types.Command(verdict.title, VERIFY, arguments=[uri])
             else:
-                command = types.Command(f"{verdict.title}: show how", SHOW, arguments=[uri, name])
+                command = types.Command(
+                    f"{verdict.title}: {verdict.link}", SHOW, arguments=[uri, name]
+                )
             lenses.append(types.CodeLens(text.span(span), command))
         return lenses
 
@@ -327,10 +329,14 @@ class Session:
         page, version = self._place("report.html"), await self._version(text)
         folder = Path(text.source.path).parent
         imports = {Path(file.path).relative_to(folder): file.text for file in version[1]}
-        report = await verify(self._file(uri), _bytes(text), page, imports)
-        if uri in self.documents:
-            self.reports[uri] = (version, report)
-            self.pages[uri] = (version, page)
+        for quick in (True, False):  # the quick answer is shown while the rest is tried
+            report = await verify(self._file(uri), _bytes(text), page, imports, quick)
+            if uri in self.documents:
+                self.reports[uri] = (version, report)
+                self.pages[uri] = (version, page)
+            if not report.get("not_tried"):
+                break
+            self._refresh()
         return report
 
     def _verified(self, uri: str, task: asyncio.Task[Data]) -> None:

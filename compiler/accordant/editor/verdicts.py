@@ -26,10 +26,14 @@ _STATUSES: Final = {
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """What is said of one claim; `execution` is the one that shows it, as text, if there is one."""
+    """What is said of one claim; `execution` is the one that shows it, as text, if there is one.
+
+    `link` offers to show that.
+    """
 
     title: str
     execution: str | None = None
+    link: str = "show how"
 
 
 def verdicts(report: Data) -> dict[str, Verdict]:
@@ -43,15 +47,28 @@ def verdicts(report: Data) -> dict[str, Verdict]:
         *report["eventualities"],
         *report["scenarios"],
     ]
-    return {
-        result["name"]: Verdict(
-            "proved, but see the first line" if hollow and result["status"] == "proved" else title,
-            _execution(result, title),
-        )
-        for result in results
-        if result.get("kind") not in ("available", "monotone")  # of a quorum itself
-        for title in (_title(result),)
-    }
+    found: dict[str, Verdict] = {}
+    for result in results:
+        if result.get("kind") in ("available", "monotone"):  # of a quorum itself
+            continue
+        title = _title(result)
+        if report.get("not_tried") and result["status"] == "unknown":
+            title += " by the quick check"
+        shown = _execution(result, title)
+        if hollow and result["status"] == "proved":
+            title = "proved, but see the first line"
+        found[result["name"]] = Verdict(title, shown)
+        if shown is None and (step := _failing_step(report, result["name"], title)):
+            found[result["name"]] = Verdict(title, step, "show the failing step")
+    return found
+
+
+def _failing_step(report: Data, name: str, title: str) -> str | None:
+    """Return a counterexample to induction of a claim as text, if the report has one."""
+    for one in report["obligations"]:
+        if one["name"] == name and (state := one.get("counterexample")):
+            return f"{name}: {title}. This state may be unreachable.\n\n{state['text']}\n"
+    return None
 
 
 def whole(report: Data) -> str:
@@ -62,6 +79,8 @@ def whole(report: Data) -> str:
         return f"{title}: {errors[0]}"
     assumed = (*report["environment"], *report["assumptions"])
     title = f"{title}{_resting(assumed)}" if title == "proved" else str(title)
+    if not_tried := report.get("not_tried"):
+        title += f"; not tried: {listed(not_tried)}"
     skipped = ", ".join(f["name"] for f in report["findings"] if f["kind"] == "on_demand")
     return f"{title}; not checked (on demand): {skipped}" if skipped else title
 

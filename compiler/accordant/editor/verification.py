@@ -31,7 +31,11 @@ class VerificationError(Exception):
 
 
 async def verify(
-    file: Path, content: bytes, page: Path, imports: Mapping[Path, str] | None = None
+    file: Path,
+    content: bytes,
+    page: Path,
+    imports: Mapping[Path, str] | None = None,
+    quick: bool = False,
 ) -> Data:
     """Return the report on a spec. Ended with its processes when the caller is cancelled.
 
@@ -48,7 +52,7 @@ async def verify(
             (place.parent / path).parent.mkdir(parents=True, exist_ok=True)
             (place.parent / path).write_text(text, "utf-8")
         process = await asyncio.create_subprocess_exec(
-            *python(__name__, str(file), str(page)),
+            *python(__name__, str(file), str(page), "quick" if quick else "full"),
             cwd=folder,
             stdin=asyncio.subprocess.DEVNULL,
             stdout=asyncio.subprocess.PIPE,
@@ -71,9 +75,9 @@ async def verify(
 
 def main() -> int:
     """In the new process: verify a spec, write its HTML report, and print its JSON report."""
-    file, page = sys.argv[1:]
+    file, page, effort = sys.argv[1:]
     try:
-        result = accordant.verify(file)
+        result = accordant.verify(file, quick=effort == "quick")
         Path(page).parent.mkdir(parents=True, exist_ok=True)
         Path(page).write_text(result.html(), "utf-8")
     except (accordant.AccordantError, OSError) as error:

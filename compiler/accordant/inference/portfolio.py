@@ -95,10 +95,11 @@ def find_in_parallel(
         def report(text: str) -> None:
             nonlocal last
             if text != last:  # the search repeats a message in order to poll
-                progress(text)
+                progress(f"inferring invariants: {text}")
                 last = text
             portfolio.poll()
 
+        progress("inferring invariants")
         try:
             found = find(model, options, report)
             if not found.complete:

@@ -51,6 +51,7 @@ def _of_verification(document: proofs.Verification) -> Iterator[str]:
     yield from _listed("Refuted by a counterexample", named("refuted"))
     yield from _listed("Scenarios that cannot happen", named("does not happen"))
     yield from _listed("Neither proved nor refuted", named("unknown"))
+    yield from _listed("Not tried, since `quick` was set", document.not_tried)
     if document.status == "not inductive":
         yield "A counterexample to induction may be unreachable, so it does not show a bug."
     title = "Proved for any size that the spec's roles and parameters allow"

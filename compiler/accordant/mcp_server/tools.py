@@ -64,8 +64,9 @@ class Verify(DetailedJob, frozen=True):
     """Prove a spec's claims for any number of nodes, or find a counterexample.
 
     Missing invariants are inferred, which can take minutes; finished proofs are cached. Liveness
-    without a written proof is model checked in small instances. Pass `compact: true`, unless you
-    need the result as data.
+    without a written proof is model checked in small instances. Pass `quick: true` after each
+    edit, and call it without that if the answer leaves something untried. Pass `compact: true`,
+    unless you need the result as data.
     """
 
     only: Annotated[
@@ -78,6 +79,13 @@ class Verify(DetailedJob, frozen=True):
     ] = {}
     details: Annotated[
         bool, Meta(description="also return proved obligations, whole states and inferred lemmas")
+    ] = False
+    quick: Annotated[
+        bool,
+        Meta(
+            description="recommended while editing: answer in seconds with the proof, a shallow "
+            "bug or the first failing step, and say what was not tried"
+        ),
     ] = False
 
 

@@ -103,6 +103,7 @@ def _answer(job: tools.Job, jobs: int | None, progress: Callback) -> Answer:
                 spec,
                 only=job.only,
                 infer=job.infer,
+                quick=job.quick,
                 size=job.size,
                 details=job.details,
                 timeout=job.timeout,

@@ -17,7 +17,7 @@ from typing import Self, TypeVar
 
 from accordant_common.processes import Aside, pipe_for_answers
 
-from accordant.deadline import Deadline, unless
+from accordant.deadline import Deadline, enter_phase, unless
 from accordant.model.system import Model
 from accordant.modelcheck.needs import Needs
 from accordant.modelcheck.trace_transfer import Execution, by_name, taken_again
@@ -74,6 +74,7 @@ class Beside:
 
     def _search(self) -> None:
         try:
+            enter_phase(0, 1, "searching for a counterexample")
             with using_cores(1):
                 for answer in answers(self._question, self._found.set):
                     self._keep(answer)

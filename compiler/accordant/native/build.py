@@ -24,6 +24,7 @@ from accordant_common.cpus import usable_cpus
 
 from accordant.cache.keys import platform_name
 from accordant.cache.store import Store
+from accordant.deadline import meanwhile
 
 _FLAGS = ("-w", "-fPIC", "-pthread")
 _PROBE = "#include <pthread.h>\nint probe(void) { return pthread_self() != 0; }\n"
@@ -96,7 +97,8 @@ def load(texts: Sequence[str], quick: bool = False, level: str = "-O1") -> ctype
             library.write_bytes(content)
             with suppress(OSError):  # for example, it was linked against another C library
                 return ctypes.CDLL(str(library))
-        _compile(command, texts, library)
+        with meanwhile("compiling C code"):
+            _compile(command, texts, library)
         try:
             loaded = ctypes.CDLL(str(library))
         except OSError as error:

@@ -125,6 +125,12 @@ class VerifySettings(ProofSettings):
     only: tuple[str, ...] = option(
         kinds.NAMES, "check only this property, fact, scenario or action (repeatable)", ()
     )
+    quick: bool = option(
+        FLAG,
+        "answer in seconds: prove with written, derived and cached lemmas, search only briefly, "
+        "and say what was not tried",
+        False,
+    )
     search: float | None = option(
         SECONDS,
         "limit of the counterexample search, as the work of so many seconds (default: as long as "

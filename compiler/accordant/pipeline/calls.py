@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
     from accordant.diagnostics import Diagnostic, Source
     from accordant.document.common import Document
+    from accordant.document.proofs import Verification
     from accordant.report.html.document import Execution
 
 
@@ -78,6 +79,9 @@ class Call:
 
     def report(self, document: Document, extras: Extras) -> None:
         """Report a document, unfinished or final."""
+
+    def preview(self, load: Callable[[], Verification] | None) -> None:
+        """Offer a provisional document in place of the last one; None withdraws that."""
 
 
 def processes(jobs: int | None) -> int:

@@ -78,6 +78,8 @@ if TYPE_CHECKING:
 _Found = dict[int, Verdict]
 _Checked = TypeVar("_Checked", PossibilityResult, EventualityResult)
 
+_PROVING = "proving the obligations"
+
 _TRIAL = 10.0
 """The work of trying larger sizes before they are advised."""
 
@@ -156,7 +158,7 @@ class _Verification:
         self.progress = progress
         self.on_verdict = on_verdict
         self.start = time.monotonic()
-        progress(0, 1, "facts about quorums")
+        progress(0, 1, "proving facts about quorums")
         self.facts = prove_facts(model, options.cache)
         self.axioms = usable(model, self.facts)
         progress(0, 1, "generating proof obligations")
@@ -465,8 +467,9 @@ class _Verification:
             if noted:
                 self._note(answer.task, _settled(answer), answer.seconds)
                 self._look_early(answer)
-            self.progress(done, len(work.tasks), answer.obligation.name)
+            self.progress(done, len(work.tasks), _PROVING)
 
+        self.progress(0, len(work.tasks), _PROVING)
         return solve(
             work,
             seed=self.options.seed,
@@ -532,7 +535,6 @@ class _Verification:
                 continue
             if among is None and answer.obligation == self.looked_at:
                 return
-            self.progress(i, len(answers), f"a counterexample to {answer.obligation.name}")
             refuted = self._counterexample(answer, work)
             if refuted is not None:
                 found[i] = refuted
@@ -619,6 +621,7 @@ class _Verification:
     def _counterexample(self, answer: Answer, work: float) -> Refuted | None:
         if work <= 0 or self.patience.remaining <= 0:
             return None
+        self.progress(0, 1, f"looking for a step that breaks {answer.obligation.name}")
         work = min(work, self.patience.work_left)
         found = self.likely_finder.find(answer.obligation, work) if self.options.likely else None
         if (found := found or self.finder.find(answer.obligation, work)) is None:
@@ -633,6 +636,7 @@ class _Verification:
         obligation = answer.obligation
         if isinstance(answer.outcome, Proved) or seconds <= 0 or not self._of_the_spec(obligation):
             return None
+        self.progress(0, 1, f"looking for a step that breaks {obligation.name}")
         found = self.finder.find_uneven(obligation, seconds)
         return None if found is None else Refuted(found)
 
@@ -670,6 +674,10 @@ class _Verification:
             and not failing.isdisjoint(reached[claim.name])
             and (claim.kind != "invariant" or claim.name in suspects)
         ]
+        for claim in claims:
+            if asked and met and failing.isdisjoint(reached[claim.name]):
+                places = assumptions(self.model, reached[claim.name])
+                self.options.on_proved(PropertyResult(claim, "proved", None, places))
         self._look(asked)
         for property_ in claims:
             name = property_.name

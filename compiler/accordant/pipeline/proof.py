@@ -4,31 +4,36 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
 from accordant.cache import Cache, default_directory
-from accordant.deadline import ACTIVITY, OutOfTime, budget, limited, time_left
+from accordant.deadline import OutOfTime, budget, limited, reporting, time_left
+from accordant.describe.graph import results_of
 from accordant.frontend import Compiled
 from accordant.interrupts import interruptible
 from accordant.model.claims import selected, selects_all
+from accordant.model.system import Model
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, processes
-from accordant.pipeline.claims import Progress, VerifyOptions
+from accordant.pipeline.claims import VerifyOptions
 from accordant.pipeline.delays import with_delays
 from accordant.pipeline.lemmas import verify_with_found
 from accordant.pipeline.sizes import checked_sizes
 from accordant.pipeline.time_limit import out_of_time
-from accordant.verdict import Report, Result
+from accordant.verdict import ObligationResult, Possible, Report, Result
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
 
 _PROFILE_SECONDS = 20.0
 """How long proving the slowest obligations again may take, however little time is left."""
+
+_QUICK_SEARCH = 3.0
+"""The work for each search with `quick`, unless `search` is given."""
 
 
 def prove(
@@ -40,17 +45,27 @@ def prove(
     reached: Callable[[Result], None] = lambda result: None,
     *,
     search: bool = True,
+    on_step: Callable[[Model, ObligationResult], None] | None = None,
 ) -> Report:
     """Verify one spec. Without `search`, no counterexamples are looked for.
 
-    `reached` also gets the verdicts that `on_verdict` has to wait for.
+    `reached` also gets the verdicts that `on_verdict` has to wait for. For `on_step`, see
+    `VerifyOptions`.
     """
     only = selected(one.model, settings.only)
     options = options_of(settings, pool, only, search)
-    options = dataclasses.replace(options, sizes=checked_sizes(one.model, settings))
-    phases = ["preparing"]
+    sizes = checked_sizes(one.model, settings)
+    options = dataclasses.replace(options, sizes=sizes, on_step=on_step, on_proved=reached)
+    last_in_time = "preparing"
+
+    def show(done: int, total: int, text: str) -> None:
+        nonlocal last_in_time
+        if time_left() > 0:
+            last_in_time = text
+        call.advance(done, total, text)
+
     with interruptible(give_up=None):
-        with budget(settings.timeout) as deadline, _progress(call, phases) as advance:
+        with budget(settings.timeout) as deadline, reporting(show) as advance:
             seconds = infer_seconds(settings)
             report = verify_with_found(
                 one, options, advance, seconds, on_verdict, call.warn, reached
@@ -60,34 +75,31 @@ def prove(
                 report = with_delays(report, one, options.cache)
         late = report.status == "unknown" and deadline.remaining <= 0
         if late and all(finding.kind != "out_of_time" for finding in report.findings):
-            report = out_of_time(report, phases[-1])
+            report = out_of_time(report, last_in_time)
         partial_ = not selects_all(one.model, options.only)
         if partial_ and settings.infer and report.status == "not inductive":
             note = "Invariants are not inferred with --only; verify the whole spec to infer them."
             report = replace(report, inferred=replace(report.inferred, notes=(note,)))
+        if settings.quick:
+            can_infer = settings.infer and not partial_
+            report = replace(report, not_tried=tuple(_not_tried(report, settings, can_infer)))
         return _with_more(report, settings, partial(call.advance, 0, 1))
 
 
-@contextmanager
-def _progress(call: Call, in_time: list[str]) -> Iterator[Progress]:
-    """Yield a callback for phases. What a search is `working_on` is added to the latest phase.
-
-    The last phase that begins before the time limit is left in `in_time`.
-    """
-    phase = ""
-
-    def advance(done: int, total: int, text: str) -> None:
-        nonlocal phase
-        phase = text
-        if time_left() > 0:
-            in_time[:] = [text]
-        call.advance(done, total, text)
-
-    token = ACTIVITY.set(lambda text: call.advance(0, 1, f"{phase}: {text}"))
-    try:
-        yield advance
-    finally:
-        ACTIVITY.reset(token)
+def _not_tried(report: Report, settings: VerifySettings, can_infer: bool) -> Iterator[str]:
+    """Yield the work that `quick` has left out, and that could change the report."""
+    is_open = any(result.status == "unknown" for result in results_of(report))
+    is_open = is_open and report.status not in ("refuted", "vacuous")
+    if is_open and can_infer:
+        yield "inference"
+    if is_open or (settings.counterexamples > 1 and report.executions):
+        yield "the long search for a counterexample"
+    checks = (*report.linearizabilities, *report.in_instances, *report.scenarios)
+    if any(
+        check.status == "unknown" or (isinstance(check.verdict, Possible) and check.verdict.skipped)
+        for check in checks
+    ):
+        yield "longer model checks"
 
 
 def options_of(
@@ -110,6 +122,7 @@ def options_of(
         endless=settings.search is None,
         pool=pool,
         liveness_states=settings.liveness_states,
+        quick=settings.quick,
     )
 
 
@@ -137,7 +150,7 @@ def _with_more(report: Report, options: VerifySettings, progress: Callable[[str]
 
 
 def _search_seconds(settings: VerifySettings) -> float:
-    return settings.search or VerifyOptions().search_seconds
+    return settings.search or (_QUICK_SEARCH if settings.quick else VerifyOptions().search_seconds)
 
 
 def infer_seconds(settings: VerifySettings) -> float:

@@ -91,6 +91,8 @@ def _check(checked: Checked, settings: VerifySettings, options: VerifyOptions, c
             return
     old = [_with_inferred(one, report) for one, report in zip(plan.old, checked.old, strict=True)]
     new = _with_inferred(plan.new, checked.new)
+    if options.quick:
+        seconds = 0.0
 
     def rolls(index: int) -> bool:
         """Whether an earlier upgrade can have been rolled, which nodes allow only with a proof."""

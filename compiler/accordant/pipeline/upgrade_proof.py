@@ -213,7 +213,7 @@ class _Proof:
         model = composed.model
         if composed.facts or texts:
             model = composed.extended(composed.facts, "".join(texts.values())).model
-        self._progress(0, 1, "facts about quorums")
+        self._progress(0, 1, "proving facts about quorums")
         if contradictory(model):
             self._vacuous = "the versions' assumptions about parameters contradict each other"
             return

@@ -15,29 +15,23 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from accordant.deadline import Account, phase
-from accordant.describe.verify import verification, with_verdict
+from accordant.describe.verify import verification
 from accordant.document.proofs import Verification
-from accordant.document.status import UNFINISHED
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_within, demanding
 from accordant.interrupts import on_interrupt
 from accordant.model.claims import names_of, outline_claims, selected
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
-from accordant.pipeline.proof import prove
 from accordant.pipeline.saved_executions import save_executions
 from accordant.pipeline.sizes import sized_for
-from accordant.pipeline.time_limit import name_of
+from accordant.pipeline.so_far import Stream
 from accordant.pipeline.upgrade_plan import Plan, plan_of
 from accordant.verdict import (
-    FactResult,
     NotReached,
-    PropertyResult,
     Reachable,
     Report,
-    Result,
     Unknown,
-    report_so_far,
 )
 
 if TYPE_CHECKING:
@@ -60,6 +54,7 @@ def verify(
             raise UsageError("--certificate is for one whole spec: name one, without --only")
         check_writable(settings.certificate)
 
+    call.advance(0, 1, "compiling")
     # Compile all specs before any is proved, so that errors show at once.
     accounts = [Account(settings.timeout) for _ in paths]
     compiled = []
@@ -79,7 +74,7 @@ def verify(
             call.begin(one.model.name, Warnings.of(() if settings.previous else one.warnings))
             if not settings.only or selected(one.model, settings.only):
                 own = sized_for(one.model, settings, models)
-                stream = _Stream(one, own, call)
+                stream = Stream(one, own, call)
                 stop = partial(stream.stop, upgrade=plan is not None)
                 with account.running(), on_interrupt(stop):
                     documents.append(_verify(one, plan, own, pool, call, keep, stream))
@@ -93,7 +88,7 @@ def _verify(
     pool: WorkerPool | None,
     call: Call,
     keep: Keep,
-    stream: _Stream,
+    stream: Stream,
 ) -> Verification:
     # Prove; for what remains open, search for counterexamples and infer invariants.
     upgrade, warnings = None, one.warnings
@@ -109,6 +104,9 @@ def _verify(
         )
         report, warnings = upgrade.new, upgrade.all_warnings
         document = upgrade_document(upgrade, declared)
+        if settings.quick and upgrade.old and not upgrade.is_settled:
+            not_tried = [*document.not_tried, "inference and the long search for the upgrade"]
+            document = replace(document, not_tried=not_tried)
         call.warn(Warnings.of([w for w in warnings if not declared or w not in one.warnings]))
     document = stream.in_order(document)
 
@@ -121,57 +119,11 @@ def _verify(
     extras = Extras(one.source, Warnings.of(warnings), stream.details)
     stream.ended = True
     call.report(document, extras)
-    if _is_settled(report) and (upgrade is None or upgrade.is_settled):
+    if _is_settled(report) and (upgrade is None or upgrade.is_settled) and not document.not_tried:
         cached = [replace(o, by="cache") if o.by == "solver" else o for o in document.obligations]
         keep(replace(document, obligations=cached), extras)
     _save(settings, one, report, upgrade, call)
     return document
-
-
-class _Stream:
-    """Reports each verdict on a spec as it comes, in an unfinished document."""
-
-    def __init__(self, one: Compiled, settings: VerifySettings, call: Call) -> None:
-        self.details = settings.details or settings.profile
-        self._one, self._call, self._known = one, call, list[Result]()
-        self._only, self._reached, self.ended = settings.only, list[Result](), False
-        empty = verification(report_so_far(one.model, ()), one.source.path)
-        self._document = self._empty = replace(empty, status=UNFINISHED)
-
-    def prove(self, settings: VerifySettings, pool: WorkerPool | None) -> Report:
-        """Return the report."""
-        return prove(self._one, settings, pool, self._call, self._add, self._reached.append)
-
-    def stop(self, upgrade: bool) -> None:
-        """Report all verdicts that were reached before an interrupt, and the claims without one."""
-        if self.ended:
-            return
-        model, document, decided = self._one.model, self._empty, dict[object, Result]()
-        others = {a.name for a in model.actions} | {one.name for one in model.linearizabilities}
-        own = [name for name in names_of(model) if name not in others]
-        for one in (*self._reached, *self._known):  # the former have inferred claims and marks too
-            open_ = isinstance(one, PropertyResult) and one.status == "unknown"
-            if not open_ and (name_of(one) in own or one in self._known):
-                decided[one.kind if isinstance(one, FactResult) else "", name_of(one)] = one
-        results = [*decided.values()]
-        for count in range(len(results)):
-            document = with_verdict(document, model, results[: count + 1])
-        asked = dict.fromkeys((*own, *(claim.name for claim in model.linearizabilities)))
-        left = [n for n in asked if n not in map(name_of, results) and n in (self._only or asked)]
-        left += ["the upgrade"] * upgrade
-        extras = Extras(self._one.source, details=self.details)
-        self._call.report(replace(document, not_decided=left), extras)
-
-    def _add(self, result: Result) -> None:
-        self._known.append(result)
-        self._document = with_verdict(self._document, self._one.model, self._known)
-        self._call.report(self._document, Extras(self._one.source, details=self.details))
-
-    def in_order(self, final: Verification) -> Verification:
-        """Return the final document with its facts as they were reported: inferred ones last."""
-        order = {(fact.kind, fact.name): n for n, fact in enumerate(self._document.facts)}
-        facts = sorted(final.facts, key=lambda fact: order.get((fact.kind, fact.name), len(order)))
-        return replace(final, facts=facts)
 
 
 def _check_selection(settings: VerifySettings, compiled: list[Compiled]) -> None:

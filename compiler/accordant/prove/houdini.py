@@ -170,7 +170,7 @@ class Houdini:
         def count(answer: Answer) -> None:
             nonlocal done
             done += 1
-            self._progress(done, len(earlier), answer.obligation.name)
+            self._progress(done, len(earlier), "proving the obligations")
 
         if time_left() <= 0:
             raise OutOfTime

@@ -76,7 +76,7 @@ class OnDemand:
         while deadline.remaining > 0 and (found := self._next(roots)) is not None:
             name, position, needed = found
             task = self._tasks[name][position]
-            progress(name)
+            progress("selecting the derived lemmas that the proof needs")
             uses = self._prove(task, needed, deadline)
             if uses is None and name in self._candidates:
                 self._drop(name)

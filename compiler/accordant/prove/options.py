@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
     from accordant.model.system import Model, Property
     from accordant.prove.advice import Advisor
-    from accordant.verdict import ObligationResult
+    from accordant.verdict import ObligationResult, PropertyResult
 
 Progress: TypeAlias = Callable[[int, int, str], None]
 """Called with how much is done, of how much, and a description of the current work."""
@@ -44,6 +44,7 @@ class VerifyOptions:
     `on_failure` is called when an obligation has turned out to be false.
     `on_step` gets a counterexample to induction while the search for a proof continues, and later
     ones that satisfy more lemmas. `quick`: neither inference nor a long search follows.
+    `on_proved` gets the proved claims before executions are searched for the others.
     """
 
     timeout: float = 300.0
@@ -67,6 +68,7 @@ class VerifyOptions:
     likely: tuple[Property, ...] = ()
     on_failure: Callable[[ObligationResult], None] | None = None
     on_step: Callable[[Model, ObligationResult], None] | None = None
+    on_proved: Callable[[PropertyResult], None] = lambda result: None
     quick: bool = False
 
     @property

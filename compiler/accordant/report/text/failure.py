@@ -9,7 +9,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.document.proofs import Failure, Node, Obligation, Verification
+from accordant.document.proofs import Failure, Node, Obligation, Relevant, Verification
 from accordant.report.text.obligations import question, violation
 from accordant.report.text.outlines import outline_of
 from accordant.report.text.plurals import plural
@@ -73,15 +73,33 @@ def failure_lines(
     """Return the summary. With `hint`, it names the options of `verify` that show the rest."""
     parts: list[Block | str] = [*_status(report, failure)]
     if failure.obligation is not None:
-        parts += ["", *_obligation(report, failure, failure.obligation, width)]
+        node = next(node for node in report.graph if node.name == failure.obligation.name)
+        parts += ["", *_step(report, node, failure.obligation, failure.relevant, width)]
     parts += ["", *wrap(f"Next: {failure.advice}", width), f"    {failure.command}"]
-    parts += [_HINT] * hint
+    if hint:
+        parts.append(_HINT)
+    return fitted(parts, width, HEIGHT)
+
+
+def provisional_parts(report: Verification, note: str) -> list[Block | str]:
+    """Return the failing step of an unfinished run after a note on it, if there is such a step."""
+    if (step := report.provisional) is None:
+        return []
+    return [
+        "",
+        *wrap(note, WIDTH),
+        *_step(report, step.claim, step.obligation, step.relevant, WIDTH),
+    ]
+
+
+def fitted(parts: Sequence[Block | str], width: int, height: int) -> list[str]:
+    """Return the lines of some parts, whose blocks are shortened until they fit, if they can."""
 
     def lines(part: Block | str) -> list[str]:
         return [part] if isinstance(part, str) else part.lines(width)
 
     blocks = [part for part in parts if isinstance(part, Block)]
-    while sum(len(lines(part)) for part in parts) > HEIGHT:
+    while sum(len(lines(part)) for part in parts) > height:
         # The state before the step is what the reader has to judge, so it is shortened last.
         tallest = max(blocks, key=lambda b: len(lines(b)) / (3 if b.label == "before" else 1))
         if len(lines(tallest)) <= 1:
@@ -200,10 +218,9 @@ def _checked(failure: Failure) -> Iterator[str]:
         yield f"{instance.sizes} ({plural(instance.states, 'state')})"
 
 
-def _obligation(
-    report: Verification, failure: Failure, obligation: Obligation, width: int
+def _step(
+    report: Verification, node: Node, obligation: Obligation, shown: Relevant | None, width: int
 ) -> Iterator[Block | str]:
-    node = next(node for node in report.graph if node.name == obligation.name)
     undecided = obligation.status == "unknown"
     title = question(obligation) if undecided else f"{violation(obligation)}:"
     if _is_of_outline(node):
@@ -214,7 +231,7 @@ def _obligation(
         yield Block("inferred" if node.line is None else f"line {node.line}", [claim], 5)
     if undecided:
         yield Block("", [f"not decided: {obligation.reason}"], 2)
-    if (shown := failure.relevant) is None:
+    if shown is None:
         return
     yield Block("where", shown.where, 3)
     before = shown.before_in_words or shown.before or ["any state"]

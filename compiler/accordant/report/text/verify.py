@@ -23,7 +23,15 @@ from accordant.document.proofs import (
 from accordant.report.text import independent_checks
 from accordant.report.text.assumptions import claim_lines, covered_sizes
 from accordant.report.text.counterexample import HINT, short_lines
-from accordant.report.text.failure import WIDTH, Block, addition_lines, failure_lines
+from accordant.report.text.failure import (
+    HEIGHT,
+    WIDTH,
+    Block,
+    addition_lines,
+    failure_lines,
+    fitted,
+    provisional_parts,
+)
 from accordant.report.text.instances import (
     MONOTONE,
     execution_lines,
@@ -61,6 +69,14 @@ _RESEND: Final = (
     "  Resend them from a timer. Declare them `reliable` only if the real system guarantees it."
 )
 
+_PROVISIONAL: Final = (
+    "Provisional: the search continues, and may find lemmas that exclude this step."
+)
+_INTERRUPTED: Final = "Provisional: a longer search might have found lemmas that exclude this step."
+
+_PROVISIONAL_HEIGHT: Final = 22
+"""With the progress bar, this fits a terminal of 24 lines."""
+
 _SHOWN: Final = 3
 """How many failed obligations are shown in full; the others are listed."""
 
@@ -79,11 +95,12 @@ def verify_lines(document: Verification, details: bool = False) -> list[str]:
     folded, and one counterexample is shown, in short.
     """
     lines, upgrade = [f"{document.file}: {document.protocol}"], document.upgrade
-    held = not details and not is_refuted(document) and _has_unproved(document)
+    held = is_held_back(document, details)
     if (open_ := document.not_decided) is not None:
         lines += (*_verdicts(document, details), *Block("not decided", open_, 4, ",").lines(WIDTH))
         left = f"; {plural(len(open_), 'claim')} not decided" * bool(open_)
         last = f"unknown: the check of {document.protocol} was interrupted{left}"
+        lines += fitted(provisional_parts(document, _INTERRUPTED), WIDTH, HEIGHT)
         return [*lines, *_executions(document, details), "", last]
     if document.status == "unfinished":
         return lines if held else [*lines, *_verdicts(document, details)]
@@ -108,6 +125,27 @@ def verify_lines(document: Verification, details: bool = False) -> list[str]:
         last = last if check.doubt is None else f"unknown: {document.protocol}: {check.doubt}"
         lines += (*gap, *(f"  {line}" for line in independent_checks.lines(check)), *gap, last)
     return lines
+
+
+def provisional_lines(document: Verification) -> list[str]:
+    """Return what is known of a spec so far, to be shown while the work on it continues."""
+    names: dict[str, list[str]] = {}
+    for one in _summarised(document):
+        label = "undecided" if one.status == "unknown" else one.status
+        if isinstance(one, Scenario) and one.status == "does not happen":
+            label = "impossible"
+        limit = " (in small instances)" if one.status == "holds" else ""
+        names.setdefault(label, []).append(one.name + limit)
+    left = (outline_of(name) or name for name in document.not_decided or ())
+    names["not yet"] = [*dict.fromkeys(left)]
+    blocks = [Block(label, own, 2, ",") for label, own in names.items()]
+    parts = ["So far:", *blocks, *provisional_parts(document, _PROVISIONAL), ""]
+    return fitted(parts, WIDTH, _PROVISIONAL_HEIGHT)
+
+
+def is_held_back(document: Verification, details: bool) -> bool:
+    """Whether the text omits the list of verdicts, since a failed proof has a summary instead."""
+    return not details and not is_refuted(document) and _has_unproved(document)
 
 
 def is_refuted(document: Verification) -> bool:
@@ -442,7 +480,10 @@ def _conclusion(document: Verification) -> str:
     status, seconds = document.status, document.seconds
     if document.upgrade is not None:
         status, seconds = document.upgrade.versions[-1].status, document.upgrade.spec_seconds
-    return f"{_verdict(document, status)}{limits(document, status)} ({seconds:.1f} s)"
+    verdict = _verdict(document, status) + limits(document, status)
+    if document.not_tried:
+        verdict += f"; --quick left out {listed(document.not_tried)}"
+    return f"{verdict} ({seconds:.1f} s)"
 
 
 def _verdict(document: Verification, status: str) -> str:

@@ -1,0 +1,144 @@
+"""What is known of a spec while `verify` still works on it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from accordant.describe.verify import provisional_step, verification, with_verdicts
+from accordant.document.proofs import Verification
+from accordant.document.status import UNFINISHED
+from accordant.frontend import Compiled
+from accordant.model.claims import assertions_of, names_of
+from accordant.model.system import Model
+from accordant.options.settings import VerifySettings
+from accordant.pipeline.calls import Call, Extras
+from accordant.pipeline.proof import prove
+from accordant.pipeline.time_limit import name_of
+from accordant.report.text.verify import is_held_back
+from accordant.verdict import (
+    FactResult,
+    ObligationResult,
+    PropertyResult,
+    Report,
+    Result,
+    report_so_far,
+)
+
+if TYPE_CHECKING:
+    from accordant_common.workers.pool import WorkerPool
+
+_Step = tuple[Model, ObligationResult]
+
+
+class Stream:
+    """Reports on a spec before its report is complete.
+
+    Each final verdict extends an unfinished document. Others have been reached but wait for their
+    turn, since inference may add to them. These and a failing step are in the provisional document,
+    of which each replaces the last.
+    """
+
+    def __init__(self, one: Compiled, settings: VerifySettings, call: Call) -> None:
+        self.details = settings.details or settings.profile
+        self.ended = False
+        self._one = one
+        self._call = call
+        self._only = settings.only
+        self._known: list[Result] = []
+        self._reached: list[Result] = []
+        self._step: _Step | None = None
+        empty = verification(report_so_far(one.model, ()), one.source.path)
+        self._document = self._empty = replace(empty, status=UNFINISHED)
+        actions = {action.name for action in one.model.actions}
+        self._claims = [*dict.fromkeys(n for n in names_of(one.model) if n not in actions)]
+
+    def prove(self, settings: VerifySettings, pool: WorkerPool | None) -> Report:
+        """Return the report."""
+        report = prove(
+            self._one, settings, pool, self._call, self._add, self._reach, on_step=self._fail
+        )
+        self._call.preview(None)
+        return report
+
+    def stop(self, upgrade: bool) -> None:
+        """Report all that was reached before an interrupt, and the claims without a verdict."""
+        if self.ended:
+            return
+        document = self._so_far(self._decided(), self._step)
+        if upgrade:
+            document = replace(document, not_decided=[*(document.not_decided or ()), "the upgrade"])
+        self._call.preview(None)
+        self._call.report(document, Extras(self._one.source, details=self.details))
+
+    def in_order(self, final: Verification) -> Verification:
+        """Return the final document with its facts as they were reported: inferred ones last."""
+        order = {(fact.kind, fact.name): n for n, fact in enumerate(self._document.facts)}
+        facts = sorted(final.facts, key=lambda fact: order.get((fact.kind, fact.name), len(order)))
+        return replace(final, facts=facts)
+
+    def _add(self, result: Result) -> None:
+        first = len(self._known)
+        self._known.append(result)
+        self._document = with_verdicts(self._document, self._one.model, self._known, first)
+        self._call.report(self._document, Extras(self._one.source, details=self.details))
+        self._preview()
+
+    def _reach(self, result: Result) -> None:
+        if name_of(result) in self._claims:  # inferred claims and marks come here too
+            self._reached.append(result)
+            self._preview()
+
+    def _fail(self, model: Model, result: ObligationResult) -> None:
+        claims = (*model.properties, *assertions_of(model))
+        if any(claim.name == result.obligation.name and claim.span for claim in claims):
+            self._step = model, result
+            self._preview()
+
+    def _preview(self) -> None:
+        """Offer a provisional document, if it says more than the text of the unfinished one."""
+        decided = self._decided()
+        reported = {name_of(result) for result in self._known}
+        if is_held_back(self._document, self.details):
+            reported.clear()
+        news = [r for r in decided if not isinstance(r, FactResult) and name_of(r) not in reported]
+        has_news = bool(news) or self._step is not None
+        self._call.preview(partial(self._so_far, decided, self._step) if has_news else None)
+
+    def _decided(self) -> list[Result]:
+        """Return the verdicts that further work does not change."""
+        objects = {claim.name for claim in self._one.model.linearizabilities}
+        decided: dict[tuple[str, str], Result] = {}
+        for result in self._reached:
+            is_marks = isinstance(result, PropertyResult) and name_of(result) in objects
+            if not is_marks and (isinstance(result, FactResult) or result.status != "unknown"):
+                decided[_key(result)] = result
+        for result in self._known:
+            if not isinstance(result, PropertyResult) or result.status != "unknown":
+                decided[_key(result)] = result
+        return [*decided.values()]
+
+    def _so_far(self, results: Sequence[Result], step: _Step | None) -> Verification:
+        document = with_verdicts(self._empty, self._one.model, results)
+        names = {name_of(result) for result in results}
+        asked = self._only or self._claims
+        left = [name for name in self._claims if name not in names and name in asked]
+        document = replace(document, not_decided=left)
+        if step is None:
+            return document
+        model, failed = step
+        properties = [result for result in results if isinstance(result, PropertyResult)]
+        # Beside an execution, a state that may be unreachable only misleads.
+        is_refuted = any(result.status == "refuted" for result in properties)
+        is_proved = len(properties) >= len(document.claims)
+        if is_refuted or is_proved or failed.obligation.name in names:
+            return document
+        return replace(document, provisional=provisional_step(model, failed))
+
+
+def _key(result: Result) -> tuple[str, str]:
+    """Return what a verdict is about. The facts about one quorum share its name."""
+    return result.kind if isinstance(result, FactResult) else "", name_of(result)

@@ -1,0 +1,131 @@
+"""What `verify` says before it has finished: on a terminal, at Ctrl-C, and with `--quick`."""
+
+import json
+import os
+import re
+from pathlib import Path
+
+import accordant
+import pytest
+from accordant.deadline import enter_phase, reporting, spend, working_on
+from accordant.turns import Share, coroutine, interleave
+
+from tests.command.running import run
+from tests.command.test_terminal import terminal
+from tests.manual import block
+
+OPEN = block("README.md", "accord", "protocol Election")
+OPEN += "\nsafety trivial: forall v: Voter: v.voted = v.voted\n"
+"""`one_leader` needs inference, and `trivial` nothing."""
+
+STEP = "Candidate.on_vote does not preserve one_leader:"
+
+
+@pytest.fixture
+def spec(work, monkeypatch):
+    monkeypatch.setenv("ACCORDANT_CACHE", str(work / "cache"))  # it has no lemmas
+    Path("spec.accord").write_text(OPEN)
+    return "spec.accord"
+
+
+def replace_inference(monkeypatch, error):
+    def find(*_):
+        raise error
+
+    monkeypatch.setattr("accordant.inference.portfolio.find_in_parallel", find)
+
+
+def screen(written):
+    """Return the text that a terminal has after some output, with the lines that scrolled away."""
+    lines, row = [""], 0
+    for code, character in re.findall(r"\x1b\[([\d;?]*\w)|(.)", written, re.DOTALL):
+        if character == "\n":
+            row += 1
+            lines += [""] * (row + 1 - len(lines))
+        elif code == "1A":
+            row -= 1
+        elif code == "2K":
+            lines[row] = ""
+        elif character != "\r":
+            lines[row] += character
+    return "\n".join(lines).strip()
+
+
+@pytest.mark.ci
+def test_ctrl_c_prints_what_is_proved_and_the_failing_step(spec, monkeypatch):
+    replace_inference(monkeypatch, KeyboardInterrupt())
+    result = run("verify", spec, "--jobs", "1")
+    assert result.code == 130
+    assert re.search(r"trivial +proved\n  not decided one_leader\n\nProvisional: ", result.out)
+    assert STEP in result.out
+    assert result.out.endswith("was interrupted; 1 claim not decided\n")
+
+
+@pytest.mark.ci
+def test_quick_says_what_it_left_out_and_uses_the_last_proof(spec, monkeypatch):
+    with monkeypatch.context() as patch:
+        replace_inference(patch, AssertionError("inference was tried"))
+        result = run("verify", spec, "--quick", "--jobs", "1")
+    assert result.code == 1
+    assert STEP in result.out
+    assert "\n    accordant verify spec.accord\n" in result.out
+    left_out = "--quick left out inference and the long search for a counterexample"
+    assert left_out in result.out.splitlines()[-1]
+
+    previews = []
+
+    def watch(event):
+        if event.provisional is not None:
+            previews.append(event.provisional())
+
+    assert accordant.verify(spec, jobs=1, progress=watch).status == "proved"
+    assert any(STEP in text and "  proved      trivial\n" in text for text in previews)
+    assert previews[-1] == ""
+
+    Path(spec).write_text(OPEN + "# another text, for which no report is stored\n")
+    again = accordant.verify(spec, jobs=1, quick=True)
+    assert again.status == "proved"
+    assert "not_tried" not in again.data
+
+
+def test_quick_has_nothing_to_add_to_a_refutation():
+    (data,) = json.loads(run("verify", "forgetful.accord", "--quick", "--json").out)
+    assert data["status"] == "refuted"
+    assert "not_tried" not in data
+
+
+@pytest.mark.slow
+def test_a_terminal_shows_the_step_early_and_ends_with_only_the_report(spec, work):
+    with terminal(work / "cache", "verify", spec, "--jobs", "1") as (process, _, until):
+        early = screen(until(r"(?s)proved +trivial.*false for"))
+        last = screen(until())
+        assert process.wait() == 0
+    assert re.search(rf"proved +trivial\n.*\nProvisional: [^\n]*\n{STEP}", early, re.DOTALL)
+    piped = run("verify", spec, "--jobs", "1").out
+    assert last.splitlines()[:-1] == piped.splitlines()[:-1]
+
+
+@pytest.mark.slow
+def test_ctrl_c_on_a_terminal_leaves_the_step_once(spec, work):
+    with terminal(work / "cache", "verify", spec, "--jobs", "1") as (process, keyboard, until):
+        until(STEP)
+        os.write(keyboard, b"\x03")
+        last = screen(until())
+        assert process.wait() == 130
+    assert last.startswith("spec.accord: ")
+    assert last.count(STEP) == 1
+
+
+def test_searches_that_take_turns_each_report_their_own_phase():
+    shown = []
+
+    def search(name):
+        enter_phase(0, 1, name)
+        for number in range(2):
+            working_on(f"{name} {number}")
+            spend(1.0)
+            assert shown[-1] == f"{name}: {name} {number}"
+
+    with reporting(lambda done, total, text: shown.append(text)):
+        list(interleave(Share(coroutine(lambda name=name: search(name))) for name in "ab"))
+    assert {"a: a 1", "b: b 1"} <= {*shown}
