@@ -110,6 +110,17 @@ def search_scopes(model: Model, needs: Iterable[Needs] = ()) -> Iterator[tuple[i
             yield rank, scope
 
 
+def smallest_scopes(model: Model, needs: Iterable[Needs] = ()) -> Iterator[Scope]:
+    """Yield the smallest instances that meet each of the `needs`, the smallest of all first.
+
+    They have one node or value of each sort, and two ordered values above zero.
+    """
+    least = _named(model, Sizes(1, 1, 3, 2, link=max(2, burst(model)), fresh=2, call=1), {})
+    named = dict.fromkeys(_enlarged(least, need) for need in needs)
+    for sizes in sorted(named, key=lambda sizes: Scope(sizes).total):
+        yield from with_parameters(model, sizes)
+
+
 def deep_scopes(model: Model, needs: Sequence[Needs] = ()) -> Iterator[tuple[Scope, ...]]:
     """Yield the instances of the deep search, each with smaller ones in case it is too large.
 

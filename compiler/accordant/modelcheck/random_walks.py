@@ -28,11 +28,12 @@ from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Model
-from accordant.model.term import Sort, Var, symbols_of
+from accordant.model.term import Sort, Var
 from accordant.modelcheck.initial_states import starts
 from accordant.modelcheck.instance import small_sets
-from accordant.modelcheck.replay import ReplayError, is_broken, replay, take, violations
+from accordant.modelcheck.replay import ReplayError, replay, take, violations
 from accordant.modelcheck.scope import Scope, carriers, voters_of
+from accordant.modelcheck.watch import Watch
 from accordant.verdict import Reachable, Step, Trace
 
 Solutions: TypeAlias = Sequence[Mapping[Var, Value]]
@@ -58,8 +59,8 @@ _MOST_VALUES = 32
 _PATIENCE, _WALKS = 4, 500
 """If walk n was the last to take a new action, none is expected after `_PATIENCE * n + _WALKS`."""
 
-_GUARD, _ROW, _STEP, _CLAIM, _START = 1e-5, 4e-6, 2e-5, 7e-6, 2e-3
-"""The work of evaluating a guard, of each of its solutions, a step, a claim, an initial state."""
+_GUARD, _ROW, _STEP, _START = 1e-5, 4e-6, 2e-5, 2e-3
+"""The work of evaluating a guard, of each of its solutions, a step, an initial state."""
 
 
 class Walker:
@@ -214,7 +215,7 @@ class Walks:
         """
         deadline = Deadline(time_left()).after_work(work)
         left = None if names is None else set(names)
-        watch = _Watch(self.model, left)
+        watch = Watch(self.model, left)
         while left != set() and deadline.remaining > 0 and (begin := self._begin(deadline)):
             scope, start = begin
             steps: list[Step] = []
@@ -233,13 +234,13 @@ class Walks:
                 if left is None:
                     return
                 left.remove(broken)
-                watch = _Watch(self.model, left)
+                watch = Watch(self.model, left)
 
     def shortened(
         self, scope: Scope, start: Structure, steps: Sequence[Step], broken: str
     ) -> Reachable:
         """Return a violating execution without the steps and values that it does not need."""
-        steps = self._shortened(start, list(steps), _Watch(self.model, (broken,)))
+        steps = self._shortened(start, list(steps), Watch(self.model, (broken,)))
         trace = replay(self.model, start, steps)
         if trace is None or broken not in violations(self.model, trace):
             raise ReplayError("an execution does not replay without some of its steps")
@@ -319,7 +320,7 @@ class Walks:
         spend(_START * max(1, len(found)))
         return found
 
-    def _shortened(self, start: Structure, steps: list[Step], watch: _Watch) -> list[Step]:
+    def _shortened(self, start: Structure, steps: list[Step], watch: Watch) -> list[Step]:
         """Remove the steps that the violation does not need: first long runs, then single ones.
 
         A later step that is then disabled is removed too.
@@ -338,7 +339,7 @@ class Walks:
         return steps
 
     def _violating(
-        self, start: Structure, steps: Sequence[Step], watch: _Watch
+        self, start: Structure, steps: Sequence[Step], watch: Watch
     ) -> list[Step] | None:
         """Take those of the steps that can be, up to the first violation; None if there is none."""
         state, taken = start, list[Step]()
@@ -362,42 +363,3 @@ def _spare(model: Model) -> frozenset[Sort]:
     voters = voters_of(model)
     plain = (d.sort for d in model.sorts if d.symmetric)
     return frozenset(sort for sort in plain if sort.name not in voters)
-
-
-class _Watch:
-    """Detects violations of the properties and assertions `names`, or of any if None.
-
-    A violation does not count if it only occurs because the instance is finite.
-    """
-
-    def __init__(self, model: Model, names: Collection[str] | None) -> None:
-        self._model = model
-        self._names = names
-        self._machine = machine(model)
-        compiled = self._machine.properties
-        self._properties = [
-            (p.name, compiled[p.name], symbols_of(p.formula))
-            for p in model.properties
-            if names is None or p.name in names
-        ]
-
-    def at(self, state: Structure) -> str | None:
-        """Return the name of a property that does not hold, if any."""
-        spend(_CLAIM * len(self._properties))
-        broken = (name for name, holds, _ in self._properties if not holds(state))
-        trace = Trace((state,), ())
-        return next((name for name in broken if is_broken(self._model, name, trace)), None)
-
-    def after(self, before: Structure, step: Step, state: Structure) -> str | None:
-        """Return the name of a claim that the step violates, if any."""
-        changed = step.action.changed
-        affected = [one for one in self._properties if not changed.isdisjoint(one[2])]
-        spend(_CLAIM * (len(affected) + len(step.action.assertions)))
-        broken = [name for name, holds, _ in affected if not holds(state)]
-        for name, holds in self._machine.assertions(step.action).items():
-            if (self._names is None or name in self._names) and not holds(
-                before, *step.arguments.values()
-            ):
-                broken.append(name)
-        trace = Trace((before, state), (step,))
-        return next((name for name in broken if is_broken(self._model, name, trace)), None)

@@ -28,16 +28,23 @@ from accordant.finite.timed import has_ticks
 from accordant.model.system import Assertion, Model
 from accordant.model.term import FALSE
 from accordant.modelcheck.armed import preferring_armed, with_armed_timers
-from accordant.modelcheck.enumeration import search_scopes, sweep_scopes, with_fewer_voters
+from accordant.modelcheck.enumeration import (
+    search_scopes,
+    smallest_scopes,
+    sweep_scopes,
+    with_fewer_voters,
+)
 from accordant.modelcheck.explicit.deep import DeepSearch
 from accordant.modelcheck.explicit.reachability import Sweep
+from accordant.modelcheck.liveness.timed_calls import with_named_fields
 from accordant.modelcheck.needs import Needs, claim_needs
 from accordant.modelcheck.random_walks import Walks
-from accordant.modelcheck.replay import is_broken
+from accordant.modelcheck.replay import ReplayError, is_broken, replay
 from accordant.modelcheck.scope import (
     Scope,
 )
 from accordant.modelcheck.untimed import claims, retimed, simplified
+from accordant.modelcheck.width.instances import WidthSearch
 from accordant.turns import Share, Turns, interleave
 from accordant.verdict import NotReached, Reachable
 
@@ -46,6 +53,9 @@ if TYPE_CHECKING:
 
 _FIRST = 1.0
 """The work of the first random walks. Most of what walks can find is found by then."""
+
+_WIDTH_TURN, _WALKS_TURN = 0.04, 0.02
+"""The work of their turns in the first look."""
 
 _TURN, _LONGEST_TURN = 2.0, 8.0
 """The work of the compiled engines' first turns, and of their later ones at most."""
@@ -122,6 +132,14 @@ class Search:
         return SymbolicSearch(self.model, self._ranks, self.options.layers)
 
     @cached_property
+    def _width(self) -> WidthSearch:
+        model = with_named_fields(self.sweep.model) if self.model.calls else self.sweep.model
+        scopes = dict.fromkeys((*smallest_scopes(self.model, self._needs), *self.scopes))
+        width = WidthSearch(model, tuple(scopes), claim_needs(model), self.options.seed)
+        finalize(self, width.close)
+        return width
+
+    @cached_property
     def _armed(self) -> Search:
         return Search(with_armed_timers(self.model), self.options, self._needs)
 
@@ -132,6 +150,37 @@ class Search:
         self._met = dict.fromkeys(names)
         for found in self.walks.violations(names, min(_FIRST, work - _LEAST)):
             self._met[found.name] = found
+
+    def shallow_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
+        """Yield a short execution for each claim that a search on the evaluator alone violates."""
+        for met in list(self._first_violations(names, work)):
+            found = self._shortened(met, met.name, allowance(self._shorter))
+            yield self._with_armed_timers(found, self._shorter)
+
+    def _first_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
+        """Let width-based search and random walks take turns; yield a violation of each claim."""
+        deadline = allowance(work)
+        left = list(names)
+        while left and deadline.remaining > 0:
+            found = self._width_violation(left, min(_WIDTH_TURN, deadline.work_left))
+            if found is None:
+                spend(_LEAST / 10)
+                turn = min(_WALKS_TURN, deadline.work_left)
+                found = next(self.walks.violations(left, turn), None)
+            if found is not None:
+                left.remove(found.name)
+                yield found
+
+    def _width_violation(self, names: Collection[str], work: float) -> Reachable | None:
+        """Give width-based search a turn."""
+        if (found := self._width.violation(names, work)) is None:
+            return None
+        scope, violation = found
+        trace = replay(self._width.model, violation.start, violation.steps)
+        if trace is None:
+            raise ReplayError("an execution to a violating state does not replay")
+        trace = retimed(self.model, Reachable(violation.claim, trace)).trace
+        return self.walks.shortened(scope, trace.states[0], trace.steps, violation.claim)
 
     def find_violation(
         self, name: str | None = None, work: float | None = None

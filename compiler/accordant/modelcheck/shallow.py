@@ -1,0 +1,49 @@
+"""The look for shallow bugs that comes before anything slow.
+
+It runs on the evaluator alone: width-based search of the smallest instances (see `width`), and
+random walks. That it finds nothing means nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+
+from accordant.model.system import Model
+from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.needs import Needs
+from accordant.modelcheck.search import Search, SearchOptions
+from accordant.verdict import Reachable
+
+_PER_ACTION = 0.002
+"""The work of a first look, times the square of the number of actions."""
+
+_PER_INVARIANT = 0.1
+"""More work for each written invariant. A written proof that fails often points to a bug."""
+
+_LEAST, _MOST = 0.08, 2.0
+
+_SHORTER = 1.0
+"""The work of each search for a shorter execution."""
+
+
+def usual_work(model: Model) -> float:
+    """Return the work of a first look, which grows with the size of the spec."""
+    invariants = sum(claim.kind == "invariant" for claim in model.properties)
+    work = _PER_ACTION * len(model.actions) ** 2 + _PER_INVARIANT * invariants
+    return min(_MOST, max(_LEAST, work))
+
+
+def first_look(
+    model: Model,
+    names: Collection[str],
+    hints: Iterable[Needs] = (),
+    work: float | None = None,
+    seed: int = 0,
+) -> dict[str, Reachable]:
+    """Return confirmed executions that violate some of the claims. Raises `ReplayError`.
+
+    `hints`: the sizes of counterexamples to induction. `work`: if not the `usual_work`.
+    """
+    search = Search(model, SearchOptions(shorter=_SHORTER, seed=seed), hints)
+    found = search.shallow_violations(names, usual_work(model) if work is None else work)
+    return {execution.name: confirmed(model, execution) for execution in found}

@@ -1,0 +1,1 @@
+"""Width-based search for shallow bugs, on the evaluator."""

@@ -1,0 +1,235 @@
+"""Best-first width search from one initial state (Nir Lipovetzky and Hector Geffner, 2017).
+
+It is breadth-first search with three queues. First come the states with a fact that no earlier
+state had, then those with a new pair of facts, and last all others. The first two kinds are
+polynomially many, so parts of a model that run independently add to their number, and do not
+multiply it. Most shallow bugs are reached through such states alone.
+
+The search proves nothing: it tells states apart only by their facts, and samples large inputs.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from heapq import heappop, heappush
+from random import Random
+
+from accordant.deadline import spend
+from accordant.finite.priority import HandlerPriority
+from accordant.finite.ranges import size_of
+from accordant.finite.stepping import Change, changed
+from accordant.finite.structure import Structure, Value
+from accordant.finite.successors import machine
+from accordant.model.system import Action, Model, Ticked
+from accordant.model.term import Symbol, Var, symbols_of
+from accordant.modelcheck.watch import Watch
+from accordant.modelcheck.width.facts import Facts, Novelty, Seen
+from accordant.modelcheck.width.slices import Slice
+from accordant.verdict import Step
+
+_MOST_STEPS = 48
+"""The most steps of one action from a state. Of more, a random sample is taken."""
+
+_DEPTH = 80
+"""The most steps of an execution."""
+
+_DRAWS = 24
+"""How often the inputs of an action are drawn if they are too many to enumerate."""
+
+_STATE = 4e-5
+_GUARD = 6e-6
+_ROW = 3e-6
+_MOVE = 2e-5
+_CHILD = 2e-6
+"""The work of expanding a state, of a guard, each of its solutions, a step, and a successor."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Move:
+    """A step with its `changes`, and the facts that are `lost` and `gained` by them."""
+
+    step: Step
+    changes: Mapping[Symbol, Change]
+    lost: int
+    gained: int
+    affects_claims: bool
+
+
+@dataclass(slots=True)
+class _Node:
+    """A state that was expanded. `moves`: those of each action of the slice."""
+
+    state: Structure
+    facts: int
+    parent: _Node | None
+    last: _Move | None
+    depth: int
+    moves: list[Sequence[_Move]]
+
+
+@dataclass(frozen=True, slots=True)
+class Violation:
+    """The `steps` from `start` that violate a `claim`."""
+
+    claim: str
+    start: Structure
+    steps: Sequence[Step]
+
+
+class Stepper:
+    """Finds the steps of actions, for all searches of one model."""
+
+    def __init__(self, model: Model, inputs: Mapping[str, frozenset[Symbol]], seed: int) -> None:
+        """`inputs`: by action, the symbols that it reads."""
+        self.model = model
+        self.inputs = inputs
+        self._machine = machine(model)
+        self._priority = HandlerPriority(model)
+        self._rng = Random(seed)
+
+    def read_by(self, action: Action) -> frozenset[Symbol]:
+        """Return the symbols on which the steps of an action depend."""
+        earlier = (self.inputs[handler.name] for handler in self._priority.earlier[action.name])
+        return self.inputs[action.name].union(*earlier)
+
+    def steps(self, action: Action, state: Structure) -> list[Step]:
+        """Return the steps that generated code can take, or a sample if they are many."""
+        rows: list[Mapping[Var, Value]] = []
+        for known in self._drawn_inputs(action, state):
+            spend(_GUARD)
+            rows += self._machine.enabled(action, state, known)
+        if not rows:
+            return []
+        spend(_ROW * len(rows))
+        if len(rows) > _MOST_STEPS:
+            rows = self._rng.sample(rows, _MOST_STEPS)
+        return [Step(action, row) for row in rows if not self._priority.take(state, action, row)]
+
+    def _drawn_inputs(self, action: Action, state: Structure) -> Iterator[dict[Var, Value]]:
+        large = self._machine.large_inputs(action, state, ())
+        drawn = [variable for variables, _ in large for variable in variables]
+        free = self._machine.choices(action, state, drawn)
+        for _ in range(_DRAWS if large or free else 1):
+            known = {v: values[self._rng.randrange(size_of(values))] for v, values in free.items()}
+            for variables, rows in large:
+                known.update(zip(variables, rows.row(self._rng.randrange(rows.size)), strict=True))
+            yield known
+
+
+class BestFirst:
+    """The search of one slice from one initial state."""
+
+    def __init__(self, stepper: Stepper, part: Slice, facts: Facts, start: Structure) -> None:
+        self._stepper = stepper
+        self._machine = machine(stepper.model)
+        self._actions = part.actions
+        self._facts = facts
+        self._start = start
+        self._read = [stepper.read_by(action) for action in part.actions]
+        self._ticks = [n for n, a in enumerate(part.actions) if isinstance(a.trigger, Ticked)]
+        self._stale: dict[frozenset[Symbol], list[int]] = {}
+        claimed = (p for p in stepper.model.properties if p.name in part.claims)
+        self._claimed = frozenset[Symbol]().union(*(symbols_of(p.formula) for p in claimed))
+        self._seen = Seen()
+        self._taken = Counter[str]()
+        self._known: set[int] = set()
+        self._queue: list[tuple[Novelty, int, int, _Node, _Move, int]] = []
+        self._begun = False
+
+    @property
+    def novelty(self) -> Novelty | None:
+        """That of the next state; None if no state is left."""
+        if not self._begun:
+            return Novelty.FACT
+        return self._queue[0][0] if self._queue else None
+
+    def expand(self, watch: Watch) -> list[Violation]:
+        """Expand the next state; return the violations among its successors."""
+        spend(_STATE)
+        if self._begun:
+            node = self._next_node()
+        else:
+            node = self._first_node()
+            if (claim := watch.at(node.state)) is not None:
+                return [Violation(claim, self._start, ())]
+        found = []
+        for moves in node.moves:
+            for move in moves:
+                facts = node.facts & ~move.lost | move.gained
+                is_new = facts not in self._known
+                if move.step.action.assertions or (is_new and move.affects_claims):
+                    after = changed(node.state, move.changes)
+                    if (claim := watch.after(node.state, move.step, after)) is not None:
+                        found.append(Violation(claim, self._start, [*_path(node), move.step]))
+                        continue
+                if is_new and node.depth < _DEPTH:
+                    self._enqueue(node, move, facts)
+        spend(_CHILD * sum(map(len, node.moves)))
+        return found
+
+    def _enqueue(self, parent: _Node, move: _Move, facts: int) -> None:
+        """Note a new state. The action that leads to it counts as one of its facts."""
+        self._known.add(facts)
+        name = move.step.action.name
+        action = self._facts.of_action(name)
+        novelty = self._seen.add(facts | action, facts & ~parent.facts | action)
+        self._taken[name] += 1
+        rank = parent.depth if novelty is Novelty.FACT else self._taken[name]
+        heappush(self._queue, (novelty, rank, len(self._known), parent, move, facts))
+
+    def _first_node(self) -> _Node:
+        self._begun = True
+        facts = self._facts.of(self._start)
+        self._known.add(facts)
+        self._seen.add(facts, facts)
+        moves = [self._moves(action, self._start) for action in self._actions]
+        return _Node(self._start, facts, None, None, 0, moves)
+
+    def _next_node(self) -> _Node:
+        """Return the next state. Actions that read nothing which has changed keep their moves."""
+        *_, parent, last, facts = heappop(self._queue)
+        state = changed(parent.state, last.changes)
+        moves = parent.moves.copy()
+        is_tick = isinstance(last.step.action.trigger, Ticked)
+        for number in self._affected(frozenset(last.changes), is_tick):
+            moves[number] = self._moves(self._actions[number], state)
+        for number in self._ticks:  # two in a row reach little that one does not
+            moves[number] = () if is_tick else self._moves(self._actions[number], state)
+        return _Node(state, facts, parent, last, parent.depth + 1, moves)
+
+    def _affected(self, symbols: frozenset[Symbol], is_tick: bool) -> list[int]:
+        """Return the actions other than ticks whose moves may differ once some symbols change."""
+        if symbols not in self._stale:
+            read = symbols | self._facts.timed if is_tick else symbols
+            self._stale[symbols] = [
+                number
+                for number, own in enumerate(self._read)
+                if not own.isdisjoint(read) and number not in self._ticks
+            ]
+        return self._stale[symbols]
+
+    def _moves(self, action: Action, state: Structure) -> Sequence[_Move]:
+        moves = []
+        for step in self._stepper.steps(action, state):
+            changes = self._machine.changes(action, state, step.arguments)
+            spend(_MOVE + _ROW * sum(len(c.gained) + len(c.lost) + 1 for c in changes.values()))
+            lost, gained = self._facts.changed(state, changes)
+            if isinstance(action.trigger, Ticked):
+                spend(_MOVE)
+                old, new = self._facts.aged(state, changed(state, changes))
+                lost |= old
+                gained |= new
+            affects_claims = not self._claimed.isdisjoint(changes)
+            if changes or action.assertions:
+                moves.append(_Move(step, changes, lost, gained, affects_claims))
+        return moves
+
+
+def _path(node: _Node) -> list[Step]:
+    steps = []
+    while node.parent is not None and node.last is not None:
+        steps.append(node.last.step)
+        node = node.parent
+    return steps[::-1]

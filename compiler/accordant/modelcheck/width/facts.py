@@ -1,0 +1,179 @@
+"""States as sets of facts, and the test of whether a state shows anything new.
+
+A *fact* is a row of a relation, or the value of a function at one row. A set of facts is an integer
+with one bit for each. There must be finitely many, so an integer counts only by its place among the
+spec's constants, a long list by its ends, and a reading of a clock by its age.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Hashable, Iterable, Mapping, Set
+from enum import IntEnum
+from typing import cast
+
+from accordant.finite.integers import integer_range, is_keyed, lookup
+from accordant.finite.stepping import Change
+from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.ticks import durations
+from accordant.finite.timed import has_ticks, timed_symbols
+from accordant.model.system import Model
+from accordant.model.term import BOOL, Symbol
+
+_RADIUS = 3
+"""Integers are told apart within this distance of the spec's constants."""
+
+_ENDS = 2
+"""A long list is known by so many elements at each end."""
+
+
+class Facts:
+    """Numbers the facts about some symbols, in the order in which they are met."""
+
+    def __init__(self, model: Model, symbols: Set[Symbol]) -> None:
+        self._bits: dict[Symbol, dict[Hashable, int]] = {
+            symbol: {} for symbol in model.symbols if symbol in symbols and symbol.kind != "clock"
+        }
+        self._actions: dict[str, int] = {}
+        self._count = 0
+        self._marks = integer_range(model, {}, _RADIUS)
+        self._layout = model.clocks if has_ticks(model) else None
+        self.timed = timed_symbols(model)
+        spans = durations(model) if self._layout else []
+        self._ages = sorted(
+            {sign * n + d for n in (0, *spans) for sign in (1, -1) for d in (-1, 0)}
+        )
+
+    def of(self, state: Structure) -> int:
+        """Return the facts of a state."""
+        return self._of_symbols(state, self._bits, self._now(state))
+
+    def of_action(self, name: str) -> int:
+        """Return the fact that the last step was one of an action."""
+        if name not in self._actions:
+            self._actions[name] = self._new_bit()
+        return self._actions[name]
+
+    def aged(self, before: Structure, after: Structure) -> tuple[int, int]:
+        """Return the facts about readings before and after a tick."""
+        timed = [symbol for symbol in self._bits if symbol in self.timed]
+        return (
+            self._of_symbols(before, timed, self._now(before)),
+            self._of_symbols(after, timed, self._now(after)),
+        )
+
+    def changed(self, state: Structure, changes: Mapping[Symbol, Change]) -> tuple[int, int]:
+        """Return the facts that a step removes from a state, and those that it adds."""
+        now = self._now(state)
+        lost = gained = 0
+        for symbol, change in changes.items():
+            if symbol not in self._bits:
+                continue
+            for row in change.lost:
+                lost |= self._bit(symbol, row, now)
+            for row in change.gained:
+                gained |= self._bit(symbol, row, now)
+            for row, value in change.put.items():
+                table = state.functions[symbol]
+                old = lookup(symbol, table, row) if is_keyed(symbol) else table[row]
+                lost |= self._bit(symbol, (*row, old), now)
+                gained |= self._bit(symbol, (*row, value), now)
+        return lost, gained
+
+    def _now(self, state: Structure) -> int:
+        """Return the latest reading of any clock."""
+        if self._layout is None:
+            return 0
+        exact = (
+            value for clock in self._layout.clocks for value in state.functions[clock].values()
+        )
+        return max(cast(Iterable[int], exact)) // self._layout.units
+
+    def _of_symbols(self, state: Structure, symbols: Iterable[Symbol], now: int) -> int:
+        found = 0
+        for symbol in symbols:
+            if symbol.result == BOOL:
+                rows: Iterable[Row] = state.relations[symbol]
+            else:
+                rows = ((*row, value) for row, value in state.functions[symbol].items())
+            for row in rows:
+                found |= self._bit(symbol, row, now)
+        return found
+
+    def _bit(self, symbol: Symbol, row: Row, now: int) -> int:
+        known = self._bits[symbol]
+        if symbol in self.timed:
+            key: Hashable = self._timed_row(symbol, row, now)
+        elif (bit := known.get(row)) is not None:
+            return bit
+        else:
+            key = ("rounded", self._rounded(row))
+        if key not in known:
+            known[key] = self._new_bit()
+        if symbol not in self.timed:
+            known[row] = known[key]
+        return known[key]
+
+    def _new_bit(self) -> int:
+        self._count += 1
+        return 1 << self._count
+
+    def _rounded(self, values: tuple[Value, ...]) -> Hashable:
+        rounded: list[Hashable] = []
+        for value in values:
+            if type(value) is int:
+                rounded.append(bisect_left(self._marks, value))
+            elif type(value) is tuple:
+                ends = value if len(value) <= 2 * _ENDS else (*value[:_ENDS], *value[-_ENDS:])
+                rounded.append(self._rounded(ends))
+            else:
+                rounded.append(value)
+        return tuple(rounded)
+
+    def _timed_row(self, symbol: Symbol, row: Row, now: int) -> Hashable:
+        """Return a row with the age of each integer. A small one may be no reading, so it stays."""
+        assert self._layout is not None
+        units = self._layout.units if symbol in self._layout.stamps else 1
+        return tuple(
+            (min(value, _RADIUS), bisect_left(self._ages, now - value // units))
+            if type(value) is int
+            else self._rounded((value,))
+            for value in row
+        )
+
+
+class Novelty(IntEnum):
+    """What a state is the first to have. Smaller ones are expanded first."""
+
+    FACT = 1
+    PAIR = 2
+    NOTHING = 3
+
+
+class Seen:
+    """The facts that states have had, and the pairs of facts that they have had together."""
+
+    def __init__(self) -> None:
+        self._facts = 0
+        self._partners: dict[int, int] = {}
+
+    def add(self, facts: int, gained: int) -> Novelty:
+        """Note a state, whose facts but for those `gained` were together in an earlier one."""
+        partners = self._partners
+        if gained & ~self._facts:
+            novelty = Novelty.FACT
+        elif any(facts & ~partners[bit] for bit in _bits(gained)):
+            novelty = Novelty.PAIR
+        else:
+            return Novelty.NOTHING
+        self._facts |= gained
+        for bit in _bits(facts):
+            partners[bit] = partners.get(bit, 0) | facts
+        return novelty
+
+
+def _bits(facts: int) -> Iterable[int]:
+    while facts:
+        lowest = facts & -facts
+        yield lowest
+        facts ^= lowest

@@ -1,0 +1,163 @@
+"""Width-based search of several small instances, which take turns by their work.
+
+The smallest instance comes first. Each has a search for each slice and for a few initial states. An
+instance gets less work once it has no novel states left.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from random import Random
+
+from accordant.deadline import Deadline, OutOfTime, allowance, spend
+from accordant.finite.integers import needs_range
+from accordant.finite.ranges import renewed
+from accordant.finite.structure import Structure, Value
+from accordant.model.sorts import SetSort
+from accordant.model.system import Model
+from accordant.model.term import INT, Sort
+from accordant.modelcheck.initial_states import starts
+from accordant.modelcheck.instance import small_sets
+from accordant.modelcheck.needs import claim_needs, meets
+from accordant.modelcheck.scope import Scope, carriers
+from accordant.modelcheck.watch import Watch
+from accordant.modelcheck.width.best_first import BestFirst, Stepper, Violation
+from accordant.modelcheck.width.facts import Facts, Novelty
+from accordant.modelcheck.width.slices import Dependencies
+from accordant.turns import Share, Turns, interleave
+
+_FEW_INTEGERS = (-1, 0, 1, 2)
+"""The values of integer inputs in most instances."""
+
+_WHOLE_RANGE = 2
+"""So many of the first instances are also searched with the whole range of integers."""
+
+_STARTS = 3
+"""The most initial states of an instance that are searched."""
+
+_STATES = 16
+"""The states of one turn."""
+
+_STAGGER = 0.01
+"""The work between the first turns of two instances."""
+
+_WITHOUT_NOVELTY = 0.2
+"""The part of its share that an instance keeps once no novel state is left."""
+
+_MOST_STATES = 200_000
+"""The most states that all searches together expand, which bounds their memory."""
+
+_START = 2e-3
+"""The work of an initial state."""
+
+_Found = tuple[Scope, Violation]
+
+
+class WidthSearch:
+    """The searches of one model, which all questions share."""
+
+    def __init__(
+        self, model: Model, scopes: Sequence[Scope], claims: Collection[str], seed: int = 0
+    ) -> None:
+        """`scopes`: the instances, small ones first. `claims`: all that may be asked about."""
+        self.model = model
+        self._rng = Random(seed)
+        self._needs = claim_needs(model)
+        dependencies = Dependencies(model)
+        self._stepper = Stepper(model, dependencies.inputs, seed)
+        self._slices = dependencies.slices(claims)
+        self._facts = {part: Facts(model, part.symbols) for part in self._slices}
+        self._watches = {part: Watch(model, part.claims) for part in self._slices}
+        self._found: dict[str, _Found] = {}
+        self._asked: Collection[str] = claims
+        self._deadline = Deadline(None)
+        self._states = 0
+        self._shares: dict[tuple[Scope, bool], Share[_Found]] = {}
+        for number, plan in enumerate(_plans(model, scopes)):
+            self._shares[plan] = Share(self._search(*plan), 1 / (1 + number), _STAGGER * number)
+
+    @property
+    def idle(self) -> bool:
+        """Whether no state is left to search."""
+        return self._states >= _MOST_STATES or all(one.ended for one in self._shares.values())
+
+    def violation(self, names: Collection[str], work: float) -> _Found | None:
+        """Return an execution that violates one of some claims, with its instance."""
+        self._asked = names
+        self._deadline = allowance(work)
+        return self._known() or next(filter(None, interleave((), self._choose)), None)
+
+    def close(self) -> None:
+        """Free the states."""
+        for share in self._shares.values():
+            share.turns.close()
+            share.ended = True
+
+    def _known(self) -> _Found | None:
+        return next((found for name, found in self._found.items() if name in self._asked), None)
+
+    def _choose(self, _: object) -> Share[_Found] | None:
+        if self._deadline.remaining <= 0 or self.idle:
+            return None
+        return min((one for one in self._shares.values() if not one.ended), key=lambda s: s.due)
+
+    def _search(self, scope: Scope, whole_range: bool) -> Turns[_Found]:
+        """Search an instance. Its slices and initial states take turns, the most novel first."""
+        share = self._shares[scope, whole_range]
+        parts = [p for p in self._slices if any(meets(scope, self._needs[n]) for n in p.claims)]
+        while (initial := self._starts(scope, whole_range) if parts else []) is None:
+            yield None
+        searches = [
+            (part, BestFirst(self._stepper, part, self._facts[part], start))
+            for start in initial
+            for part in parts
+        ]
+        full_weight = share.weight
+        while searches := [(p, s) for p, s in searches if s.novelty and p in self._watches]:
+            novel = [(p, s) for p, s in searches if s.novelty is not Novelty.NOTHING]
+            share.weight = full_weight if novel else full_weight * _WITHOUT_NOVELTY
+            for part, search in novel or searches:
+                for _ in range(_STATES):
+                    if search.novelty is None or part not in self._watches:
+                        break
+                    self._states += 1
+                    self._note(scope, search.expand(self._watches[part]))
+                yield self._known()
+
+    def _note(self, scope: Scope, violations: Iterable[Violation]) -> None:
+        """Keep the first violation of each claim, which is then watched no more."""
+        for violation in violations:
+            self._found.setdefault(violation.claim, (scope, violation))
+            for part in (part for part in self._slices if violation.claim in part.claims):
+                if left := part.claims - self._found.keys():
+                    self._watches[part] = Watch(self.model, left)
+                else:
+                    self._watches.pop(part, None)
+
+    def _starts(self, scope: Scope, whole_range: bool) -> list[Structure] | None:
+        """Return a few initial states, most faulty nodes first; None if the deadline passes."""
+        model = self.model
+        known: dict[Sort, tuple[Value, ...]] = dict(carriers(model, scope))
+        if INT in known and not whole_range:
+            known = renewed({**known, INT: _FEW_INTEGERS})
+        for declaration in model.sorts_of(SetSort):
+            known[declaration.sort] = small_sets(declaration.element, known)
+        parameters = dict(scope.parameters)
+        try:
+            found = list(starts(model, known, parameters, deadline=self._deadline, offsets=False))
+        except OutOfTime:
+            return None
+        spend(_START * max(1, len(found)))
+        self._rng.shuffle(found)
+        faulty = [byzantine.faulty for byzantine in model.byzantine]
+        found.sort(key=lambda start: -sum(len(start.relations[symbol]) for symbol in faulty))
+        return found[:_STARTS]
+
+
+def _plans(model: Model, scopes: Sequence[Scope]) -> Iterator[tuple[Scope, bool]]:
+    """Yield each instance, with whether its inputs take the whole range of integers."""
+    ranged = needs_range(model)
+    for number, scope in enumerate(scopes):
+        yield scope, False
+        if ranged and number < _WHOLE_RANGE:
+            yield scope, True
