@@ -13,6 +13,7 @@ from msgspec import Struct, structs
 
 from accordant.diagnostics import Span
 from accordant.finite.structure import Structure, Value
+from accordant.model.added_steps import Additions
 from accordant.model.system import (
     Action,
     Axiom,
@@ -317,7 +318,8 @@ class LivenessProof(Struct, frozen=True):
     """A written proof: its `obligations`, all proved; or the first that `failed`; or a `reason`.
 
     `rests_on` are the assumptions that its own obligations use. It was not checked if it
-    `waits_for` other claims, which are not proved. `abstracted` is as in `Report`.
+    `waits_for` other claims, which are not proved. `abstracted` is as in `Report`. The obligations
+    are those of the proof with its `additions`.
     """
 
     obligations: tuple[ObligationResult, ...] = ()
@@ -326,6 +328,7 @@ class LivenessProof(Struct, frozen=True):
     reason: str = ""
     waits_for: tuple[str, ...] = ()
     abstracted: bool = False
+    additions: Additions = Additions()
 
 
 class EventualityResult(Struct, frozen=True):

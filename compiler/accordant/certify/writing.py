@@ -17,9 +17,11 @@ from accordant.frontend import Compiled
 from accordant.model.assumptions import statements
 from accordant.proofcheck import subjects
 from accordant.proofcheck.certificate import (
+    ADDITIONS_VERSION,
     FORMAT,
     LIVENESS_VERSION,
     VERSION,
+    Added,
     Certificate,
     Evidence,
     Proof,
@@ -81,7 +83,11 @@ def certify(
         return subject, drafts.of_induction(found, subject.model)
 
     def of_liveness(name: str, found: LivenessProof, opaque: bool) -> _Problem:
-        subject, omitted = subjects.of_liveness(model(opaque), name, own.omitted, live)
+        steps = found.additions.steps
+        lemmas = subjects.lemmas_in(spec, version, found.additions.text)
+        subject, omitted = subjects.of_liveness(
+            model(opaque), name, own.omitted, live, steps, lemmas
+        )
         return subject, drafts.Draft(drafts.cores_of(found.obligations), omitted)
 
     version, versions = _version(spec, report), tuple(_version(*pair) for pair in previous)
@@ -99,16 +105,29 @@ def certify(
         its = proof(label(upgrade), partial(of_upgrade, upgrade, found), found.abstracted)
         proved.append(replace(upgrade, proof=its))
     live: dict[str, dict[str, Evidence]] = {}
+    additions: dict[str, Added] = {}
     for result in report.eventualities:
         if result.proof is not None and result.status == "proved":
             name = result.eventuality.name
             problem = partial(of_liveness, name, result.proof)
             live[name] = proof(f"eventually {name}", problem, result.proof.abstracted).obligations
+            added = Added(result.proof.additions.steps, result.proof.additions.text)
+            if added != Added():
+                additions[name] = added
     number = LIVENESS_VERSION if live else VERSION
     claims = (claim for claim in spec.model.eventualities if claim.name in live)
     assumed = tuple(statements(spec.model, claims, upgrades=compositions))
     certificate = Certificate(
-        FORMAT, number, version, own, versions, tuple(proved), live, tuple(abstracted), assumed
+        FORMAT,
+        ADDITIONS_VERSION if additions else number,
+        version,
+        own,
+        versions,
+        tuple(proved),
+        live,
+        tuple(abstracted),
+        assumed,
+        additions,
     )
     return certificate, Checked(*options.solver, parts, assumed)
 

@@ -8,6 +8,7 @@ from itertools import islice
 from accordant.describe.calls import title
 from accordant.describe.common import place
 from accordant.document import proofs as doc
+from accordant.model.added_steps import Addition
 from accordant.model.system import Eventuality, Model, ProofStep
 from accordant.model.term import Apply, Symbol, symbols_of
 from accordant.verdict import Counterexample, LivenessProof, Refuted
@@ -31,14 +32,25 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
         count = len(proof.obligations)
         return doc.LivenessProof(count, proof.reason or None, None, None, [*proof.waits_for])
     from accordant.model.fairness import pending_symbol
+    from accordant.model.liveness.additions import extended
     from accordant.model.liveness_rule import EVENT, HELD_UP, step_name
 
+    written = claim.proof
+    claim, origins = extended(model, claim, proof.additions.steps, proof.additions.lemmas)
     obligation, verdict = proof.failed.obligation, proof.failed.verdict
     steps = {step_name(claim, number): one for number, one in enumerate(claim.proof, 1)}
     step, action = steps.get(obligation.name), obligation.action
     handler = f"{action.role}.{action.handler.split()[0]}" if action and action.role else ""
     handler = title(model, action) or handler
-    if step is not None:
+    added = {step_name(claim, n): one for n, one in enumerate(origins, 1)}.get(obligation.name)
+    if isinstance(added, Addition):
+        served = written[added.step - 1]
+        subject = f"`{served.kind}` in line {served.span.line}"
+        words = _of_an_answer(model, added, handler, refuted=isinstance(verdict, Refuted))
+    elif step is not None and added is None:
+        subject = "a derived lemma"
+        words = f"is broken by {handler}" if handler else "does not hold initially"
+    elif step is not None:
         subject = f"`{step.kind}` in line {step.span.line}"
         words = _CLAIMS[step.kind][bool(handler)].format(handler)
         if action and action.name.endswith(f"{HELD_UP})"):
@@ -68,8 +80,22 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
     if isinstance(verdict, Refuted):
         state = "\n".join(_lines(model, claim, verdict.counterexample))
         return doc.LivenessProof(0, f"{subject} {words}", where, state)
+    if isinstance(added, Addition):
+        return doc.LivenessProof(0, f"{subject} {words}", where, None)
     words = f"{subject} is not proved{handler and f' for {handler}'}"
     return doc.LivenessProof(0, f"{words}, and no small counterexample was found", where, None)
+
+
+def _of_an_answer(model: Model, added: Addition, handler: str, *, refuted: bool) -> str:
+    """Return what the failure of an added step means. It fails in a `handler`, or else at first."""
+    actions = {action.name: action for action in model.actions}
+    code = title(model, actions[added.answers[0]])
+    answer = f"the answer that is under way after {handler}"
+    if not handler:
+        answer = "an answer that is already under way"
+    verb = "can be broken by" if refuted else "is not proved for"
+    advice = "an `invariant` after that `await` can say what the call has established"
+    return f"{verb} {code}, with {answer}; {advice}"
 
 
 def _has_copy(model: Model, step: ProofStep, found: Counterexample) -> bool:
@@ -114,10 +140,12 @@ def _lines(model: Model, claim: Eventuality, found: Counterexample) -> Iterator[
                 yield f"  {written} = {text if count == 1 else f'({text})'}"
     yield "state"
     declared = Painter(problem, state, plain=True).picture(state).places
+    formulas = []
     for variable, value in picture.places.items():
         # The ghosts of calls and of `fresh` are not in the spec's text, and seldom matter.
         if variable in declared or value != painter.initial.places.get(variable):
-            yield f"  {stated(variable, value)}"
+            formulas.append(stated(variable, value))
+    yield from (f"  {line}" for line in painter.in_words(formulas))
     yield from (f"  {line}" for line in (*picture.records, *picture.pending))
     kinds = [(timer.armed, timer.name, 1) for timer in model.timers]
     kinds += [(pending_symbol(h), one.name, 2) for one in model.messages for h in one.histories]

@@ -789,7 +789,7 @@ class _Verification:
     def _liveness_proof(
         self, claim: Eventuality, safe: bool, blamed: Sequence[str]
     ) -> LivenessProof:
-        from accordant.pipeline.liveness_proof import prove
+        from accordant.pipeline.liveness_proof import Tools, prove
 
         # The solver takes it that there is a quorum of each kind, and does not say where it did.
         facts = (f for f in self.facts if f.kind != "fact")
@@ -800,12 +800,13 @@ class _Verification:
             return LivenessProof(reason=f"`{first}`{more} not proved", waits_for=names)
 
         limit = partial(allowance, self.options.search_seconds)
+        tools = Tools(self._solve, limit, self.options.cache, self.options.seed)
         if (other := self.abstraction) is None:
-            return prove(self.model, claim, self.axioms, self._solve, limit)
-        found = prove(self.model, claim, other.axioms, self._solve, limit, other.model)
+            return prove(self.model, claim, self.axioms, tools)
+        found = prove(self.model, claim, other.axioms, tools, other.model)
         if found.obligations:
             return found
-        return prove(self.model, claim, self.axioms, self._solve, limit, unproved=self._helpers)
+        return prove(self.model, claim, self.axioms, tools, unproved=self._helpers)
 
     @property
     def _helpers(self) -> set[str]:

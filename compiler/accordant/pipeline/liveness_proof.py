@@ -4,13 +4,18 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass
+from functools import cached_property
 
 from msgspec.structs import replace
 
+from accordant.cache import Cache, RunCache
 from accordant.deadline import Deadline, time_left
 from accordant.finite.integers import has_computed_values
+from accordant.model.added_steps import Addition, Additions
 from accordant.model.fairness import row_of
-from accordant.model.liveness_rule import reduced
+from accordant.model.liveness.additions import Extended, extended
+from accordant.model.liveness_rule import reduced, step_name
 from accordant.model.system import Axiom, Eventuality, Model, Property, Update
 from accordant.model.term import FALSE, Term, conjunction, forall, negation
 from accordant.prove.assumed import assumptions, work_of
@@ -27,50 +32,152 @@ from accordant.verdict import (
     Unknown,
 )
 
+_ADDITIONS_SHARE = 0.5  # of the time that is left, for choosing additions
 _COUNTEREXAMPLE_WORK = 10.0
 _WALK_WORK = 3.0  # for a random execution in which the goal is due, before the other engines
+
+
+@dataclass(frozen=True)
+class Tools:
+    """How obligations are solved. `limit` gives each search its own deadline, so that a slow proof
+    does not use up their time. The `cache` and the `seed` are those of `solve`.
+    """
+
+    solve: Callable[[Obligations, Effort], list[Answer]]
+    limit: Callable[[], Deadline]
+    cache: Cache | None
+    seed: int
 
 
 def prove(
     model: Model,
     claim: Eventuality,
     facts: Sequence[Axiom],
-    solve: Callable[[Obligations, Effort], list[Answer]],
-    limit: Callable[[], Deadline],
+    tools: Tools,
     abstract: Model | None = None,
     unproved: Collection[str] = (),
 ) -> LivenessProof:
     """Check the proof of a claim. All properties and assertions of the model must be proved.
 
-    `limit` gives each search its own deadline, so that a slow proof does not use up their time.
     The obligations are those of the `abstract` model if there is one, which `facts` are then about.
     They include those of the encoding's own invariants that are still `unproved`.
     """
     base = abstract or model
-    problem = reduced(base, next(one for one in base.eventualities if one.name == claim.name))
-    own = {p.name for p in problem.properties[len(base.properties) :]}
-    work = work_of(problem, facts, only={*own, *unproved})
-    answers = solve(work, "quick")
-    results = []
-    for answer in answers:
-        if not isinstance(answer.outcome, Proved):
-            found = _counterexample(problem, facts, answer.obligation, limit())
-            if found is None:
-                (answer,) = solve(dataclasses.replace(work, tasks=(answer.task,)), "long")
-            if not isinstance(answer.outcome, Proved):
-                if found is None and time_left() < 1:
-                    return LivenessProof(reason="the time limit was reached")
-                verdict = found or Unknown(answer.outcome.reason)
-                return LivenessProof(failed=ObligationResult(answer.obligation, verdict, 0.0))
-        result = ObligationResult(answer.obligation, answer.outcome, answer.seconds)
-        results.append(replace(result, uses=answer.depends_on))
-    deadline = limit()
+    own = next(one for one in base.eventualities if one.name == claim.name)
+    found = _with_additions(base, own, facts, tools, unproved, derive=abstract is None)
+    if not found.obligations:
+        return found
+    deadline = tools.limit()
     if not all(_occurs(model, claim, case, deadline) for case in _cases(claim)):
-        late = " in time" * (deadline.remaining <= 0)
+        late = " in time" if deadline.remaining <= 0 else ""
         return LivenessProof(reason=f"no execution was found{late} in which the goal is still due")
-    used = frozenset[str]().union(*(result.uses for result in results))
-    places = tuple(dict.fromkeys(assumptions(problem, used)))
-    return LivenessProof(tuple(results), places, abstracted=abstract is not None)
+    return replace(found, abstracted=abstract is not None)
+
+
+def _with_additions(
+    model: Model,
+    claim: Eventuality,
+    facts: Sequence[Axiom],
+    tools: Tools,
+    unproved: Collection[str],
+    *,
+    derive: bool,
+) -> LivenessProof:
+    """Check a proof as it is written, and with additions if that fails.
+
+    A proof about calls mostly needs them, so they are tried before the solver's long attempts.
+    """
+    written = _Check(model, claim, Additions(), facts, tools, unproved)
+    if (not written.unproved or not model.calls) and written.result.obligations:
+        return written.result
+    from accordant.pipeline.liveness_additions import Search
+
+    cache = tools.cache or RunCache(None)
+    deadline = Deadline(_ADDITIONS_SHARE * time_left())
+    added = Search(model, claim, facts, cache, tools.seed, deadline).run(
+        written.unproved, derive=derive
+    )
+    if added == Additions():
+        return written.result
+    longer = _Check(model, claim, added, facts, tools, unproved)
+    # A written step that fails with more hypotheses has failed without them too.
+    if longer.fails_at_an_addition and written.result.obligations:
+        return written.result
+    return longer.result
+
+
+class _Check:
+    """The obligations of a proof with some additions, after a quick attempt at each."""
+
+    def __init__(
+        self,
+        model: Model,
+        claim: Eventuality,
+        added: Additions,
+        facts: Sequence[Axiom],
+        tools: Tools,
+        unproved: Collection[str],
+    ) -> None:
+        self._added = added
+        self._facts = facts
+        self._tools = tools
+        longer = extended(model, claim, added.steps, added.lemmas)
+        origins = enumerate(longer.origins, 1)
+        self._added_names = {step_name(claim, n) for n, one in origins if not isinstance(one, int)}
+        self._problem = reduced(model, longer.claim)
+        own = {p.name for p in self._problem.properties[len(model.properties) :]}
+        self._work = work_of(self._problem, facts, only={*own, *unproved})
+        self._answers = tools.solve(self._work, "quick")
+        if added.steps:
+            order = _reporting_order(claim, longer)
+            self._answers.sort(key=lambda answer: order.get(answer.obligation.name, 0))
+
+    @property
+    def unproved(self) -> list[Obligation]:
+        """The obligations that the quick attempt has not proved."""
+        return [one.obligation for one in self._answers if not isinstance(one.outcome, Proved)]
+
+    @property
+    def fails_at_an_addition(self) -> bool:
+        """Whether the first obligation that fails is not one of a written step."""
+        failed = self.result.failed
+        return failed is not None and failed.obligation.name in self._added_names
+
+    @cached_property
+    def result(self) -> LivenessProof:
+        """All obligations, or the first that fails."""
+        results = []
+        for answer in self._answers:
+            if not isinstance(answer.outcome, Proved):
+                limit = self._tools.limit()
+                found = _counterexample(self._problem, self._facts, answer.obligation, limit)
+                if found is None and answer.obligation.name not in self._added_names:
+                    alone = dataclasses.replace(self._work, tasks=(answer.task,))
+                    (answer,) = self._tools.solve(alone, "long")
+                if not isinstance(answer.outcome, Proved):
+                    if found is None and time_left() < 1:
+                        return LivenessProof(reason="the time limit was reached")
+                    verdict = found or Unknown(answer.outcome.reason)
+                    failed = ObligationResult(answer.obligation, verdict, 0.0)
+                    return LivenessProof(failed=failed, additions=self._added)
+            result = ObligationResult(answer.obligation, answer.outcome, answer.seconds)
+            results.append(replace(result, uses=answer.depends_on))
+        used = frozenset[str]().union(*(result.uses for result in results))
+        places = tuple(dict.fromkeys(assumptions(self._problem, used)))
+        return LivenessProof(tuple(results), places, additions=self._added)
+
+
+def _reporting_order(claim: Eventuality, longer: Extended) -> dict[str, int]:
+    """Return a rank for the name of each step. An added one follows the written one it serves."""
+
+    def place(numbered: tuple[int, int | Addition | None]) -> tuple[bool, bool, int, bool]:
+        origin = numbered[1]
+        number = origin.step if isinstance(origin, Addition) else origin or 0
+        kind = claim.proof[number - 1].kind if number else "inductive"
+        return kind != "inductive", kind != "meanwhile", number, isinstance(origin, Addition)
+
+    numbers = [number for number, _ in sorted(enumerate(longer.origins, 1), key=place)]
+    return {step_name(claim, number): rank for rank, number in enumerate((*numbers, 0), 1)}
 
 
 def _counterexample(

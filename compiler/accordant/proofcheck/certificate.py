@@ -6,10 +6,14 @@ from typing import Any, Final, Literal, TypeAlias
 
 import msgspec
 
+from accordant.model.added_steps import Addition
+
 FORMAT: Final = "accordant-certificate"
 VERSION: Final = 1
 LIVENESS_VERSION: Final = 2
 """The version of a certificate with liveness proofs; those of version 1 had other obligations."""
+ADDITIONS_VERSION: Final = 3
+"""The version of a certificate in which a liveness proof has additions."""
 
 Mode: TypeAlias = Literal["stop", "rolling", "rollback"]
 
@@ -103,10 +107,18 @@ class Upgrade(_Part, frozen=True):
     marks: bool = False
 
 
+class Added(_Part, frozen=True):
+    """What is added to a written liveness proof: `steps`, and `lemmas` as declarations."""
+
+    steps: tuple[Addition, ...] = ()
+    lemmas: str = ""
+
+
 class Certificate(_Part, frozen=True):
     """The `proof` of a spec, and those of its `upgrades` from `previous` versions, oldest first.
 
-    `eventualities` has the evidence for liveness proofs, by the names of their claims.
+    `eventualities` has the evidence for liveness proofs, by the names of their claims, and
+    `additions` has what these proofs need besides their written steps.
     The evidence of the `abstracted` parts, by their labels, is for the model with opaque payloads.
     `assumptions` are for people who read the file; the checker derives its own list from the spec.
     """
@@ -120,6 +132,7 @@ class Certificate(_Part, frozen=True):
     eventualities: dict[str, dict[str, Evidence]] = {}
     abstracted: tuple[str, ...] = ()
     assumptions: tuple[str, ...] = ()
+    additions: dict[str, Added] = {}
 
     def text(self) -> str:
         """Return the content of its file."""
@@ -132,8 +145,8 @@ def parse(text: str) -> Certificate:
         data = msgspec.json.decode(text)
         if not isinstance(data, dict) or data.get("format") != FORMAT:
             raise Refused("it is not a certificate")
-        if (version := data.get("version")) not in (VERSION, LIVENESS_VERSION):
-            raise Refused(f"it has format version {version}, not {VERSION} or {LIVENESS_VERSION}")
+        if (version := data.get("version")) not in (VERSION, LIVENESS_VERSION, ADDITIONS_VERSION):
+            raise Refused(f"it has format version {version}, not {VERSION} to {ADDITIONS_VERSION}")
         return msgspec.convert(data, Certificate)
     except (msgspec.MsgspecError, RecursionError, UnicodeError) as error:
         raise Refused(f"it is damaged: {error}") from None

@@ -11,9 +11,11 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Diagnostics, Source, SpecError
 from accordant.frontend import Compiled, abstracted, compile_source
+from accordant.model.added_steps import Addition
+from accordant.model.liveness import additions
 from accordant.model.liveness_rule import reduced
 from accordant.model.system import Fact, Model, Requested
-from accordant.model.term import Join, Sum, subterms
+from accordant.model.term import Join, Sum, Term, subterms
 from accordant.proofcheck.certificate import Refused, Upgrade, Version
 from accordant.proofcheck.obligations import Case, Subject
 from accordant.syntax import parse, tree
@@ -89,13 +91,28 @@ def _with_payloads(abstract: Model | None) -> Model:
     return abstract
 
 
+def lemmas_in(spec: Compiled, version: Version, text: str) -> list[Term]:
+    """Return the formulas of the invariants in a text, and nothing else of it. Raises `Refused`."""
+    if not text:
+        return []
+    known = {claim.name for claim in extended(spec, version).model.properties}
+    more = extended(spec, replace(version, declarations=f"{version.declarations}\n{text}"))
+    return [claim.formula for claim in more.model.properties if claim.name not in known]
+
+
 def of_liveness(
-    model: Model, name: str, omitted: Sequence[str], covered: Collection[str]
+    model: Model,
+    name: str,
+    omitted: Sequence[str],
+    covered: Collection[str],
+    steps: Sequence[Addition] = (),
+    lemmas: Sequence[Term] = (),
 ) -> tuple[Subject, tuple[str, ...]]:
     """Return the safety problem of a liveness proof, and what to omit of it. Raises `Refused`.
 
     It may use what the spec's own proof has not `omitted`, and can omit nothing of its own.
     The claims that it uses must be `covered` too. They precede it, so no proof depends on itself.
+    The added `steps` and `lemmas` become steps of the proof, with obligations like any other.
     """
     claim = next((one for one in model.eventualities if one.name == name and one.proof), None)
     if claim is None:
@@ -104,7 +121,11 @@ def of_liveness(
         raise Refused(f"the proof of `{name}` uses `{missing}`, which it does not cover")
     for missing in (a.name for one in model.actions for a in one.assertions if a.name in omitted):
         raise Refused(f"the proof of `{name}` assumes `{missing}`, which it does not cover")
-    subject = Subject(reduced(model, claim), given=frozenset(p.name for p in model.properties))
+    try:
+        problem = reduced(model, additions.extended(model, claim, steps, lemmas).claim)
+    except (LookupError, ValueError, SpecError):
+        raise Refused(f"its additions do not fit the proof of `{name}`") from None
+    subject = Subject(problem, given=frozenset(p.name for p in model.properties))
     return subject, tuple(one for one in omitted if not one.startswith(f"{name}: "))
 
 

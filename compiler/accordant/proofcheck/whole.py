@@ -14,7 +14,15 @@ from accordant.frontend import Compiled
 from accordant.model.assumptions import statements
 from accordant.model.system import Model
 from accordant.proofcheck import counting, subjects
-from accordant.proofcheck.certificate import VERSION, Certificate, Mode, Proof, Refused, Upgrade
+from accordant.proofcheck.certificate import (
+    VERSION,
+    Added,
+    Certificate,
+    Mode,
+    Proof,
+    Refused,
+    Upgrade,
+)
 from accordant.proofcheck.check import Listed, Options, Source, Status, Task, Verdict, check
 from accordant.proofcheck.obligations import Subject
 
@@ -96,8 +104,14 @@ def check_certificate(
         work[label(upgrade)] = subject, replace(upgrade.proof, omitted=omitted), claims
     for name, evidence in certificate.eventualities.items():
         part = f"eventually {name}"
+        added = certificate.additions.get(name, Added())
         subject, omitted = subjects.of_liveness(
-            model(part in opaque), name, certificate.proof.omitted, certificate.eventualities
+            model(part in opaque),
+            name,
+            certificate.proof.omitted,
+            certificate.eventualities,
+            added.steps,
+            subjects.lemmas_in(spec, certificate.spec, added.lemmas),
         )
         work[part] = subject, Proof(evidence, omitted), set()
     parts = {}

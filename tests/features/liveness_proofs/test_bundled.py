@@ -13,6 +13,8 @@ import pytest
 from accordant.conformance import Monitor
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
+from accordant.pipeline.claims import VerifyOptions
+from accordant.pipeline.derived import verify_with_derived
 from accordant.pipeline.modules import emitted
 from accordant.testing.campaign import Plan, simulate_seed, stable_runs
 from accordant_runtime.load import load
@@ -159,7 +161,7 @@ MUTANTS = {
         (
             "if job in open and attempt = attempts[job]:",
             "if job in open and attempt < attempts[job]:",
-            "always forall w: Worker: not",
+            "never exists w: Worker: w.every.awaits = Database.record",
         )
     ],
     ("primary_backup", "stores"): [
@@ -237,3 +239,7 @@ def test_a_mutant_is_not_proved(spec, name, old, new, step):
     line = text.count("\n", 0, text.index(step, text.index(f"eventually {name}"))) + 1
     number = sum(one.span.line <= line for one in claim.proof)
     assert failures(model, claim, number)
+    if model.calls:  # that step needs additions anyway, so the whole proof has to be tried
+        options = VerifyOptions(jobs=1, only=(name,), search=False, search_seconds=1.0)
+        (result,) = verify_with_derived(mutant, options).eventualities
+        assert result.proof.failed

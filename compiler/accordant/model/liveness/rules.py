@@ -358,7 +358,7 @@ def _cases(proof: Proof, written: ProofStep) -> list[_Case]:
     reason = ""
     for event_of in (ghost_of, fairness.events.event_of):
         found = []
-        for row, parts in _alternatives(formula, event_of):
+        for row, parts in alternatives(formula, event_of):
             events = [event for event in map(event_of, parts) if event is not None]
             unfair = {event: fairness.why_unfair(event.symbol, proof.ended) for event in events}
             fair = [event for event in events if not unfair[event]]
@@ -372,7 +372,7 @@ def _cases(proof: Proof, written: ProofStep) -> list[_Case]:
     raise wrong_form(written, "`never` needs an event that must happen", reason or help_)
 
 
-def _alternatives(
+def alternatives(
     formula: Term, event_of: Callable[[Term], Apply | None]
 ) -> Iterator[tuple[tuple[Var, ...], tuple[Term, ...]]]:
     """Yield a formula as a disjunction of `exists variables: conjuncts`, to expose its events.
@@ -384,13 +384,13 @@ def _alternatives(
         return
     match formula:
         case Quantified(kind="exists", variables=variables, body=body):
-            for row, parts in _alternatives(body, event_of):
+            for row, parts in alternatives(body, event_of):
                 yield (*variables, *row), parts
         case Or(operands=operands):
             for operand in operands:
-                yield from _alternatives(operand, event_of)
+                yield from alternatives(operand, event_of)
         case And(operands=operands):
-            for chosen in product(*(_alternatives(one, event_of) for one in operands)):
+            for chosen in product(*(alternatives(one, event_of) for one in operands)):
                 variables = tuple(variable for row, _ in chosen for variable in row)
                 yield variables, tuple(part for _, parts in chosen for part in parts)
         case _:

@@ -1,0 +1,224 @@
+"""A liveness proof about tasks speaks only of awaits and locals, and may use derived lemmas."""
+
+from __future__ import annotations
+
+import json
+import re
+import textwrap
+from pathlib import Path
+
+import accordant
+import pytest
+from accordant.diagnostics import SpecError
+from accordant.model.added_steps import Addition
+from accordant.model.liveness.additions import extended
+from accordant.model.term import BOOL, Var
+
+from tests.compiling import model_of
+
+from .test_rule import edited
+
+SWEEP = """protocol Sweep
+opaque Item
+request Add(item: Item)
+service Db:
+    open: set Item
+    closed: bool
+    operation add(item: Item):
+        if not closed: open += item
+    operation close(): closed := true
+    operation take(): option Item:
+        if open = {}: return none
+        pick item in open
+        return some item
+    operation drop(item: Item): open -= item
+role Node single never crashes:
+    async on request Add(item): await Db.add(item)
+    async on request Close: await Db.close()
+    every 10:
+        let found = await Db.take()
+        if found is some item: await Db.drop(item)
+request Close
+eventually empties when stable:
+    forall i: Item: Db.closed and i in Db.open leads to i not in Db.open
+    proof:
+        inductive not Node is new and Node.every.awaits = none implies armed(Node.every)
+        shrinks k: Item where k in Db.open
+        always Node.every.awaits = Db.drop implies Node.every.item is some k and k in Db.open
+        never Node.every.awaits = Db.drop
+        never Node.every.awaits = Db.take
+        never armed(Node.every)
+"""
+
+READS_BACK = """protocol ReadsBack
+service Db:
+    held: bool
+    operation put(x: bool): held := x
+    operation get(): bool = held
+role Node single never crashes:
+    done: bool
+    async on start:
+        await Db.put(true) until answered
+        let held = await Db.get() until answered
+        done := held
+eventually ends: true leads to Node.done
+    proof:
+        inductive Node.start.awaits = Db.get implies Db.held
+        inductive Node is new or Node.done or Node.start.awaits != none
+        never Node.start.awaits = Db.get
+        never Node.start.awaits = Db.put
+"""
+
+DRAINS = """protocol Drains
+service Db:
+    left: int = 3
+    operation pop(): bool:
+        if left <= 0: return false
+        left -= 1
+        return true
+role Node single never crashes:
+    rang: bool
+    timer bell
+    async on request Drain:
+        while true:
+            let more = await Db.pop()
+            if not more: return
+    on start: arm bell
+    on timeout bell: rang := true
+request Drain
+eventually rings when stable: true leads to Node.rang
+    proof:
+        inductive Node is new or Node.rang or armed(Node.bell)
+        every Drain shrinks k: int where 0 < k and k <= Db.left
+        never armed(Node.bell)
+"""
+
+HANDLERS = """protocol Handlers
+message Ping(loud: bool) reliable
+role Node single never crashes:
+    done: bool
+    on start: send Ping(true) to self
+    on Ping(loud): done := loud
+eventually ends: true leads to Node.done
+    proof:
+        inductive Node is new or Node.done or pending Ping(_)
+        never pending Ping(_)
+"""
+
+POLLS = """protocol Polls
+service Db:
+    ready: bool = true
+    operation get(): bool = ready
+role Node single never crashes:
+    done: bool
+    async on start:
+        while not done:
+            let ready = await Db.get() until answered
+            done := ready
+eventually ends: true leads to Node.done
+    proof:
+        inductive Db.ready and (Node is new or Node.done or Node.start.awaits = Db.get)
+        never Node.start.awaits = Db.get
+"""
+
+PROVED = {
+    "sweep": SWEEP,
+    "reads_back": READS_BACK,
+    "polls": POLLS,
+    "drains": DRAINS,
+    "handlers": HANDLERS,
+}
+FALSE = {
+    "takes_nothing": edited(SWEEP, "return some item", "return none"),
+    "reads_back": edited(READS_BACK, "bool = held", "bool = not held"),
+    "polls": edited(POLLS, "bool = ready", "bool = not ready"),
+    "drains": edited(DRAINS, "if left <= 0: return false", "if left <= 0: return true"),
+}
+
+
+def verified(tmp_path, text, **options):
+    path = tmp_path / "spec.accord"
+    path.write_text(text)
+    return accordant.verify(path, jobs=1, cache=False, infer=False, **options)
+
+
+def checked(certificate):
+    return accordant.check_proof(certificate, spec=certificate.with_name("spec.accord"), jobs=1)
+
+
+def proof_of(result):
+    (claim,) = result.data["eventualities"]
+    return claim["status"], claim["proof"]["failure"]
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name", PROVED)
+def test_a_proof_is_completed_and_confirmed(name, tmp_path):
+    certificate = tmp_path / "proof.json"
+    assert proof_of(verified(tmp_path, PROVED[name], certificate=certificate)) == ("proved", None)
+    data = json.loads(certificate.read_text())
+    assert (data["version"], len(data["additions"])) == (3, 1)
+    assert checked(certificate).exit_code == 0
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name", FALSE)
+def test_additions_do_not_prove_a_false_claim(name, tmp_path):
+    status, failure = proof_of(verified(tmp_path, FALSE[name], search=1))
+    assert status != "proved"
+    assert " in line " in failure
+    assert "answered" not in failure
+
+
+@pytest.mark.ci
+def test_a_certificate_cannot_assume_its_additions(tmp_path):
+    certificate = tmp_path / "proof.json"
+    verified(tmp_path, HANDLERS, certificate=certificate)
+    good = json.loads(certificate.read_text())
+    lemmas = good["additions"]["ends"]["lemmas"]
+    wrong = [
+        {},
+        {"lemmas": "invariant absurd: Node.done\n"},
+        {"lemmas": f"{lemmas}invariant absurd: not Node.done\n"},
+        {"lemmas": "fact absurd: false\n"},
+        {"lemmas": lemmas, "steps": [{"kind": "dead end", "step": 9, "answers": ["none"]}]},
+        {"lemmas": lemmas, "steps": [{"kind": "precondition", "step": 1, "answers": ["none"]}]},
+    ]
+    for added in wrong:
+        certificate.write_text(json.dumps({**good, "additions": {"ends": added}}))
+        try:
+            code = checked(certificate).exit_code
+        except accordant.UsageError as error:
+            code = error
+        assert code != 0, added
+
+
+def test_additions_change_only_the_proof():
+    model = model_of(SWEEP)
+    (claim,) = model.eventualities
+    added = Addition("precondition", 3, ("Node.every_after_take",))
+    longer, origins = extended(model, claim, [added])
+    assert origins == (1, 2, added, 3, 4, 5, 6)
+    assert (longer.before, longer.after, longer.provisos) == (
+        claim.before,
+        claim.after,
+        "when stable",
+    )
+    with pytest.raises(SpecError, match="unbound variable"):
+        extended(model, claim, [], [Var("stray", BOOL)])
+
+
+ROOT = Path(__file__).parents[3]
+STARTERS = ROOT / "compiler" / "accordant" / "library" / "starters"
+
+
+def test_the_manual_shows_the_proof_of_the_starter():
+    starter = (STARTERS / "jobs.accord").read_text("utf-8")
+    proof = textwrap.dedent(starter[starter.index("    proof:") :])
+    assert proof in (ROOT / "docs" / "liveness.md").read_text("utf-8")
+
+
+def test_no_bundled_spec_speaks_of_an_answer_under_way():
+    for path in (*STARTERS.glob("*.accord"), *(ROOT / "specs").rglob("*.accord")):
+        found = re.search(r"\.\w+\.(answered|delayed|\w+_answer)\b", path.read_text("utf-8"))
+        assert found is None, path
