@@ -52,8 +52,10 @@ def validated(source: str, one: Compiled, seconds: float, cached: bool, call: Ca
 
 
 def _run(source: str, one: Compiled, seconds: float, call: Call) -> Validated:
+    from accordant.prove.allocator import keep_memory
     from accordant.validation.validator import validate
 
+    keep_memory()  # each query has a solver of its own
     deadline, done = Deadline(seconds), dict[str, Check]()
 
     def progress(check: Check) -> None:

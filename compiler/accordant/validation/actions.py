@@ -42,22 +42,26 @@ class Step:
     """An action for some values of its parameters.
 
     `premises` are the assertions and assumptions that code can see. `variables` are the abstract
-    values after the step.
+    values after the step. Those that are not `changed` are the very values from before the step,
+    which have no parameter.
     """
 
     guard: Term
     premises: Term
     variables: Mapping[str, Value]
     effects: Items
+    changed: tuple[str, ...]
 
     def at(self, values: Substitution) -> Step:
         """Return the step with values for its parameters."""
         put = logic.substituting(values)
+        own = {name: substituted(self.variables[name], values) for name in self.changed}
         return Step(
             put(self.guard),
             put(self.premises),
-            {name: substituted(value, values) for name, value in self.variables.items()},
+            {**self.variables, **own},
             substituted_items(self.effects, values),
+            self.changed,
         )
 
 
@@ -82,12 +86,13 @@ class Handler:
         for claim in (part for formula in claims for part in term.conjuncts(formula)):
             with suppress(Undecidable):  # a premise less makes the obligation stronger
                 premises.append(semantics.formula(claim, self._scope))
-        variables = {
-            name: semantics.after(variable, action.updates, self._scope)
-            for name, variable in semantics.world.variables.items()
+        changed = {
+            variable.name: semantics.after(variable, action.updates, self._scope)
+            for variable in semantics.updated(action.updates)
         }
+        variables = {**semantics.before, **changed}
         effects = self._effects(action.effects, self._scope, 0)
-        self.step = Step(guard, logic.all_of(premises), variables, effects)
+        self.step = Step(guard, logic.all_of(premises), variables, effects, tuple(changed))
 
     def _inputs(self, event: Event) -> Iterator[tuple[term.Var, Value]]:
         schema, trigger = self._schema, self.action.trigger

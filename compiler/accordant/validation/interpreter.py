@@ -270,7 +270,24 @@ class Interpreter(Machine):
         """Run statements."""
         for statement in statements:
             self.line = statement.lineno
-            self._statement(statement)
+            if not self._tests_another_class(statement):
+                self._statement(statement)
+
+    def _tests_another_class(self, statement: ast.stmt) -> bool:
+        """Whether a statement is `if isinstance(x, C)`, and `x` is a record of another class.
+
+        Such a statement does nothing. Dispatch has one for each kind of event, and to execute them
+        all for each event would take most of the time in a large module.
+        """
+        if (test := self.source.class_tests.get(statement)) is None:
+            return False
+        name, class_ = test
+        value = self.variables.get(name)
+        if not isinstance(value, Product) or value.class_ is None or value.class_ is class_:
+            return False
+        local = self._frames[-1].names
+        hidden = "isinstance" in local or "isinstance" in self.variables
+        return not (hidden or class_.name in local or class_.name in self.variables)
 
     def _statement(self, node: ast.stmt) -> None:
         match node:
@@ -627,7 +644,7 @@ class Interpreter(Machine):
         return result
 
 
-@lru_cache(maxsize=1024)
+@lru_cache(maxsize=4096)
 def _locals(function: ast.FunctionDef) -> list[str]:
     check_function(function)
     return _assigned(function.body)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cached_property, partial
 
 from accordant.validation import algebra, logic
 from accordant.validation.algebra import merge
@@ -15,7 +15,7 @@ from accordant.validation.interpreter import Interpreter
 from accordant.validation.library import SharedFunction, Stored
 from accordant.validation.logic import BOOL, FALSE, NODE, TRUE, Term
 from accordant.validation.operations import Table
-from accordant.validation.paths import Fault
+from accordant.validation.paths import Fault, PathEnded
 from accordant.validation.semantics import Semantics
 from accordant.validation.source import Unsupported, plain
 from accordant.validation.values import (
@@ -165,14 +165,13 @@ class Node:
 
     def step(self, event: Event, direct: bool = False) -> Run:
         """Run `step`, or if `direct` the method for the event."""
+        interpreter, node, rewind = self._in_any_state
+        rewind()
 
         def run(interpreter: Interpreter) -> Run:
-            node = self._construct(interpreter, Stored(()))
+            if node is None:
+                raise PathEnded
             start = _object(interpreter, node)
-            slots = dict(start.slots)
-            for name, variable in self._world.variables.items():
-                slots.update(zip(self.slots(name), self._represented(variable), strict=True))
-            interpreter.heap[node.cell] = start = Object(self.class_, slots)
             parts = [part for part in (event.content, event.sender) if part is not None]
             if isinstance(event.content, Product):
                 class_ = Constant(event.content.class_)
@@ -199,7 +198,31 @@ class Node:
             found = self._result(interpreter, node, start, interpreter.snapshot(result))
             return replace(found, direct=direct or passed_on)
 
-        return self._attempt(run)
+        return self._attempt(run, interpreter)
+
+    @cached_property
+    def _in_any_state(self) -> tuple[Interpreter, Reference | None, Callable[[], None]]:
+        """An interpreter with a node whose variables have any values, and what returns to there.
+
+        All steps start from it, so the constructor runs once and not for each event. Its faults
+        are part of that state. There is no node if no path gets through the constructor.
+        """
+        interpreter = Interpreter(self._source)
+
+        def prepare() -> Reference:
+            node = self._construct(interpreter, Stored(()))
+            slots = dict(_object(interpreter, node).slots)
+            for name, variable in self._world.variables.items():
+                slots.update(zip(self.slots(name), self._represented(variable), strict=True))
+            interpreter.heap[node.cell] = Object(self.class_, slots)
+            return node
+
+        if (end := interpreter.attempt(TRUE, prepare)) is None:
+            return interpreter, None, interpreter.checkpoint()
+        assert isinstance(end.value, Reference)
+        interpreter.condition = end.condition
+        interpreter.heap = dict(end.heap)
+        return interpreter, end.value, interpreter.checkpoint()
 
     def _represented(self, variable: Variable) -> tuple[Value, ...]:
         if variable.name not in self.cached:
@@ -207,8 +230,9 @@ class Node:
         items = replace(algebra.as_sequence(variable.value), mutable=True)
         return items, merge(self.cached[variable.name], variable.value, NONE)
 
-    def _attempt(self, run: Callable[[Interpreter], Run]) -> Run:
-        interpreter, found = Interpreter(self._source), list[Run]()
+    def _attempt(self, run: Callable[[Interpreter], Run], used: Interpreter | None = None) -> Run:
+        interpreter = used or Interpreter(self._source)
+        found: list[Run] = []
         interpreter.attempt(TRUE, lambda: found.append(run(interpreter)))
         before = {name: variable.value for name, variable in self._world.variables.items()}
         last = found[0] if found else Run((), NOTHING, before, TRUE)

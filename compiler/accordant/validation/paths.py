@@ -54,6 +54,15 @@ class Paths:
         self.faults: list[Fault] = []
         self.line: int | None = None
 
+    def checkpoint(self) -> Callable[[], None]:
+        """Return a function that restores the present state, with the records of all subclasses."""
+
+        def copied(state: dict[str, object]) -> dict[str, object]:
+            return {k: v.copy() if isinstance(v, list | dict) else v for k, v in state.items()}
+
+        saved = copied(vars(self))
+        return lambda: vars(self).update(copied(saved))
+
     def fault(self, condition: Term, kind: FaultKind, reason: str) -> None:
         """Note a fault of the present paths on which a condition holds."""
         if (whole := both(self.condition, condition)) is not FALSE:

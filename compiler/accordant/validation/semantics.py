@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
+from functools import cached_property, partial
 from typing import TypeAlias, assert_never
 
 from accordant.model import layout, sorts, term
@@ -114,6 +114,16 @@ class Semantics:
         elif isinstance(of, sorts.IntegerSort):
             for symbol in of.parameters:
                 yield symbol, partial(_given, Atom(self.world.parameters[symbol.declared]))
+
+    @cached_property
+    def _stored_in(self) -> list[tuple[Variable, frozenset[term.Symbol]]]:
+        variables = self.world.variables.values()
+        return [(one, frozenset(layout.symbols_in(one.stored))) for one in variables]
+
+    def updated(self, updates: Sequence[Update]) -> list[Variable]:
+        """Return the variables of the node that some updates may change."""
+        symbols = {update.symbol for update in updates}
+        return [variable for variable, own in self._stored_in if not own.isdisjoint(symbols)]
 
     def after(self, variable: Variable, updates: Sequence[Update], scope: Scope) -> Value:
         """Return the abstract value of a variable after some updates."""

@@ -10,8 +10,9 @@ from __future__ import annotations
 import ast
 import builtins
 import hashlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Any, Final, Literal
 
 LIBRARY: Final = {
@@ -96,6 +97,7 @@ class Source:
         self.names: set[str] = set()
         self._built_in: set[str] = set()  # names that the import has used in that meaning
         self._members: set[str] = set()  # of the class that is being read
+        self._entries: dict[ast.expr, Mapping[Any, ast.expr]] = {}
         for statement in without_docstring(tree.body):
             self._declare(statement)
         if self.imports.get("annotations") != "__future__.annotations":
@@ -129,12 +131,37 @@ class Source:
             raise Unsupported(f"the table `{name}` is missing; build the module again")
         return found
 
-    def entries(self, name: str, holder: Class | None = None) -> dict[Any, ast.expr]:
+    def entries(self, name: str, holder: Class | None = None) -> Mapping[Any, ast.expr]:
         """Return the entries of a table whose keys are literals."""
         table = self.table(name, holder)
-        if not isinstance(table, ast.Dict) or None in table.keys:
-            raise outside(table)
-        return dict(zip(map(plain, table.keys), table.values, strict=True))
+        if table not in self._entries:
+            if not isinstance(table, ast.Dict) or None in table.keys:
+                raise outside(table)
+            self._entries[table] = dict(zip(map(plain, table.keys), table.values, strict=True))
+        return self._entries[table]
+
+    @cached_property
+    def class_tests(self) -> Mapping[ast.stmt, tuple[str, Class]]:
+        """The statements `if isinstance(name, Class)` without `else`, with their name and class.
+
+        Whether a local variable hides `isinstance` or the class is left to the caller.
+        """
+        found: dict[ast.stmt, tuple[str, Class]] = {}
+        if "isinstance" in self.names:
+            return found
+        methods = (method for one in self.classes.values() for method in one.methods.values())
+        for statement in (statement for method in methods for statement in method.body):
+            match statement:
+                case ast.If(
+                    test=ast.Call(
+                        func=ast.Name(id="isinstance"),
+                        args=[ast.Name(id=name), ast.Name(id=class_)],
+                        keywords=[],
+                    ),
+                    orelse=[],
+                ) if class_ in self.classes:
+                    found[statement] = name, self.classes[class_]
+        return found
 
     def class_of(self, node: ast.expr | str) -> Class:
         """Return the class with a name."""

@@ -37,6 +37,7 @@ from accordant.validation.semantics import Semantics
 from accordant.validation.solver import Effort, Query
 from accordant.validation.source import Source, Unsupported
 from accordant.validation.types import UnionType
+from accordant.validation.typings import Typings
 from accordant.validation.witness import SIZES, Input, small_inputs
 from accordant.validation.world import World, unknown
 
@@ -132,7 +133,7 @@ def _role(schema: Schema, role: checked.Role, module: ModuleType, clock: _Clock)
 
 @dataclass(frozen=True, slots=True)
 class _Claim:
-    """Under the `premise`, all the goals of one of the `attempts` hold."""
+    """Under the `premise` and the `Typings`, all the goals of one of the `attempts` hold."""
 
     name: str
     premise: Term
@@ -155,7 +156,9 @@ class _Role:
         self._node = Node(semantics, vocabulary)
         self._obligations = Obligations(semantics, vocabulary, self._durability)
         self._confirm = Confirmation(module, semantics, vocabulary, self._durability, self._node)
-        self._facts = all_of(world.facts)
+        self._typings = Typings(world.typings)
+        typings = set(world.typings)
+        self._facts = all_of(fact for fact in world.facts if fact not in typings)
         self._assume()
 
     def _assume(self) -> None:
@@ -172,7 +175,7 @@ class _Role:
             sizes = both(*map(logic.at_most, (ZERO, small, large), (small, large, most)))
             holds = partial(world.holds, quorum.threshold, totals=totals)
             monotone = logic.implies(both(sizes, holds(small)), holds(large))
-            if not self._proves(both(self._facts, negate(monotone))):
+            if not self._proves(both(self._facts, self._typings.all, negate(monotone))):
                 raise Undecidable(f"a superset of a quorum `{quorum.name}` may be no quorum")
 
     def checks(self) -> Iterator[Check]:
@@ -249,15 +252,17 @@ class _Role:
 
     def _decide(self, claim: _Claim) -> Check:
         verdict = partial(Check, self._name, claim.name, line=claim.line)
-        if claim.premise is FALSE:
+        if self._typings.added_to(claim.premise) is FALSE:
             return verdict("validated")
+        open_ = claim.attempts[0]()
+        negation = both(claim.premise, negate(_all(open_)))
+        if self._proves(self._typings.added_to(negation), _EFFORTS[:1]):
+            return verdict("validated")
+        claim = replace(claim, premise=both(claim.premise, self._typings.all))
 
         def proves(goals: Sequence[Goal], efforts: Sequence[Effort] = _EFFORTS[:1]) -> bool:
             return self._proves(both(claim.premise, negate(_all(goals))), efforts)
 
-        open_ = claim.attempts[0]()
-        if proves(open_):
-            return verdict("validated")
         open_ = [goal for goal in open_ if not proves((goal,))]
         for fault in (goal.fault for goal in open_):
             if fault is not None and fault.kind == "foreign":

@@ -59,12 +59,16 @@ def unknown(type_: Type) -> tuple[Value, Term]:
 
 
 class World:
-    """The inputs that all steps of a role share. `facts` hold of them."""
+    """The inputs that all steps of a role share. `facts` hold of them.
+
+    `typings` are those of the facts that say of one input that it is a value of its type.
+    """
 
     def __init__(self, schema: Schema, role: checked.Role) -> None:
         self.schema, self.role = schema, role
         model = schema.model
         self.facts: list[Term] = []
+        self.typings: list[Term] = []
         self.id = self.input(schema.of(role.type))
         self.now = logic.constant("now", INT)
         self.parameters = {
@@ -87,6 +91,7 @@ class World:
         """Return any value of a type."""
         value, valid = unknown(type_)
         self.facts.append(valid)
+        self.typings.append(valid)
         return value
 
     def _variables(
