@@ -18,7 +18,7 @@ from functools import partial
 from accordant.cache import Seal
 from accordant.cache.keys import Keys
 from accordant.model.term import Sort
-from accordant.prove.obligations import Task
+from accordant.prove.obligations import Hypothesis, Task
 from accordant.prove.theory import Theory
 from accordant.verdict import Obligation
 
@@ -29,8 +29,16 @@ class Seals:
     """The seals of the proofs in one theory."""
 
     def __init__(self, theory: Theory) -> None:
-        self._theory, self._keys = theory, Keys(noted=Sort)
-        self._hypotheses = [replace(h, name="") for h in (*theory.axioms, *theory.properties)]
+        self._keys = Keys(noted=Sort)
+        self._hypotheses: dict[str, list[Hypothesis]] = {}
+        for hypothesis in (*theory.axioms, *theory.properties):
+            self._hypotheses.setdefault(hypothesis.digest, []).append(replace(hypothesis, name=""))
+        self._total = frozenset(theory.total)
+        self._declared: dict[object, list[object]] = {}
+        for declared in theory.sorts:
+            self._declared.setdefault(declared.sort, []).append(declared)
+        for sort, members in theory.members.items():
+            self._declared.setdefault(sort, []).append(members)
         self._rest = replace(
             theory, axioms=(), properties=(), symbols=(), total=(), members={}, sorts=(), hints=()
         )
@@ -40,14 +48,13 @@ class Seals:
         return partial(self._seal, task)
 
     def _seal(self, task: Task, core: frozenset[str]) -> str:
-        theory, keys = self._theory, self._keys
-        used = [h for h in self._hypotheses if h.digest in core]
+        keys = self._keys
+        used = [h for digest in core for h in self._hypotheses.get(digest, ())]
         symbols = task.symbols.union(*(h.symbols for h in used))
         parts: list[object] = [replace(task, obligation=_UNNAMED, given=()), self._rest, *used]
-        parts += symbols.intersection(theory.total)
+        parts += symbols & self._total
         reached = set[object]()
         while new := keys.noted_in(*parts) - reached:
             reached |= new
-            parts += (declared for declared in theory.sorts if declared.sort in new)
-            parts += (members for sort, members in theory.members.items() if sort in new)
+            parts += (declared for sort in new for declared in self._declared.get(sort, ()))
         return keys.of(*sorted(set(map(keys.of, parts))))

@@ -13,6 +13,7 @@ import itertools
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from copy import copy
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Final, Literal, NamedTuple
@@ -129,6 +130,16 @@ class Engines:
         self._translated: dict[tuple[str, Form | None], Any] = {}
         self._own: dict[tuple[Term, int, Form | None], Any] = {}
         """Formulas of tasks by their place there, as Z3 has them: those of an action share many."""
+
+    def restricted(self, theory: Theory) -> Engines:
+        """Return engines for a part of the theory. They share the translations of formulas."""
+        part = copy(self)
+        part._theory = theory
+        part._task = None
+        part._lemmas = {}
+        for derived in ("_signature", "_order"):
+            vars(part).pop(derived, None)
+        return part
 
     @cached_property
     def _signature(self) -> Signature:

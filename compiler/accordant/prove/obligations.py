@@ -209,7 +209,7 @@ def generator(
             for property_ in wanted:
                 obligation = Obligation("preserved", property_.name, originals[action.name])
                 after = None
-                if action.changed & symbols[property_.name]:
+                if not step.updates.keys().isdisjoint(symbols[property_.name]):
                     after = step.after(property_.formula)
                 if after is None or after == lifted[property_.name]:
                     untouched.append(obligation)

@@ -9,6 +9,7 @@ needed candidates finds them.
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence, Set
 
 from accordant.cache import Cache
@@ -59,11 +60,16 @@ class OnDemand:
         for hypothesis in theory.properties:
             self._named.setdefault(hypothesis.digest, set()).add(hypothesis.name)
         self._always = {*(a.digest for a in theory.axioms), *map(total_digest, theory.total)}
+        self._digests: set[str] | None = None
         self._tasks: dict[str, list[Task]] = {}
         for task in self._work.tasks:
             self._tasks.setdefault(task.obligation.name, []).append(task)
         self._uses: dict[str, dict[int, frozenset[str]]] = {}
         """What each proof of a claim depends on, by the position of its task."""
+        self._used: dict[str, dict[str, None]] = {}
+        """What all proofs of a claim depend on, in the order in which they were made."""
+        self._agenda: tuple[deque[str], set[str]] | None = None
+        """The claims that may have open tasks, and all needed ones; None if they have changed."""
         self._ended = False
         self.dropped: set[str] = set()
         self.failed: list[Obligation] = []
@@ -73,6 +79,7 @@ class OnDemand:
     ) -> set[str]:
         """Prove some claims as far as possible; return the needed candidates that are proved."""
         start = meter().done
+        self._agenda = None
         while deadline.remaining > 0 and (found := self._next(roots)) is not None:
             name, position, needed = found
             task = self._tasks[name][position]
@@ -85,11 +92,16 @@ class OnDemand:
                 deadline = deadline.after_work(max(_AFTER_FAILURE, meter().done - start))
                 self.failed.append(task.obligation)
             self._uses.setdefault(name, {})[position] = uses or frozenset()
+            used = self._used.setdefault(name, {})
+            if uses and not used.keys() >= uses:
+                used.update(dict.fromkeys(sorted(uses)))
+                self._agenda = None
         return self._proved(roots)
 
     def require(self, names: Set[str]) -> None:
         """Treat some dropped candidates as claims that have to be proved, and that may be used."""
         self.dropped -= names
+        self._digests = None
         self._candidates = {n: at for n, at in self._candidates.items() if n not in names}
 
     @property
@@ -99,19 +111,29 @@ class OnDemand:
 
     def _next(self, roots: Sequence[str]) -> tuple[str, int, Collection[str]] | None:
         """Return an open task and all needed claims. Candidates come first, since they may fail."""
-        needed = dict.fromkeys(order := [*roots])
-        for name in order:
-            for uses in self._uses.get(name, {}).values():
-                order += (new := sorted(uses - needed.keys()))
-                needed |= dict.fromkeys(new)
-        lemmas = [name for name in reversed(order) if name in self._candidates]
-        for name in (*lemmas, *(name for name in order if name not in self._candidates)):
-            done = self._uses.get(name, {})
-            if len(done) < len(tasks := self._tasks_of(name)):
+        if self._agenda is None:
+            self._agenda = self._needed(roots)
+        waiting, needed = self._agenda
+        while waiting:
+            done = self._uses.get(waiting[0], {})
+            if len(done) < len(tasks := self._tasks_of(waiting[0])):
                 self._ended = False
-                return name, next(n for n in range(len(tasks)) if n not in done), needed
+                return waiting[0], next(n for n in range(len(tasks)) if n not in done), needed
+            waiting.popleft()
         self._ended = True
         return None
+
+    def _needed(self, roots: Sequence[str]) -> tuple[deque[str], set[str]]:
+        """Return the claims that the roots depend on: in the order to prove them, and as a set."""
+        order = [*roots]
+        needed = {*roots}
+        for name in order:
+            for used in self._used.get(name, ()):
+                if used not in needed:
+                    needed.add(used)
+                    order.append(used)
+        lemmas = (name for name in reversed(order) if name in self._candidates)
+        return deque((*lemmas, *(name for name in order if name not in self._candidates))), needed
 
     def _tasks_of(self, name: str) -> list[Task]:
         if name not in self._tasks:
@@ -121,8 +143,12 @@ class OnDemand:
 
     def _drop(self, name: str) -> None:
         self.dropped.add(name)
-        for user, proofs in self._uses.items():
-            self._uses[user] = {n: uses for n, uses in proofs.items() if name not in uses}
+        self._digests = None
+        self._agenda = None
+        for user in [user for user, used in self._used.items() if name in used]:
+            kept = {n: uses for n, uses in self._uses[user].items() if name not in uses}
+            self._uses[user] = kept
+            self._used[user] = dict.fromkeys(n for uses in kept.values() for n in sorted(uses))
 
     def _proved(self, roots: Sequence[str]) -> set[str]:
         """Return the candidates that the roots use, and whose proofs use no unproved candidate."""
@@ -137,8 +163,7 @@ class OnDemand:
     ) -> frozenset[str] | None:
         """Return the names of the claims that a proof of a task uses; None if there is none."""
         given = self._candidates.keys() & needed
-        usable = self._hypotheses.keys() - self.dropped if task.inductive else set()
-        digests = self._always.union(self._hypotheses[name].digest for name in usable)
+        digests = self._usable() if task.inductive else self._always
         core = self._cache.find(task.digest, digests, self._seal(task))
         for offered, effort in self._attempts(task, given) if core is None else ():
             if (core := self._attempt(task, given | offered, effort, deadline)) is not None:
@@ -146,6 +171,13 @@ class OnDemand:
                 self._cache.store(task.digest, core, self._seal(task))
                 break
         return None if core is None else frozenset((*self._names(core, given), *task.given))
+
+    def _usable(self) -> Set[str]:
+        """Return the digests of the axioms, and of the properties that are not dropped."""
+        if self._digests is None:
+            names = self._hypotheses.keys() - self.dropped
+            self._digests = self._always.union(self._hypotheses[name].digest for name in names)
+        return self._digests
 
     def _attempts(self, task: Task, given: Set[str]) -> Iterator[tuple[set[str], Effort]]:
         """Yield ever more candidates besides the `given` ones, each time with an effort."""

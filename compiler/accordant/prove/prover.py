@@ -5,7 +5,7 @@ which a function has no value, or a sum a wrong one.
 
 Where the theory has hints, the attempts are made with the hinted hypotheses alone, and then with
 all. Hints are not trusted: a proof from fewer hypotheses is a proof, and a failure with them counts
-for nothing.
+for nothing. In the same way, a large theory is first cut down to the task's `parts`.
 """
 
 from __future__ import annotations
@@ -16,13 +16,14 @@ from dataclasses import replace
 from functools import cached_property
 from itertools import groupby
 from random import Random
-from typing import Literal, assert_never
+from typing import Final, Literal, assert_never
 
 from accordant.deadline import Deadline
 from accordant.model.term import INT
 from accordant.prove.attempts import SHORT, TABLES, Attempt
 from accordant.prove.engines import LONGEST, Counts, Engines
 from accordant.prove.obligations import Task, has_integers, opened
+from accordant.prove.parts import Parts
 from accordant.prove.selection import Hypotheses, Selector
 from accordant.prove.sum_lemmas import Depth
 from accordant.prove.theory import Effort as Effort
@@ -30,15 +31,26 @@ from accordant.prove.theory import Finding as Finding
 from accordant.prove.theory import Theory as Theory
 from accordant.prove.without_maps import FirstOrder
 
+_GUESSES: Final[tuple[Effort, ...]] = ("alone", "brief")
+"""Efforts that are expected to fail often, and are not repeated with the whole theory."""
+
 
 class Prover:
     """Proves tasks over one theory, one after the other."""
 
-    def __init__(self, theory: Theory, seed: int, counts: Counts | None = None) -> None:
+    def __init__(
+        self,
+        theory: Theory,
+        seed: int,
+        counts: Counts | None = None,
+        engines: Engines | None = None,
+    ) -> None:
         self._theory, self._seed, self._counts = theory, seed, counts
-        self._engines, self._selector = Engines(theory, seed, counts), Selector(theory)
+        self._engines = engines or Engines(theory, seed, counts)
+        self._selector = Selector(theory)
         self._worked: dict[str, Attempt] = {}  # the movable row that last proved one, by action
         self._total: set[str] = set()  # actions with a proof that took long, and then totality
+        self._latest: tuple[Task, Prover | None] | None = None  # see `_for_parts`
 
     @cached_property
     def _without_maps(self) -> tuple[FirstOrder, Prover] | None:
@@ -51,6 +63,20 @@ class Prover:
         axioms, given = (tuple(map(part.hypothesis, h)) for h in (theory.axioms, theory.properties))
         weaker = Theory(axioms, given, part.symbols, theory.total, theory.members)
         return part, Prover(weaker, self._seed, self._counts)
+
+    @cached_property
+    def _parts(self) -> Parts:
+        return Parts(self._theory)
+
+    def _for_parts(self, task: Task) -> Prover | None:
+        """Return a prover for the parts of a large theory that a task mentions, if they are few."""
+        if self._latest is None or self._latest[0] is not task:
+            theory = self._parts.theory_for(task, bool(self._engines.collections))
+            smaller = None
+            if theory is not None:
+                smaller = Prover(theory, self._seed, self._counts, self._engines.restricted(theory))
+            self._latest = task, smaller
+        return self._latest[1]
 
     def table(self, task: Task) -> str:
         """Return the name of the table of attempts for a task."""
@@ -72,6 +98,10 @@ class Prover:
         `near` are cores of earlier proofs of the same formulas, possibly with other hypotheses.
         """
         start, cores = time.monotonic(), tuple(near)
+        if (smaller := self._for_parts(task)) is not None:
+            found = smaller.prove(task, effort, cores, deadline, without)
+            if found.status in ("unsat", "late") or effort in _GUESSES:
+                return found
         if self._without_maps and (part := self._without_maps[0].task(task)):
             found = self._without_maps[1].prove(part, effort, cores, deadline, without)
             if found.status == "unsat":

@@ -133,6 +133,8 @@ def solve(
     axioms = frozenset(axiom.digest for axiom in work.axioms)
     properties = frozenset(property_.digest for property_ in work.properties)
     total = frozenset(total_digest(symbol) for symbol in work.total)
+    initial = axioms | total
+    inductive = initial | properties
     seal = Seals(Theory.of(work)).of
 
     def record(index: int, answer: Answer) -> None:
@@ -141,7 +143,7 @@ def solve(
             on_result(answer)
 
     for index, task in enumerate(work.tasks):
-        hypotheses = axioms | properties | total if task.inductive else axioms | total
+        hypotheses = inductive if task.inductive else initial
         core = cache.find(task.digest, hypotheses, seal(task)) if cache is not None else None
         if core is None:
             open_tasks.append(index)
