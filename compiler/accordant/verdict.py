@@ -75,11 +75,14 @@ class Refuted(Struct, frozen=True):
 class Unknown(Struct, frozen=True):
     """No answer. `reason` is for a person: out of time, the solver's own words.
 
-    `options`: command-line arguments with which `verify` may get further.
+    `options`: command-line arguments with which `verify` may get further. A check of instances
+    says whether it ran `out_of_time`, and in which the claim `held` before it had to stop.
     """
 
     reason: str
     options: tuple[str, ...] = ()
+    out_of_time: bool = False
+    held: Possible | None = None
 
 
 Verdict: TypeAlias = Union[Proved, Refuted, Unknown]

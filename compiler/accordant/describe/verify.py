@@ -97,7 +97,7 @@ def verification(
         possibilities=[_checked(model, path, r.possibility, r) for r in report.possibilities],
         eventualities=[_checked(model, path, r.eventuality, r) for r in report.eventualities],
         scenarios=[_scenario(model, one) for one in report.scenarios],
-        obligations=[_obligation(model, one) for one in report.obligations],
+        obligations=_obligations(model, report.obligations),
         findings=[
             doc.Finding(f.severity, f.kind, f.name, f.message, place(f.span), f.undecided)
             for f in report.findings
@@ -243,7 +243,7 @@ def _failure(report: Report, path: str) -> doc.Failure | None:
         return None
     chosen, shown, search = None, None, failure.search
     if (result := failure.obligation) is not None:
-        chosen = _obligation(failure.model, result)
+        chosen = _obligation(failure.model, result, title(failure.model, result.obligation.action))
         if isinstance(result.verdict, Refuted):
             shown = _relevant(failure.model, result.obligation, result.verdict)
     return doc.Failure(
@@ -422,6 +422,11 @@ def _checked(
     if isinstance(result, PossibilityResult) and isinstance(stuck := result.with_loss, Reachable):
         text = f"{claim.name} can become unreachable if messages are lost"
         warning = doc.LossWarning(text, _execution(model, stuck), stuck.bound)
+    passed = verdict if isinstance(verdict, Possible) else None
+    reason = verdict.reason if isinstance(verdict, Unknown) else None
+    if isinstance(verdict, Unknown) and (passed := verdict.held) is not None:
+        bounds = f" with {passed.budget}" if passed.budget else ""
+        reason = f"{reason}; until then it held in these instances{bounds}"
     proof = None
     if isinstance(result, EventualityResult) and result.proof is not None:
         proof = liveness_proof(model, result.eventuality, result.proof)
@@ -431,14 +436,14 @@ def _checked(
         without=[] if isinstance(claim, Linearizability) else list(claim.without),
         status=result.status,
         place=place(claim.span),
-        instances=_explored(verdict.instances) if isinstance(verdict, Possible) else [],
+        instances=[] if passed is None else _explored(passed.instances),
         skipped=_skipped(verdict.skipped) if isinstance(verdict, Possible) else [],
         execution=shown,
         excluded_by=excluded_by(model, verdict),
         lasso=lasso,
         endless=lasso,
         searched=verdict.bound if isinstance(verdict, Reachable) else None,
-        reason=verdict.reason if isinstance(verdict, Unknown) else None,
+        reason=reason,
         next=command,
         assumes=list(_assumes(model, result)),
         warning=warning,
@@ -519,10 +524,21 @@ def _scenario(model: Model, result: ScenarioResult) -> doc.Scenario:
     )
 
 
-def _obligation(model: Model, result: ObligationResult) -> doc.Obligation:
+def _obligations(model: Model, results: Sequence[ObligationResult]) -> list[doc.Obligation]:
+    titles: dict[str | None, str | None] = {}  # by action: each has one obligation for every claim
+    found = []
+    for result in results:
+        action = result.obligation.action
+        name = None if action is None else action.name
+        if name not in titles:
+            titles[name] = title(model, action)
+        found.append(_obligation(model, result, titles[name]))
+    return found
+
+
+def _obligation(model: Model, result: ObligationResult, named: str | None) -> doc.Obligation:
     one, seconds = result.obligation, round(result.seconds, 3)
     goal = one.kind, one.name, None if one.action is None else one.action.name, seconds
-    named = title(model, one.action)
     match result.verdict:
         case Proved(by=by):
             return doc.Obligation(*goal, "proved", by, title=named)

@@ -38,7 +38,7 @@ from accordant.modelcheck import MORE_TIME
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
 from accordant.pipeline.linearizable import with_objects
-from accordant.pipeline.time_limit import report_in_time
+from accordant.pipeline.time_limit import name_of, report_in_time
 from accordant.prove.advice import advised, lacks_hints
 from accordant.prove.assumed import assumptions, work_of
 from accordant.prove.corollaries import Corollaries
@@ -82,6 +82,9 @@ _PROVING = "proving the obligations"
 
 _TRIAL = 10.0
 """The work of trying larger sizes before they are advised."""
+
+_HURRIED = 60.0
+"""If liveness runs out of less work or time than this, the default limits are advised first."""
 
 _POSSIBLE_SHARE = 2.0
 """Visiting all states takes more work than a search: so many times as much is allowed."""
@@ -776,11 +779,16 @@ class _Verification:
 
         result = check(work, dict(self.options.sizes))
         match result.verdict:
-            case Unknown(reason=reason, options=("--size", larger)):
+            case Unknown(options=options, out_of_time=True) as late if (
+                options[-len(MORE_TIME) :] == MORE_TIME and min(work, seconds) < _HURRIED
+            ):
+                alone = ("--only", name_of(result), *options[: -len(MORE_TIME)])
+                return structs.replace(result, verdict=structs.replace(late, options=alone))
+            case Unknown(reason=reason, options=("--size", larger), out_of_time=False):
                 with suppress(UsageError):  # they are beyond what the option allows
                     sizes = instance_sizes(larger, self.model, liveness=True)
                     again = check(min(_TRIAL, end.work_left), sizes).verdict
-                    if not isinstance(again, Unknown) or MORE_TIME[0] in again.options:
+                    if not isinstance(again, Unknown) or again.out_of_time:
                         return result
                 futile = Unknown(f"{reason}; `--size {larger}` does not decide it either")
                 return structs.replace(result, verdict=futile)

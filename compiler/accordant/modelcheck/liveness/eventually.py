@@ -132,6 +132,11 @@ def decide(
         verdict = Unknown(f"it depends on clocks, and zones need a C compiler: {error}")
     if model.lacks_recovery(eventuality) and isinstance(verdict, Possible):
         verdict = concluded(verdict, [_ALL_RECOVER])
+    if isinstance(verdict, Unknown) and verdict.held is not None:
+        held = None if model.lacks_recovery(eventuality) else verdict.held
+        if held is not None and timed.merges_messages(model, _has_budget(held)):
+            held = _stating(held, "bounds that ignore readings")
+        verdict = structs.replace(verdict, held=held)
     if isinstance(verdict, Possible) and timed.merges_messages(model, _has_budget(verdict)):
         verdict = _stating(verdict, "bounds that ignore readings")
     return EventualityResult(eventuality, verdict)
@@ -197,6 +202,9 @@ class _LeadsTo(Survey):
                 {self.model.positions.name} if any(m.can & full for m in space.marks) else set()
             )
         return lacks
+
+    def held(self) -> Possible | None:
+        return super().held() if self._comes and not self._due.isdisjoint(self.deciding) else None
 
     def conclude(self) -> Reachable | Unknown | None:
         lacking = sorted(self.explored, key=lambda scope: not self.explored[scope].lacks)

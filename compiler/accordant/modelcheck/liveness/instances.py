@@ -69,6 +69,9 @@ _EVALUATED = 100
 _COMPILATION = 20_000
 """Compiling an instance for a further initial state counts as so many states."""
 
+_QUICK = 20_000
+"""An instance with no more states than this is advised in place of one that takes too long."""
+
 _WIDER = 8
 """The radius of the integers in a second attempt, after a step has left their range."""
 
@@ -159,9 +162,13 @@ class Survey:
 
     def nodes(self, scope: Scope) -> object:
         """Return what instances share that differ only in their bounds on executions."""
+        return tuple(scope.size(sort.name) for sort in self._counted()), scope.parameters
+
+    def _counted(self) -> list[Sort]:
+        """Return the roles, and the types whose number of values is no bound on executions."""
         sorts = (d.sort for d in self.model.sorts if isinstance(d, RoleSort | OpaqueSort))
         drawn = drawn_sorts(self.model)
-        return tuple(scope.size(s.name) for s in sorts if s not in drawn), scope.parameters
+        return [sort for sort in sorts if sort not in drawn]
 
     def untested(self, reason: str) -> Unknown:
         """Return the verdict where the property could not fail in any complete instance."""
@@ -209,10 +216,12 @@ class Survey:
     def verdict(self) -> Verdict:
         """Return the verdict. Raises `ReplayError` if the evaluator rejects a counterexample."""
         stage, cut = "", None
+        current: Scope | None = None
         try:
             for needed, scope in self.plan():
                 sizes = scope.describe(self.model)
                 stage = f"with {sizes}"
+                current = scope
                 if scope in self.explored:
                     continue
                 if not needed and any(_includes(scope, other) for other in self.skipped):
@@ -231,7 +240,7 @@ class Survey:
                         self.required |= {scope} if needed else set()
                     case Skipped(reason=reason, states=states) if needed:
                         more = self._more_states() if states else ()
-                        return Unknown(f"{reason} with {sizes}", more)
+                        return Unknown(f"{reason} with {sizes}", more, held=self.held())
                     case Skipped() as reason:
                         self.skipped[scope] = reason
                     case Reachable() | Unknown() as verdict:
@@ -242,6 +251,7 @@ class Survey:
                 first = next((one.reason for one in self.skipped.values()), None)
                 return Unknown(first or self.none)
             stage = "in the search for a livelock"
+            current = None
             if (overriding := self.conclude()) is not None:
                 return overriding
             deciding = self.deciding
@@ -254,11 +264,45 @@ class Survey:
             stage = "in the search with ever new values"
             return self._with_new_values(self.claim, passed)
         except OutOfTime:
-            return Unknown(
-                f"out of time {stage}; raise --search and --timeout", (*self._given(), *MORE_TIME)
-            )
+            reason = f"out of time {stage}"
+            options = self._smaller(current)
+            if options is None:
+                reason += "; raise --search and --timeout"
+                options = (*self._given(), *MORE_TIME)
+            return Unknown(reason, options, out_of_time=True, held=self.held())
         except MemoryError:
-            return Unknown(f"out of memory {stage}; lower --liveness-states")
+            return Unknown(f"out of memory {stage}; lower --liveness-states", held=self.held())
+
+    def held(self) -> Possible | None:
+        """Return the verdict on the instances that decide the property so far, if it is "holds".
+
+        Values that they lack have not been searched, and so are bounds. A subclass returns None
+        where its `conclude` would not let these instances pass.
+        """
+        if not self.deciding or self.finest is not None:  # real times may exclude the premise
+            return None
+        found = Possible(tuple(replace(self.explored[s], decides=True) for s in self.deciding))
+        if self.claim is None:
+            return found
+        lacking = left_out.lacking(self.model, self.lacks())
+        verdict = concluded(found, (*self.reductions(), *lacking))
+        return verdict if isinstance(verdict, Possible) else None
+
+    def _smaller(self, unfinished: Scope | None) -> tuple[str, ...] | None:
+        """Return the option for an instance that was decided quickly, if it is not the only one.
+
+        It is the last such instance. If time ran out after all instances, it is the first.
+        """
+        quick = [s for s in self.deciding if self.explored[s].states <= _QUICK]
+        if unfinished is not None:
+            quick = [s for s in reversed(quick) if self.nodes(s) != self.nodes(unfinished)]
+        elif len(set(map(self.nodes, self.explored))) < 2:
+            return None
+        if not quick:
+            return None
+        counted = {sort.name for sort in self._counted()}
+        sizes = tuple((name, size) for name, size in quick[0].sizes if name in counted)
+        return size_option(self.model, Scope(sizes, quick[0].parameters), self.sizes)
 
     def is_ever_pending(self, scope: Scope) -> bool:
         """Whether the premise may hold in an instance: without the goal, unless that must last."""

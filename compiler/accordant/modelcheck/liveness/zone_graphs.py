@@ -12,6 +12,8 @@ from contextlib import suppress
 from functools import partial
 from typing import TypeAlias
 
+from msgspec.structs import replace
+
 from accordant.cache import Cache
 from accordant.deadline import OutOfTime
 from accordant.finite.timed import arbitrary_inputs
@@ -143,9 +145,13 @@ class _Graphs:
             if model is not self._fine or not precision.instants:
                 survey.finest = lambda: self._graph(*graphs[-1])
             verdict = survey.cached(cache, self._claim)
+            is_forced = model is self._fine and self._restricts_excused_steps()
             if isinstance(verdict, Possible):
-                is_forced = model is self._fine and self._restricts_excused_steps()
                 return concluded(verdict, [_FORCED] if is_forced else [])
+            if isinstance(verdict, Unknown) and is_forced and verdict.held is not None:
+                verdict = replace(verdict, held=None)
+            if isinstance(verdict, Unknown) and verdict.out_of_time:
+                break
             if isinstance(verdict, Reachable) or (precision.instants and verdict is not SPURIOUS):
                 break
             is_coarse = precision.instants and model is not self._fine

@@ -265,7 +265,8 @@ def _liveness(document: Verification, rule: str, one: ModelChecked) -> Outcome:
         details = "\n".join((*map(seen, one.instances), *map(skipped, one.skipped), *one.assumes))
     else:
         message = f"{name} is not decided: {one.reason}"
-        details = "" if one.next is None else f"next: {one.next}"
+        advice = () if one.next is None else (f"next: {one.next}",)
+        details = "\n".join((*map(seen, one.instances), *advice))
     result = _RESULTS["unknown" if one.status == "holds" and one.proof else one.status]
     return Outcome(document.file, rule, name, result, message, one.place, details, steps)
 

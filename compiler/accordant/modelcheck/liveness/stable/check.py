@@ -243,6 +243,13 @@ class StableNetwork(Survey):
             return {positions.name}
         return instance.lacking(missing) if missing else {sort.name for sort in self._reaches}
 
+    def held(self) -> Possible | None:
+        """See `Survey`."""
+        tested = not self._stable.isdisjoint(self.deciding) and self._comes
+        if not tested or self._due.isdisjoint(self.deciding) or self._blocked or self._may_drift:
+            return None
+        return super().held()
+
     def conclude(self) -> Reachable | Unknown | None:
         """See `Survey`."""
         if self._stable.isdisjoint(self.explored):

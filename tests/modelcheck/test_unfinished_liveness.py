@@ -1,0 +1,111 @@
+"""A liveness check that has to stop lists the instances that held, and advises a small one."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from pathlib import Path
+
+import pytest
+from accordant.deadline import OutOfTime
+from accordant.modelcheck.liveness.instances import Survey
+
+from tests.command.running import run
+
+ECHO = """protocol Echo
+network reliable
+request Go
+message Ping
+role Node never crashes:
+    asked: bool
+    heard: bool
+    on request Go when not asked:
+        asked := true
+        broadcast Ping to Node
+    on Ping: heard := true
+"""
+EVENTUALLY = "eventually live: forall n: Node: n.asked leads to n.heard\n"
+POSSIBLE = "possible live: forall n: Node: n.heard\n"
+ONLY_WITH_TWO = {
+    "eventually": "eventually live: forall a, b: Node: a != b and a.asked leads to b.heard\n",
+    "possible": "possible live: forall a, b: Node: a != b implies b.heard\n",
+}
+
+
+def late_with(monkeypatch, nodes):
+    """Let time run out in the first instance with so many nodes."""
+    real = Survey.scope
+
+    def scope(self, scope, *more, **keywords):
+        if scope.size("Node") >= nodes:
+            raise OutOfTime
+        return real(self, scope, *more, **keywords)
+
+    monkeypatch.setattr(Survey, "scope", scope)
+
+
+def verified(tmp_path, text, *options):
+    spec = tmp_path / "echo.accord"
+    spec.write_text(text)
+    result = run("verify", spec, "--json", "--no-cache", "--jobs", "1", *options)
+    (report,) = json.loads(result.out)
+    (claim,) = (*report["eventualities"], *report["possibilities"])
+    return result.code, claim
+
+
+@pytest.mark.parametrize("claim", [EVENTUALLY, POSSIBLE], ids=["eventually", "possible"])
+def test_a_timeout_lists_what_held_and_advises_it(tmp_path, monkeypatch, claim):
+    late_with(monkeypatch, 3)
+    code, found = verified(tmp_path, ECHO + claim)
+    assert (code, found["status"]) == (3, "unknown")
+    assert found["reason"] == "out of time with 3 Node; until then it held in these instances"
+    assert [one["sizes"] for one in found["instances"]] == ["1 Node", "2 Node"]
+    assert found["next"].endswith("--only live --size Node=2")
+    assert run(*shlex.split(found["next"])[1:], "--jobs", "1").code == 0
+
+
+@pytest.mark.parametrize("claim", ONLY_WITH_TWO.values(), ids=ONLY_WITH_TWO)
+def test_an_instance_in_which_the_claim_cannot_fail_has_not_held(tmp_path, monkeypatch, claim):
+    late_with(monkeypatch, 3)
+    assert [one["sizes"] for one in verified(tmp_path, ECHO + claim)[1]["instances"]] == ["2 Node"]
+    late_with(monkeypatch, 2)
+    _, found = verified(tmp_path, ECHO + claim)
+    assert found["instances"] == []
+    assert found["next"].endswith("--only live --search 600 --timeout 3000")
+
+
+def test_nothing_has_held_if_a_pass_would_need_a_proof(tmp_path, monkeypatch):
+    late_with(monkeypatch, 2)
+    text = ECHO.replace(" never crashes", "").replace(
+        "    on Ping", "    on recover: pass\n    on Ping"
+    )
+    claim = (
+        "eventually live without recover: forall n: Node: n.asked leads to n.heard or not n.asked\n"
+    )
+    _, found = verified(tmp_path, text + claim)
+    assert found["reason"].startswith("out of time with 2 Node")
+    assert found["instances"] == []
+
+
+def test_a_check_that_had_little_time_is_advised_the_default_limits(tmp_path, monkeypatch):
+    late_with(monkeypatch, 1)
+    _, found = verified(tmp_path, ECHO + EVENTUALLY, "--search", "5")
+    assert found["next"].endswith("echo.accord --only live")
+
+
+def test_an_instance_with_too_many_states_does_not_hide_the_smaller_ones(tmp_path):
+    code, found = verified(tmp_path, ECHO + EVENTUALLY, "--liveness-states", "8")
+    assert (code, found["status"]) == (3, "unknown")
+    assert [one["sizes"] for one in found["instances"]] == ["1 Node"]
+
+
+@pytest.mark.ci
+def test_handoff_gets_an_answer_from_the_advised_instance():
+    spec = Path(__file__).parent / "liveness/handoff.accord"
+    late = run("verify", spec, "--only", "comes_back", "--search", "1", "--jobs", "1")
+    assert late.code == 3
+    assert "until then it held in these instances with up to" in late.out
+    assert "reachable states with 1 Coordinator, 1 Region, 1 Shard" in late.out
+    command = late.out.partition("next: accordant ")[2].splitlines()[0]
+    assert "--size Region=" in command
+    assert run(*shlex.split(command), "--jobs", "1").code == 0
