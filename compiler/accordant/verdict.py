@@ -460,6 +460,10 @@ class Inferred(Struct, frozen=True):
     need. `exhausted`: more time would not help inference. `facts`: those of proved quorum facts
     that close an open obligation. `derived`: those of the `names` that were read off the code.
     `spellings`: advice to write some lines in a way that inference can read.
+    `likely`: unproved lemmas that the code suggests or no sampled state refutes, the best first.
+    `spare`: the names and texts of the former, which no proof has needed.
+    `stalled`: inference was stopped, since nothing had improved for a while. `cut_short`: the time
+    limit ended the selection of derived lemmas.
     """
 
     names: tuple[str, ...] = ()
@@ -473,6 +477,10 @@ class Inferred(Struct, frozen=True):
     facts: tuple[tuple[str, str], ...] = ()
     derived: tuple[str, ...] = ()
     spellings: tuple[str, ...] = ()
+    likely: tuple[Property, ...] = ()
+    spare: tuple[tuple[str, str], ...] = ()
+    stalled: bool = False
+    cut_short: bool = False
 
 
 class Profiled(Struct, frozen=True):

@@ -14,6 +14,7 @@ from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
 from accordant.pipeline import unfinished as inferred
 from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.declarations import extended
 from accordant.verdict import Explored, NotReached, Refuted, Skipped, Unknown
 from msgspec.structs import replace
 
@@ -79,7 +80,8 @@ def command_in(text):
 def give_up(monkeypatch, reason, lemmas=(LEMMA,)):
     """Make inference fail with some true lemmas, and the step that they leave open."""
 
-    def find(model, *_):
+    def find(*_):
+        model = extended(compile_file(Path("spec.accord")), lemmas).model
         report = verify(model, VerifyOptions(search=False))
         result = next(r for r in report.obligations if isinstance(r.verdict, Refuted))
         step = replace(result.verdict.counterexample, after=None)
@@ -148,10 +150,21 @@ def test_inference_that_gives_up(monkeypatch, reason, seconds):
     assert "  proved      1 inferred invariant\n  open        one_owner\n" in result.text
     assert f"  inference   gave up: {reason}\n" in result.text
     assert result.text.count("does not preserve") == 1
-    assert "sent Apply(_)" not in result.text
+    assert "  lemmas      sent Granted(_) implies sent Apply(_)\n" in result.text
     assert [n["name"] for n in result.data["graph"] if n["inferred"]] == ["granted"]
     assert ("--timeout" in command_in(result.text)) == (reason == "time ran out")
     assert run(*command_in(result.text)).code == 0
+
+
+@pytest.mark.ci
+def test_a_step_that_violates_a_proved_lemma_is_not_shown_for_lack_of_time(monkeypatch):
+    found = Found((LEMMA,), False, "time ran out")
+    monkeypatch.setattr("accordant.inference.portfolio.find_in_parallel", lambda *_: found)
+    monkeypatch.setattr("accordant.pipeline.unfinished._ATTEMPT_SECONDS", 0.0)
+    result = accordant.verify(spec(REGISTRATION), **HURRIED)
+    assert result.status == "unknown"
+    assert "does not preserve" not in result.text
+    assert "--timeout" in command_in(result.text)
 
 
 @pytest.mark.slow

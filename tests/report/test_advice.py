@@ -169,4 +169,5 @@ def test_a_lemma_is_not_suggested_without_time_to_search(
 ) -> None:
     monkeypatch.setattr(unfinished, "time_left", lambda: 1.0)
     found = Found((), False, "time ran out", nearly=(SECOND,))
-    assert unfinished.unrefuted(compile_file(written(tmp_path, RELAY)), found, 0).nearly == ()
+    one = compile_file(written(tmp_path, RELAY))
+    assert unfinished.worth_stating(one, found, 0, lambda *_: None).nearly == ()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 
@@ -43,6 +44,17 @@ class Failure:
         attempt, chosen = self.report.inferred.attempt, self.obligation
         inferred = chosen is not None and self.nodes[chosen.obligation.name].inferred
         return (attempt if attempt is not None and inferred else self.report).model
+
+    @property
+    def lemmas(self) -> list[Node]:
+        """The proved lemmas that the spec does not state, the most instructive ones first."""
+
+        def rank(node: Node) -> tuple[bool, bool, int]:
+            is_derived = node.name in self.report.inferred.derived
+            return is_bookkeeping(self.report.model, node.text), is_derived, len(node.text)
+
+        proved = (node for node in self.nodes.values() if node.status == "proved")
+        return sorted((n for n in proved if n.inferred and n.span is None and n.text), key=rank)
 
 
 def failure_of(report: Report, path: str) -> Failure | None:
@@ -85,6 +97,15 @@ def _chosen(report: Report, nodes: Mapping[str, Node]) -> ObligationResult | Non
     return max((one for node in nodes.values() for one in node.open), key=priority, default=None)
 
 
+def is_bookkeeping(model: Model, text: str) -> bool:
+    """Whether a lemma names an answer under way or a late call. Users write an outline instead."""
+    names = (name.removeprefix(f"{task.role}.") for task in model.tasks for name in task.mailbox)
+    patterns = [rf"\.{re.escape(name)}\b" for name in names]
+    if model.calls:
+        patterns.append(r"\bdelayed\(")
+    return any(re.search(pattern, text) for pattern in patterns)
+
+
 def _is_late_effect(model: Model, action: Action | None) -> bool:
     part = None if action is None else part_of(model, action)
     return part is not None and part[1] == "lands"
@@ -120,13 +141,16 @@ def _next(
     if report.inferred.facts:
         advice = "The proof needs a `fact` about these quorums. What follows is proved from the"
         return f"{advice} thresholds, and closes an open obligation. Add it, then run:", "verify"
+    if report.inferred.cut_short:
+        advice = "The time limit ended the selection of derived lemmas, which may suffice."
+        return f"{advice} Finished proofs are cached. Give it more time:", *longer
     if report.inferred.nearly:
         advice = "The proof would use the lemmas below. A short search did not refute them, but"
         advice += " they may be false. Add those that you believe, to see the step that"
         advice += " each one fails in."
         if report.model.tasks:
             advice += f" {_BY_OUTLINES}"
-        if report.inferred.exhausted:
+        if report.inferred.exhausted or report.inferred.stalled:
             return f"{advice} Inference continues from there:", "verify"
         return f"{advice} Inference continues from there, and may need more time:", *longer
     if chosen is None or chosen.verdict == Unknown("out of time"):
@@ -166,6 +190,8 @@ def _next(
         return f"{advice}. Or give both searches more time:", *longer
     if report.inferred.exhausted:
         advice += "; more time will not help inference"
+    elif report.inferred.stalled:
+        advice += "; more time is unlikely to help inference"
     if report.model.tasks:
         return f"{advice}. {_BY_OUTLINES} Then run:", "verify"
     return f"{advice}. Inference continues from there:", "verify"

@@ -101,6 +101,7 @@ def verification(
         findings=[
             doc.Finding(f.severity, f.kind, f.name, f.message, place(f.span), f.undecided)
             for f in report.findings
+            if f.kind != "redundant" or f.name not in report.inferred.names
         ]
         + ([] if report.selected else common.on_demand(model, path)),
     )
@@ -259,6 +260,9 @@ def _failure(report: Report, path: str) -> doc.Failure | None:
         obligation=chosen,
         additions=[doc.Lemma(*one) for one in report.inferred.facts or report.inferred.nearly],
         exhausted=report.inferred.exhausted,
+        lemmas=[doc.Lemma(node.name, node.text) for node in failure.lemmas],
+        stalled=report.inferred.stalled,
+        cut_short=report.inferred.cut_short,
     )
 
 

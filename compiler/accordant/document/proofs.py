@@ -336,7 +336,9 @@ class Failure(Record, frozen=True):
     `inference` is why that gave up. The search that is described by `searched` and `checked` found
     no violation of the claims `not_violated`. `additions` are declarations that the advice says to
     add: proved quorum facts, or lemmas that are nearly inductive. `exhausted`: inference ran out of
-    candidates, not of time.
+    candidates, not of time. `stalled`: it was stopped, since nothing had improved for a while.
+    `cut_short`: the time limit ended the selection of derived lemmas. `lemmas` are proved, and
+    the spec does not state them.
     """
 
     name: str | None
@@ -351,6 +353,9 @@ class Failure(Record, frozen=True):
     obligation: Obligation | None
     additions: list[Lemma] = []
     exhausted: bool = False
+    lemmas: list[Lemma] = []
+    stalled: bool = False
+    cut_short: bool = False
 
 
 class ProvisionalStep(Record, frozen=True):

@@ -138,6 +138,10 @@ class _Selecting(Source, Generic[L]):
 
 
 class _OfLemmas(_Selecting[Lemma]):
+    def likely(self) -> Iterable[Lemma]:
+        """See `Source`."""
+        return self.selection.offered() if isinstance(self.selection, Houdini) else ()
+
     def _printed(
         self, selection: Selection[Lemma], proved: Mapping[Claim, Collection[Claim]]
     ) -> tuple[Declaration, ...]:

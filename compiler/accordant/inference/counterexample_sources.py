@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from functools import partial
 from itertools import count
@@ -94,6 +94,10 @@ class _Guided(Source):
     def inductive(self) -> Collection[Claim] | None:
         """See `Source`."""
         return None if self.search is None else self.search.argument.closed()
+
+    def likely(self) -> Iterable[Lemma]:
+        """See `Source`."""
+        return () if self.search is None else self.search.argument.lemmas
 
     def _remember(self, search: Search) -> None:
         cache, name = self.options.cache, self.options.name

@@ -31,6 +31,9 @@ from accordant.inference.source import Options as Options
 from accordant.model.system import Assertion, Model, Property
 from accordant.turns import in_turns
 
+_LIKELY = 1000
+"""The most candidates in `Found.likely`."""
+
 
 def find(
     model: Model,
@@ -76,4 +79,7 @@ def _failure(sources: Sequence[Source]) -> Found:
         return source is source.problem.settled_by, proved, source.explains, source.work
 
     best = max(sources, key=merit)
-    return Found((), False, best.reason) if best.inductive() is None else best.failure()
+    lemmas = dict.fromkeys(lemma for source in sources for lemma in source.likely())
+    simplest = sorted(lemmas, key=lambda lemma: lemma.price)[:_LIKELY]
+    found = Found((), False, best.reason) if best.inductive() is None else best.failure()
+    return replace(found, likely=tuple(lemma.formula for lemma in simplest))

@@ -73,6 +73,7 @@ class Found:
     needs. `exhausted`: every search ended before the time limit. `simplified`: the proof was of a
     simplified model, so the verifier may reject it. `work`: that of all searches; see `deadline`.
     `stalled`: the search was stopped early, since nothing had improved for a while.
+    `likely`: candidates that no sampled state refutes, the simplest first.
     """
 
     invariants: tuple[Declaration, ...]
@@ -86,6 +87,7 @@ class Found:
     simplified: bool = False
     work: float = field(default=0.0, compare=False)
     stalled: bool = False
+    likely: tuple[Term, ...] = field(default=(), compare=False, repr=False)
 
 
 def last(seconds: float = LAST_SECONDS) -> Deadline:
@@ -182,6 +184,10 @@ class Source(ABC):
     @abstractmethod
     def inductive(self) -> Collection[object] | None:
         """Return the claims that seem inductive together so far; None if it has no candidates."""
+
+    def likely(self) -> Iterable[Lemma]:
+        """Return candidates that hold in its samples, whether or not they are inductive."""
+        return (claim for claim in self.inductive() or () if isinstance(claim, Lemma))
 
     @abstractmethod
     def proof(self) -> tuple[Declaration, ...]:

@@ -105,6 +105,13 @@ class Stages:
         """Return the report on the spec with the lemmas that were chosen."""
         options = replace(self._options, likely=chosen.likely)
         report = verify_derived(chosen.spec, chosen.lemmas, options, self._progress, self._tell)
+        known = structs.replace(
+            report.inferred,
+            likely=chosen.likely,
+            spare=tuple((lemma.name, lemma.text) for lemma in chosen.spare),
+            cut_short=chosen.cut_short,
+        )
+        report = structs.replace(report, inferred=known)
         self.lemmas = chosen.lemmas
         if not options.only and all(result.status == "proved" for result in report.properties):
             keep(self._one.model, chosen.lemmas, self._lasting, _KIND)

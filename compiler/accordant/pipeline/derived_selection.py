@@ -38,12 +38,16 @@ class Selected:
     """A `spec` that is compiled with the `lemmas`. Other candidates are `likely` to hold.
 
     A lemma with a span in the model is not proved: it shows why the outline there fails.
+    `cut_short`: the time limit ended the selection, so further lemmas might have sufficed.
+    `spare` are the declarations of the `likely` candidates.
     """
 
     spec: Compiled
     lemmas: tuple[Declaration, ...] = ()
     likely: tuple[Property, ...] = ()
     suffice: bool = False
+    cut_short: bool = False
+    spare: tuple[Declaration, ...] = ()
 
 
 def select(
@@ -65,7 +69,7 @@ def select(
     try:
         found = candidates(required, deadline.after_work(_DERIVATION), of_messages(one))
     except OutOfTime:
-        return Selected(one)
+        return Selected(one, cut_short=deadline.remaining <= 0)
     roots = sorted(_roots(required, options.only), key=lambda n: first is None or n != first.name)
     attempt = _Attempt(one, found, optional)
     if not attempt.lemmas:
@@ -98,6 +102,8 @@ def select(
         tuple(lemma for lemma in attempt.lemmas if lemma.name in needed),
         tuple(claim for claim in whole.model.properties if claim.name in likely),
         selection.is_complete,
+        cut_short=not selection.is_complete and deadline.remaining <= 0,
+        spare=tuple(lemma for lemma in attempt.lemmas if lemma.name in likely),
     )
 
 

@@ -29,11 +29,12 @@ from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.pipeline.declarations import extended, keep, remembered
 from accordant.pipeline.derived import verify_with_derived
 from accordant.pipeline.derived_selection import select
+from accordant.pipeline.failing_step import with_likely_step
 from accordant.pipeline.lemmas import compiling
 from accordant.pipeline.liveness_inference import infer_proofs, with_proofs
 from accordant.pipeline.outlining.selection import outlined, with_outlines
 from accordant.pipeline.spec_file import replace_text
-from accordant.pipeline.unfinished import attempt_with, unfinished, unrefuted
+from accordant.pipeline.unfinished import attempt_with, unfinished
 from accordant.verdict import FactProved, Report
 
 _REPORT_SECONDS = 10.0
@@ -111,9 +112,9 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
 
 def _failed(one: Compiled, found: Found, options: VerifyOptions, call: Call) -> Report:
     """Return the report on a spec with invariants that do not suffice."""
-    found = unrefuted(one, found, options.seed)
     attempt = attempt_with(one, found, options, call.advance)
-    return structs.replace(attempt, inferred=unfinished(one, found, attempt, options))
+    inferred = unfinished(one, found, attempt, options, call.advance)
+    return with_likely_step(structs.replace(attempt, inferred=inferred), call.advance)
 
 
 def _with(one: Compiled, found: Found, options: VerifyOptions) -> Report:

@@ -44,7 +44,7 @@ from accordant.pipeline.guesses import Guesses
 from accordant.pipeline.last_run import earlier_formulas, record
 from accordant.pipeline.linearizable import Tell, with_objects
 from accordant.pipeline.time_limit import report_in_time
-from accordant.pipeline.unfinished import unrefuted, with_some_proved
+from accordant.pipeline.unfinished import beside_derived, with_derived, with_some_proved
 from accordant.verdict import (
     FactResult,
     Inferred,
@@ -208,9 +208,14 @@ def _verify_with_found(
                     break
             if found is not None:
                 record(one, options.cache, found.invariants, inferred=True, sufficed=False)
-                found = unrefuted(one, found, options.seed)
+                found = with_derived(one, found, report, options, progress)
                 report = with_some_proved(one, found, report, options, progress)
                 inferred = report.inferred
+                if found.invariants and inferred.attempt and is_proved(inferred.attempt):
+                    complete = verify_with(one, found.invariants, quick, progress, reached)
+                    if is_proved(complete):
+                        _keep(one, found.invariants, options)
+                        return _report_rest(complete, on_verdict, waiting.reported)
                 left = min(work, until.remaining)
                 if found.exhausted and not search.has_ended and left > _NOTICEABLE:
                     announce(exhausted_note(open_ - {*found.proved}, left))
@@ -221,11 +226,7 @@ def _verify_with_found(
         report = _with_liveness_again(report, options, progress)
     if report.status == "refuted":
         inferred = Inferred(notes=postponed_notes(report) if seconds >= LEAST_SECONDS else ())
-    # The report is still about the model with the derived lemmas.
-    lemmas = (*derived.lemmas, *(pair for pair in inferred.lemmas if pair not in derived.lemmas))
-    inferred = structs.replace(
-        inferred, names=derived.names, text=derived.text, lemmas=lemmas, derived=derived.derived
-    )
+    inferred = beside_derived(inferred, derived)
     return _report_rest(structs.replace(report, inferred=inferred), on_verdict, waiting.reported)
 
 

@@ -3,19 +3,24 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from msgspec import structs
 
-from accordant.deadline import Deadline, time_left
+from accordant.deadline import Deadline, OutOfTime, limited, time_left
+from accordant.describe.failure import is_bookkeeping
 from accordant.describe.infer import unfinished_notes
 from accordant.describe.spellings.advice import spelling_advice
 from accordant.diagnostics import SpecError
+from accordant.finite.structure import Structure
 from accordant.finite.successors import apply
 from accordant.frontend import Compiled
 from accordant.inference.declaration import Declaration, claims, text_of
+from accordant.model.system import Model, Property
+from accordant.model.term import symbols_of
 from accordant.modelcheck.confirm import confirm_step
 from accordant.pipeline.claims import Progress, VerifyOptions
 from accordant.pipeline.declarations import claim_names, extended
@@ -27,6 +32,9 @@ from accordant.pipeline.extended_proof import (
     named,
     verify_with,
 )
+from accordant.pipeline.failing_step import satisfies
+from accordant.prove.counterexample import Context, CounterexampleFinder
+from accordant.prove.houdini import Houdini
 from accordant.verdict import (
     Counterexample,
     Inferred,
@@ -50,6 +58,65 @@ _LEMMA_WORK = 2.5
 _ATTEMPT_SECONDS = 60.0
 """Seconds at most for verifying a spec with the lemmas of a search that failed."""
 
+_ATTEMPT_SHARE = 0.6
+"""Of the time that is left, so much may go into that. The rest is for the step and the advice."""
+
+_SPARE_SECONDS = 20.0
+_SPARE_SHARE = 0.2
+"""The limits for proving derived lemmas that no proof has needed: in all, and of the time left."""
+
+_IMPLICATION_WORK = 1.0
+"""The work for a state which shows that a lemma says more than the claims."""
+
+_STALLED = "nothing had improved for a while, so the search was stopped early"
+
+
+def with_derived(
+    one: Compiled, found: Found, report: Report, options: VerifyOptions, progress: Progress
+) -> Found:
+    """Return a result that also has the derived lemmas of a report that are inductive."""
+    texts = dict((*report.inferred.lemmas, *report.inferred.spare))
+    proved = {result.property.name for result in report.properties if result.status == "proved"}
+    proved |= _inductive(one, texts, options, progress)
+    proved -= {lemma.name for lemma in (*found.invariants, *found.nearly)}
+    more = (Declaration(name, text, derived=True) for name, text in texts.items() if name in proved)
+    return replace(found, invariants=(*found.invariants, *more))
+
+
+def _inductive(
+    one: Compiled, texts: Mapping[str, str], options: VerifyOptions, progress: Progress
+) -> frozenset[str]:
+    """Return those of some lemmas that are inductive by themselves; none if that takes long."""
+    seconds = min(_SPARE_SECONDS, _SPARE_SHARE * time_left())
+
+    def work() -> frozenset[str]:
+        model = extended(one, [Declaration(*lemma) for lemma in texts.items()]).model
+        model = structs.replace(
+            model,
+            properties=tuple(claim for claim in model.properties if claim.name in texts),
+            actions=tuple(structs.replace(action, assertions=()) for action in model.actions),
+        )
+        filtered = Houdini(model, texts.keys(), replace(options, timeout=seconds), progress).run()
+        return frozenset() if filtered.failed else filtered.kept
+
+    if texts and seconds >= LEAST_SECONDS:
+        with suppress(OutOfTime, SpecError):
+            return limited(seconds, work)
+    return frozenset()
+
+
+def beside_derived(inferred: Inferred, derived: Inferred) -> Inferred:
+    """Return what inference has found, for a report on the model with the `derived` lemmas."""
+    return structs.replace(
+        inferred,
+        names=derived.names,
+        text=derived.text,
+        lemmas=tuple(dict.fromkeys((*derived.lemmas, *inferred.lemmas))),
+        derived=tuple(dict.fromkeys((*derived.derived, *inferred.derived))),
+        likely=(*derived.likely, *inferred.likely),
+        cut_short=derived.cut_short,
+    )
+
 
 def attempt_with(one: Compiled, found: Found, options: VerifyOptions, progress: Progress) -> Report:
     """Return the report on a spec with the lemmas of a search that did not complete the proof.
@@ -57,17 +124,19 @@ def attempt_with(one: Compiled, found: Found, options: VerifyOptions, progress: 
     It has their unsat cores, and minimal counterexamples to induction that satisfy them all. If
     there is no time for that, it has only the step at which the search stopped.
     """
-    seconds = min(_ATTEMPT_SECONDS, 0.8 * time_left())
+    seconds = min(_ATTEMPT_SECONDS, _ATTEMPT_SHARE * time_left())
     if seconds >= LEAST_SECONDS:
         chosen = replace(options, timeout=seconds, search=False, instances=False, vacuity=False)
         report = verify_with(one, found.invariants, chosen, progress)
     else:
         unknown = [PropertyResult(p, "unknown", None, fails=True) for p in one.model.properties]
-        report = report_so_far(one.model, unknown)
+        report = report_so_far(extended(one, found.invariants).model, unknown)
     refuted = any(isinstance(result.verdict, Refuted) for result in report.obligations)
     if refuted or found.open is None or found.open.step is None or is_proved(report):
         return report
     step, before = found.open.step, found.open.before
+    if not _satisfies_lemmas(report.model, before):
+        return report
     if any(assertion.name == found.broken for assertion in step.action.assertions):
         obligation, after = Obligation("assertion", found.broken, step.action), None
     else:
@@ -79,45 +148,66 @@ def attempt_with(one: Compiled, found: Found, options: VerifyOptions, progress: 
     return structs.replace(report, obligations=(stopped, *others))
 
 
-def unrefuted(one: Compiled, found: Found, seed: int) -> Found:
-    """Return a result with only the nearly inductive lemmas that a search does not refute.
+def _satisfies_lemmas(model: Model, state: Structure) -> bool:
+    """Whether a state satisfies the lemmas of a model, as far as it has their histories."""
+    known = {*state.relations, *state.functions}
+    lacking = {*model.symbols} - known
+    return all(
+        satisfies(model, state, lemma)
+        for lemma in model.properties
+        if lemma.span is None and lacking.isdisjoint(symbols_of(lemma.formula))
+    )
 
-    Without the time for that search, a lemma is not offered.
+
+def worth_stating(one: Compiled, found: Found, seed: int, progress: Progress) -> Found:
+    """Return a result with only the nearly inductive lemmas that a user should consider.
+
+    Each says more than the claims, and a search does not refute it. Without the time to see that, a
+    lemma is not offered.
     """
     from accordant.modelcheck.search import Search, SearchOptions
 
     found = replace(found, nearly=_for_users(one, found))
-    if not (pasted := _to_paste(one, found)):
+    if not found.nearly:
+        return found
+    try:
+        model = extended(one, (*found.invariants, *found.nearly)).model
+    except (SpecError, ValueError):
         return replace(found, nearly=())
-    model, names = extended(one, pasted).model, {*claim_names(found.nearly)}
-    model = structs.replace(model, properties=tuple(p for p in model.properties if p.name in names))
-    search, end = Search(model, SearchOptions(shorter=0.01, seed=seed)), Deadline(time_left() / 2)
+    progress(0, 1, "testing the lemmas that are nearly inductive")
+    names = claim_names(found.nearly)
+    given = tuple(claim for claim in model.properties if claim.name not in names)
+    offered = {claim.name: claim for claim in model.properties if claim.name in names}
+    only_offered = structs.replace(model, properties=tuple(offered.values()))
+    search = Search(only_offered, SearchOptions(shorter=0.01, seed=seed))
+    end = Deadline(time_left() / 2)
     kept = tuple(
         lemma
-        for lemma, name in zip(found.nearly, claim_names(found.nearly), strict=True)
+        for lemma, name in zip(found.nearly, names, strict=True)
         if end.remaining >= _LEMMA_WORK
+        and _says_more(model, offered[name], given)
         and isinstance(search.find_violation(name, _LEMMA_WORK), NotReached)
     )
     return replace(found, nearly=kept)
 
 
-def _for_users(one: Compiled, found: Found) -> tuple[Declaration, ...]:
-    """Return the nearly inductive lemmas that name no answer under way and no late call.
+def _says_more(model: Model, lemma: Property, given: Sequence[Property]) -> bool:
+    """Whether some state satisfies the claims and the proved lemmas, but not a further lemma.
 
-    These are the prover's bookkeeping. A user states the same idea as an outline.
+    If they imply it, then it is no further hypothesis for any step, however it is worded.
     """
-    names = (
-        name.removeprefix(f"{task.role}.") for task in one.model.tasks for name in task.mailbox
+    model = structs.replace(model, properties=(*given, lemma))
+    finder = CounterexampleFinder(Context(model, model.properties))
+    return lemma.name in finder.independent([lemma.name], _IMPLICATION_WORK)
+
+
+def _for_users(one: Compiled, found: Found) -> tuple[Declaration, ...]:
+    """Return the nearly inductive lemmas that are not about the prover's bookkeeping."""
+    return tuple(
+        lemma
+        for lemma in found.nearly
+        if not is_bookkeeping(one.model, text_of(_with_auxiliaries(found, [lemma])))
     )
-    patterns = [rf"\.{re.escape(name)}\b" for name in names]
-    if one.model.calls:
-        patterns.append(r"\bdelayed\(")
-
-    def is_plain(lemma: Declaration) -> bool:
-        text = text_of(_with_auxiliaries(found, [lemma]))
-        return not any(re.search(pattern, text) for pattern in patterns)
-
-    return tuple(filter(is_plain, found.nearly)) if patterns else found.nearly
 
 
 def _with_auxiliaries(found: Found, lemmas: Sequence[Declaration]) -> list[Declaration]:
@@ -139,11 +229,27 @@ def _to_paste(one: Compiled, found: Found) -> tuple[Declaration, ...]:
     return tuple(needed)
 
 
-def unfinished(one: Compiled, found: Found, attempt: Report, options: VerifyOptions) -> Inferred:
-    """Return what is reported of a search that did not complete the proof."""
+def unfinished(
+    one: Compiled,
+    found: Found,
+    attempt: Report,
+    options: VerifyOptions,
+    progress: Progress,
+) -> Inferred:
+    """Return what is reported of a search that did not complete the proof.
+
+    Its notes omit the derived lemmas, which a report lists by themselves.
+    """
+    found = worth_stating(one, found, options.seed, progress)
+    found = replace(found, reason=_STALLED) if found.stalled else found
+    own = tuple(lemma for lemma in found.invariants if not lemma.derived)
+    likely = (Property("invariant", "a likely lemma", formula) for formula in found.likely)
     return Inferred(
-        notes=unfinished_notes(one, replace(found, open=None)),
+        notes=unfinished_notes(one, replace(found, open=None, invariants=own)),
         reason=found.reason or "the prover gave up",
+        likely=tuple(likely),
+        stalled=found.stalled,
+        derived=tuple(lemma.name for lemma in found.invariants if lemma.derived),
         attempt=attempt,
         lemmas=named(found.invariants),
         nearly=named(_to_paste(one, found)),
@@ -158,18 +264,30 @@ def with_some_proved(
 ) -> Report:
     """Return the report with the claims proved for which the inferred invariants suffice."""
     if not found.invariants:
-        return structs.replace(report, inferred=unfinished(one, found, report, options))
+        return structs.replace(report, inferred=unfinished(one, found, report, options, progress))
     open_ = [r.property.name for r in report.properties if r.status == "unknown"]
     chosen = replace(options, only=(*open_, *(d.name for d in claims(found.invariants))))
     attempt = attempt_with(one, found, chosen, progress)
-    report = structs.replace(report, inferred=unfinished(one, found, attempt, options))
+    inferred = unfinished(one, found, attempt, options, progress)
+    report = structs.replace(report, inferred=inferred)
     again = {r.property.name: r for r in attempt.properties if r.property.name in open_}
     if all(name in again and again[name].status == "proved" for name in open_):
         return report  # the attempt was not checked for vacuity, so it completes no proof
     decided = {about(r): r for r in attempt.obligations if not isinstance(r.verdict, Unknown)}
-    obligations = tuple(
-        decided.get(about(r), r) if r.obligation.name in again else r for r in report.obligations
-    )
+
+    def latest(old: ObligationResult) -> ObligationResult:
+        if old.obligation.name not in again:
+            return old
+        if about(old) in decided:
+            return decided[about(old)]
+        if not isinstance(old.verdict, Refuted) or old.obligation.action is None:
+            return old
+        if _satisfies_lemmas(attempt.model, old.verdict.counterexample.before):
+            return old
+        return structs.replace(old, verdict=undecided.get(about(old), Unknown("out of time")))
+
+    undecided = {about(r): r.verdict for r in attempt.obligations if isinstance(r.verdict, Unknown)}
+    obligations = tuple(map(latest, report.obligations))
     failing = {r.obligation.name for r in obligations if not isinstance(r.verdict, Proved)}
 
     def merged(old: PropertyResult) -> PropertyResult:

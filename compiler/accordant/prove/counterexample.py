@@ -16,7 +16,8 @@ from __future__ import annotations
 import typing
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from copy import copy
+from dataclasses import dataclass, replace
 from typing import NamedTuple, TypeAlias
 
 from msgspec import structs
@@ -145,6 +146,12 @@ class CounterexampleFinder:
         self._integers = has_computed_values(context.model)
         self._sums = self._integers and uses_sums(context.model)
         self._instances: dict[tuple[Scope, _Start], _Grounded | _Symbolic] = {}
+
+    def assuming(self, hypothesis: Property) -> CounterexampleFinder:
+        """Return a finder with one more hypothesis, which shares the instances of this one."""
+        other = copy(self)
+        other.context = replace(self.context, hypotheses=(*self.context.hypotheses, hypothesis))
+        return other
 
     def find(self, obligation: Obligation, seconds: float = 10.0) -> Counterexample | None:
         """Return a small counterexample to `obligation`; None if none is found with so much work.

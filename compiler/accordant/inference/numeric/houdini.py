@@ -75,6 +75,11 @@ class Houdini(Selection[Lemma]):
         self._refill()
         self.select(log)
 
+    def offered(self) -> list[Lemma]:
+        """Return the hints and candidates that are not known to be false in a sample."""
+        lemmas = (*self.hints, *(candidate.lemma for candidate in self._candidates))
+        return [one for one in lemmas if one not in self.dropped or self.dropped[one] is not None]
+
     # --- what is open -------------------------------------------------------------------------
 
     def _refill(self) -> None:

@@ -9,6 +9,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Final
 
+from msgspec import structs
+
 from accordant.document.common import Action, Call, Diagnostic, Execution, Finding, Located
 from accordant.document.proofs import (
     Fact,
@@ -25,15 +27,19 @@ from accordant.report.ci.independent_checks import of_check
 from accordant.report.ci.outcome import Outcome, Result
 from accordant.report.ci.upgrade import of_upgrade
 from accordant.report.text.assumptions import covered_sizes
+from accordant.report.text.failure import name_for_users
 from accordant.report.text.infer import notes
 from accordant.report.text.instances import (
     event_text,
     execution_lines,
     gaps,
     linearizability_text,
+    listed,
     seen,
     skipped,
 )
+from accordant.report.text.obligations import violation
+from accordant.report.text.outlines import outline_of
 from accordant.report.text.plurals import plural
 from accordant.report.text.verify import assumption_lines
 
@@ -174,13 +180,7 @@ def _property(document: Verification, one: Property) -> Outcome:
         others = "".join(f"\n\nAnother counterexample:\n\n{other.text}" for other in one.others)
         return replace(outcome, details=outcome.details + others)
     if one.status != "proved":
-        open_ = [obligation for obligation in own if obligation.status != "proved"]
-        result, details = _unproved(open_, one.searched if one.checked else None)
-        why = ": not inductive" if result == "failed" else ""
-        why = why if open_ else ": its proof depends on an unproved claim"
-        return replace(
-            outcome, result=result, message=f"{one.name} is not proved{why}", details=details
-        )
+        return _open_property(document, one, outcome)
     for finding in document.findings:
         if finding.severity == "error" and finding.kind in ("inconsistent", "no_initial_state"):
             message = f"{one.name} holds only vacuously: {finding.message}"
@@ -188,6 +188,39 @@ def _property(document: Verification, one: Property) -> Outcome:
     if lines := ", ".join(map(str, sorted({a.place.line for a in one.rests_on}))):
         return replace(outcome, message=f"proved, under the spec's assumptions (line {lines})")
     return outcome
+
+
+def _open_property(document: Verification, one: Property, outcome: Outcome) -> Outcome:
+    """Return the outcome of a claim that is neither proved nor refuted.
+
+    A lemma that is derived from an outline has no outcome, so its failing step counts as that of
+    the outline.
+    """
+    nodes = {node.name: node for node in document.graph}
+    names = {one.name: one.name}
+    if outline_of(one.name) and one.place is not None:
+        derived = (node for node in nodes.values() if node.derived and node.line == one.place.line)
+        names |= {node.name: name_for_users(node) for node in derived}
+    open_ = [o for o in document.obligations if o.name in names and o.status != "proved"]
+    result, details = _unproved(open_, one.searched if one.checked else None)
+    outcome = replace(outcome, result=result, details=details)
+    if not open_:
+        needed = (nodes[name] for name in one.depends_on if name in nodes)
+        unproved = (node for node in needed if node.status != "proved")
+        causes = [name_for_users(node) for node in unproved if node.line is not None]
+        cause = listed([*dict.fromkeys(causes)]) if causes else "an unproved claim"
+        return replace(outcome, message=f"{one.name} is not proved: its proof depends on {cause}")
+    broken = [o for o in open_ if o.status == "refuted"]
+    if not broken:
+        return replace(outcome, message=f"{one.name} is not proved")
+    places = {action.name: action.place for action in document.actions}
+    steps = tuple(
+        Located(violation(structs.replace(o, name=names[o.name])), places.get(o.action or ""))
+        for o in broken
+    )
+    message = f"{one.name} is not proved: not inductive; {steps[0].text}"
+    related = tuple(step for step in steps if step.place is not None)
+    return replace(outcome, message=message, related=related)
 
 
 def _linearizable(document: Verification, one: Linearizability) -> Outcome:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from textwrap import shorten, wrap
@@ -16,7 +17,10 @@ from accordant.report.text.plurals import plural
 
 WIDTH: Final = 100
 HEIGHT: Final = 27
-"""Lines at most, without text to paste. The title, the verdict and a blank line make that 30."""
+"""Lines at most, without lemmas. The title, the verdict and a blank line make that 30."""
+
+_LEMMA_LINES: Final = 8
+"""Lines at most for the proved lemmas."""
 
 _LABEL: Final = 14
 """The column in which the text after a label starts."""
@@ -50,8 +54,11 @@ class Block:
         if len(lines) > self.height:  # one item is too long
             lines = lines[: self.height]
             lines[-1] = f"{lines[-1][: room - 2]} …"
-        labels = [self.label, *[""] * len(lines)]
-        return [f"  {a:<{_LABEL - 2}}{line}" for a, line in zip(labels, lines, strict=False)]
+        return _labelled(self.label, lines)
+
+
+def _labelled(label: str, lines: Sequence[str]) -> list[str]:
+    return [f"  {'' if n else label:<{_LABEL - 2}}{line}" for n, line in enumerate(lines)]
 
 
 def packed(items: Sequence[str], room: int, separator: str = ";") -> list[str]:
@@ -70,15 +77,42 @@ def packed(items: Sequence[str], room: int, separator: str = ";") -> list[str]:
 def failure_lines(
     report: Verification, failure: Failure, width: int = WIDTH, hint: bool = False
 ) -> list[str]:
-    """Return the summary. With `hint`, it names the options of `verify` that show the rest."""
-    parts: list[Block | str] = [*_status(report, failure)]
+    """Return the summary.
+
+    With `hint`, it lists some proved lemmas, and names the options of `verify` that show the rest.
+    """
+    lemmas = _lemma_lines(failure, width) if hint else []
+    parts: list[Block | str] = [*_status(report, failure), *lemmas]
     if failure.obligation is not None:
         node = next(node for node in report.graph if node.name == failure.obligation.name)
         parts += ["", *_step(report, node, failure.obligation, failure.relevant, width)]
     parts += ["", *wrap(f"Next: {failure.advice}", width), f"    {failure.command}"]
     if hint:
         parts.append(_HINT)
-    return fitted(parts, width, HEIGHT)
+    return fitted(parts, width, HEIGHT + len(lemmas))
+
+
+def _lemma_lines(failure: Failure, width: int) -> list[str]:
+    """Return the formulas of the first few proved lemmas, and the number of the others."""
+    texts = [*dict.fromkeys(_formula(one.name, one.text) for one in failure.lemmas)]
+    lines: list[str] = []
+    for number, text in enumerate(texts):
+        own = wrap(text, width - _LABEL, subsequent_indent="    ", break_on_hyphens=False)
+        if len(lines) + len(own) > _LEMMA_LINES:
+            rest = len(texts) - number
+            lines.append(f"{f'and {rest} more' if lines else rest}, which `--details` lists")
+            break
+        lines += own
+    return _labelled("lemmas", lines)
+
+
+def _is_lemma(node: Node) -> bool:
+    """Whether a claim is nowhere in the spec, so that its name says nothing to the reader."""
+    return node.inferred and not _is_of_outline(node)
+
+
+def _formula(name: str, declaration: str) -> str:
+    return re.sub(rf"^\w+ {re.escape(name)}:", "", declaration).strip()
 
 
 def provisional_parts(report: Verification, note: str) -> list[Block | str]:
@@ -119,8 +153,12 @@ def _status(report: Verification, failure: Failure) -> Iterator[Block]:
     yield Block("proved", [*_proved(report, nodes)] or ["nothing"], 2, ",")
     if lines := sorted({one.place.line for one in report.rests_on}):
         yield Block("assuming", [f"line {line}" for line in lines], 1, ",")
-    yield Block("open", [_open(node) for node in nodes if node.status == "open"], 2, ",")
-    blocked = [node.name for node in nodes if node.status == "blocked" and not node.derived]
+    stated = [node for node in nodes if not _is_lemma(node)]
+    open_ = [_open(node) for node in stated if node.status == "open"]
+    if lemmas := sum(_is_lemma(node) and node.status == "open" for node in nodes):
+        open_.append(f"{plural(lemmas, 'lemma')} that could not be proved again")
+    yield Block("open", open_, 2, ",")
+    blocked = [node.name for node in stated if node.status == "blocked"]
     yield Block("blocked", blocked, 2, ",")
     others = [
         *((r.name, r.status) for r in report.linearizabilities if r.status != "proved"),
@@ -137,6 +175,8 @@ def _status(report: Verification, failure: Failure) -> Iterator[Block]:
         yield Block("inference", report.inference_notes, 2)
     yield Block("checked", [*_checked(failure)], 4, "")
     notes = [f.message for f in report.findings if f.undecided or f.severity == "error"]
+    if failure.cut_short:
+        notes.append("the time limit was reached while derived lemmas were selected")
     notes += (f"{fact.title}: {fact.status}" for fact in report.facts if fact.status != "proved")
     notes += (
         f"the marks of {one.name} do not explain an execution"
@@ -168,6 +208,13 @@ def _proved(report: Verification, nodes: Sequence[Node]) -> Iterator[str]:
 def _is_of_outline(node: Node) -> bool:
     """Whether a claim is derived from an outline: that it would hold if its task went on now."""
     return node.derived and node.line is not None
+
+
+def name_for_users(node: Node) -> str:
+    """Return the name of a claim. One that is derived from an outline is named after that."""
+    if _is_of_outline(node):
+        return f"invariant at line {node.line} while the answer to a call is under way"
+    return node.name
 
 
 def _with_joined_outlines(nodes: Sequence[Node]) -> Iterator[Node]:
@@ -222,12 +269,9 @@ def _step(
     report: Verification, node: Node, obligation: Obligation, shown: Relevant | None, width: int
 ) -> Iterator[Block | str]:
     undecided = obligation.status == "unknown"
-    title = question(obligation) if undecided else f"{violation(obligation)}:"
-    if _is_of_outline(node):
-        claim = f"invariant at line {node.line} while the answer to a call is under way"
-        title = title.replace(node.name, claim)
-    yield from wrap(title, width)
-    if claim := node.text.removeprefix(f"{node.kind} {node.name}:").strip():
+    obligation = replace(obligation, name=name_for_users(node))
+    yield from wrap(question(obligation) if undecided else f"{violation(obligation)}:", width)
+    if claim := _formula(node.name, node.text):
         yield Block("inferred" if node.line is None else f"line {node.line}", [claim], 5)
     if undecided:
         yield Block("", [f"not decided: {obligation.reason}"], 2)

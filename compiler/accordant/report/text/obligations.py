@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from textwrap import wrap
 
 from accordant.document.proofs import Obligation, Profile, Verification
@@ -27,11 +27,11 @@ def question(goal: Obligation) -> str:
     return f"does {goal.title or goal.action} preserve {goal.name}?"
 
 
-def undecided(document: Verification) -> Iterator[str]:
-    """Yield the open obligations by reason, and what makes such proofs hard."""
+def undecided(document: Verification, omitted: Collection[str] = ()) -> Iterator[str]:
+    """Yield the open obligations by reason, but for some claims, and what makes proofs hard."""
     reasons: dict[str, list[Obligation]] = {}
     for one in document.obligations:
-        if one.reason is not None:
+        if one.reason is not None and one.name not in omitted:
             reasons.setdefault(one.reason, []).append(one)
     for reason, goals in reasons.items():
         yield from ("", f"not decided: {reason}", *(f"  {question(goal)}" for goal in goals))
