@@ -274,7 +274,7 @@ def provisional_step(model: Model, result: ObligationResult) -> doc.ProvisionalS
     assert claim.span is not None
     is_outline = any(outline.span == claim.span for outline in model.outlines)
     derived = is_outline and outline_of(name) is None
-    goal = _obligation(model, result)
+    goal = _obligation(model, result, title(model, result.obligation.action))
     node = doc.Node(
         name=name,
         kind=claim.kind,
