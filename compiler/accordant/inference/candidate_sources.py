@@ -212,9 +212,7 @@ class Backward(_OfLemmas):
             else:
                 policy = FewSamples(templates, walks, states, self.deadline)
             search = Search(policy)
-            if isinstance(policy, FewSamples):
-                # With compiled samples, the derived lemmas join only in the selection below.
-                search.start_from(problem.derived)
+            search.start_from(problem.derived)
             own = (claim for claim in houdini.wanted if isinstance(claim, Property | Assertion))
             search.run((claim for claim in own if claim not in houdini.false), problem.progress)
             houdini.supports = search.argument()

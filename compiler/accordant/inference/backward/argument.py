@@ -11,7 +11,7 @@ from accordant.inference.backward.formulas import Preimages
 from accordant.inference.backward.solver import Cti, Solver
 from accordant.inference.ledger import reached
 from accordant.model.system import Action, Assertion, Model, Property
-from accordant.model.term import Implies, Quantified, Term, conjuncts, subterms, symbols_of
+from accordant.model.term import Implies, Quantified, Symbol, Term, conjuncts, subterms, symbols_of
 
 Claim: TypeAlias = Property | Assertion | Cube
 
@@ -35,13 +35,15 @@ class Argument:
     """A proof by induction that is under construction.
 
     The `roots` are the spec's claims. Each cube was added for one claim, its entry in `parents`. A
-    claim in `dropped` is false or given up, and the proofs that used it are open again.
+    claim in `dropped` is false or given up, and the proofs that used it are open again. One in
+    `reserve` is not assumed until a proof has needed it.
     """
 
     def __init__(self, model: Model, preimages: Preimages, solver: Solver[Claim]) -> None:
         self.roots: list[Claim] = []
         self.parents: dict[Claim, Claim] = {}
         self.dropped: set[Claim] = set()
+        self.reserve: set[Claim] = set()
         self._model = model
         self._preimages = preimages
         self._solver = solver
@@ -114,12 +116,33 @@ class Argument:
         return violation
 
     def live(self) -> list[Claim]:
-        """Return the claims that are not dropped."""
+        """Return the claims that are neither dropped nor in reserve."""
+        return [claim for claim in self._left() if claim not in self.reserve]
+
+    def _left(self) -> list[Claim]:
         return [claim for claim in self._violations if claim not in self.dropped]
+
+    def prove_with_reserve(self, obligation: Obligation, found: Cti) -> bool:
+        """Try an obligation with the claims in reserve that are about the variables of its CTI.
+
+        Those that the proof uses become live.
+        """
+        read = frozenset[Symbol]().union(*map(symbols_of, found.literals))
+        near = [
+            claim
+            for claim in self._left()
+            if claim in self.reserve
+            and all(symbol in read for symbol in symbols_of(claim.formula) if symbol.mutable)
+        ]
+        core = self.check(obligation, (*self.live(), *near)) if near else None
+        if not isinstance(core, list):
+            return False
+        self.reserve.difference_update(core)
+        return True
 
     def cubes(self) -> list[Cube]:
         """Return the cubes that are not dropped."""
-        return [claim for claim in self.live() if isinstance(claim, Cube)]
+        return [claim for claim in self._left() if isinstance(claim, Cube)]
 
     def open(self, claim: Claim) -> list[Obligation]:
         """Return the obligations of a claim that have no proof."""

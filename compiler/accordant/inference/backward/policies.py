@@ -45,6 +45,9 @@ class Policy(ABC):
     interval: float
     """The work of the search until it first takes more samples."""
 
+    assumes_at_once: bool
+    """Whether the given lemmas are hypotheses from the start, or only once a proof needs them."""
+
     def __init__(
         self, templates: Templates, walks: DeepWalks, deadline: Deadline, evidence: Evidence | None
     ) -> None:
@@ -105,6 +108,7 @@ class FewSamples(Policy):
     """The policy for samples from the evaluator in Python, which suits any model."""
 
     interval = 1.0
+    assumes_at_once = True
 
     def __init__(
         self,
@@ -157,6 +161,7 @@ class CompiledSamples(Policy):
     """The policy for a finite model whose instances are compiled and sampled in C."""
 
     interval = 6.0
+    assumes_at_once = False  # their rows would lead the cubes away from the pre-images
 
     def __init__(
         self,

@@ -55,7 +55,7 @@ class Search:
         self._given: dict[Claim, Lemma] = {}
 
     def start_from(self, lemmas: Iterable[Lemma]) -> None:
-        """Assume some likely lemmas. Like any cube, each is proved only if a proof uses it."""
+        """Offer some likely lemmas. Like any cube, each is proved only if a proof uses it."""
         policy = self._policy
         for lemma in lemmas:
             violation = policy.preimages.normal(lemma.formula, False)
@@ -65,6 +65,8 @@ class Search:
             cube = Cube.of(literals)
             self._given[cube] = lemma
             self._argument.add(cube)
+            if not policy.assumes_at_once:
+                self._argument.reserve.add(cube)
 
     def run(self, claims: Iterable[Property | Assertion], log: Callable[[str], None]) -> None:
         """Continue until each of some claims is inductive or given up. Raises `OutOfTime`."""
@@ -102,6 +104,8 @@ class Search:
         claim = obligation.claim
         found = self._argument.check(obligation, self._argument.live())
         if isinstance(found, list):
+            return
+        if found is not None and self._argument.prove_with_reserve(obligation, found):
             return
         if self._policy.is_worth_sparing(claim) and self._argument.spare(claim, needed):
             return
