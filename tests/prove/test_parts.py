@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from accordant.deadline import Deadline
 from accordant.prove.assumed import work_of
 from accordant.prove.engines import Engines
@@ -9,7 +10,8 @@ from accordant.prove.parts import Parts
 from accordant.prove.prover import Prover
 from accordant.prove.theory import Theory
 
-from benchmarks.operations import variables
+from benchmarks.operations import messages, variables
+from tests.command.running import run as command
 from tests.compiling import model_of
 
 
@@ -50,3 +52,46 @@ def test_a_proof_that_needs_another_part_is_found_in_the_whole_theory():
     task = tasks["stored5", "Node.on_request_r5"]
     assert "absurd" not in {h.name for h in Parts(theory).theory_for(task, False).properties}
     assert status(theory, task) == "unsat"
+
+
+def test_steps_with_the_same_goal_share_a_proof(monkeypatch):
+    theory, tasks = prepared(messages(12))
+    attempts = []
+    real = Engines.run
+    monkeypatch.setattr(Engines, "run", lambda *given: attempts.append(given) or real(*given))
+    prover = Prover(theory, 0)
+    for number in range(12):
+        task = tasks["stored", f"Server.on_put{number}"]
+        assert prover.prove(task, "alone", (), Deadline(None)).status == "unsat"
+    assert len(attempts) == 6
+
+
+def guarded(count, unguarded=None):
+    """Return a spec whose steps all have the same update, which is safe only under their guard."""
+    requests = "".join(f"request R{n}\n" for n in range(count))
+    handlers = "".join(
+        f"    on request R{n} when {'true' if n == unguarded else 'ready'}: done := true\n"
+        for n in range(count)
+    )
+    return (
+        f"protocol Guarded\nrequest Start\n{requests}role Node never crashes:\n"
+        f"    ready: bool\n    done: bool\n    on request Start: ready := true\n{handlers}"
+        "safety in_order: forall n: Node: n.done implies n.ready\n"
+    )
+
+
+def test_a_proof_that_needs_its_guard_is_not_shared():
+    theory, tasks = prepared(guarded(9, unguarded=8))
+    prover = Prover(theory, 0)
+    own = (tasks["in_order", f"Node.on_request_r{number}"] for number in range(9))
+    found = [prover.prove(task, "quick", (), Deadline(None)).status for task in own]
+    assert found == ["unsat"] * 8 + ["sat"]
+
+
+@pytest.mark.ci
+def test_the_proof_checker_confirms_repeated_goals_that_need_their_guards(tmp_path):
+    spec = tmp_path / "guarded.accord"
+    spec.write_text(guarded(14))
+    certificate = tmp_path / "proof"
+    assert command("verify", spec, "--certificate", certificate, "--jobs", "1").code == 0
+    assert command("check-proof", certificate, "--spec", spec, "--jobs", "1").code == 0

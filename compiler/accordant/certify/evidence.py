@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
@@ -42,6 +43,11 @@ _ALL: Final = 40
 """With more hypotheses at once, cvc5 has no chance."""
 
 _CONSTRUCTORS: Final = ("unit", "entry", "+", "slice", "prefix")
+
+_OFTEN: Final = 12
+"""A goal is offered without a guard once so many obligations have had it."""
+
+_FAILURES: Final = 2
 
 
 class _Attempt(NamedTuple):
@@ -92,6 +98,7 @@ class Finder:
         self, obligation: Obligation, encoder: Encoder, until: float
     ) -> Iterator[Evidence]:
         """Yield evidence until the checker is content."""
+        yield from self._without_guard(obligation)
         ignores = self._ignored(obligation)
         core = Evidence(self._core(obligation, ignores), ignores=ignores)
         formulas = encoder.query(obligation, core).formulas
@@ -124,6 +131,29 @@ class Finder:
         if len(obligation.hypotheses) > _ALL:
             raise NoEvidence
         yield Evidence(tuple(obligation.hypotheses), finite=True)
+
+    def _without_guard(self, obligation: Obligation) -> Iterator[Evidence]:
+        """Offer to ignore the guard, if many steps have the same goal and that has not failed.
+
+        The solver then gets the same question for all of them, and answers it once. A failure can
+        take it seconds, so there are no more offers after a few.
+        """
+        if self.solver != "cvc5" or len(self._need_guards) >= _FAILURES:
+            return
+        key = obligation.claim, obligation.goal
+        self._goals[key] += 1
+        if self._goals[key] >= _OFTEN and key not in self._need_guards:
+            ignores = tuple(range(len(obligation.step.enabled)))
+            yield Evidence(self._core(obligation, ignores), ignores=ignores)
+            self._need_guards.add(key)
+
+    @cached_property
+    def _goals(self) -> Counter[tuple[str, Term]]:
+        return Counter()
+
+    @cached_property
+    def _need_guards(self) -> set[tuple[str, Term]]:
+        return set()
 
     @cached_property
     def _guard_parts(self) -> dict[str, dict[Term, str]]:

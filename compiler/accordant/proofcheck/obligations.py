@@ -102,7 +102,7 @@ class Obligation:
     after: bool
     hypotheses: Mapping[str, Term]
 
-    @property
+    @cached_property
     def goal(self) -> Term:
         """The closed formula to show."""
         return self.step.after(self.formula) if self.after else self.step.before(self.formula)

@@ -123,6 +123,8 @@ class Task:
     symbols: frozenset[Symbol]
     given: tuple[str, ...] = ()
     question: Question | None = field(default=None, compare=False)
+    guards: int = 0
+    """How many of the first `formulas` come from the guard."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -370,7 +372,10 @@ class Transition:
         formulas = [_apart(part) for part in dict.fromkeys(formulas)]
         found = frozenset().union(*(symbols_of(part) for part in formulas))
         text = digest(formulas, self.enums)
-        return Task(obligation, tuple(formulas), self.inductive, text, found, self.given)
+        guards = len(set(self.guard))
+        return Task(
+            obligation, tuple(formulas), self.inductive, text, found, self.given, guards=guards
+        )
 
     def _after(self, term: Term) -> Term:
         """Substitute the updates."""

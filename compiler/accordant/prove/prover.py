@@ -13,7 +13,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import groupby
 from random import Random
 from typing import Final, Literal, assert_never
@@ -24,6 +24,7 @@ from accordant.prove.attempts import SHORT, TABLES, Attempt
 from accordant.prove.engines import LONGEST, Counts, Engines
 from accordant.prove.obligations import Task, has_integers, opened
 from accordant.prove.parts import Parts
+from accordant.prove.repeated_goals import RepeatedGoals
 from accordant.prove.selection import Hypotheses, Selector
 from accordant.prove.sum_lemmas import Depth
 from accordant.prove.theory import Effort as Effort
@@ -51,6 +52,7 @@ class Prover:
         self._worked: dict[str, Attempt] = {}  # the movable row that last proved one, by action
         self._total: set[str] = set()  # actions with a proof that took long, and then totality
         self._latest: tuple[Task, Prover | None] | None = None  # see `_for_parts`
+        self._goals = RepeatedGoals()
 
     @cached_property
     def _without_maps(self) -> tuple[FirstOrder, Prover] | None:
@@ -97,6 +99,10 @@ class Prover:
 
         `near` are cores of earlier proofs of the same formulas, possibly with other hypotheses.
         """
+        if task.obligation.name not in without:
+            alone = partial(self.prove, effort="alone", near=(), deadline=deadline, without=without)
+            if (shared := self._goals.proof(task, alone)) is not None:
+                return shared
         start, cores = time.monotonic(), tuple(near)
         if (smaller := self._for_parts(task)) is not None:
             found = smaller.prove(task, effort, cores, deadline, without)
