@@ -47,6 +47,7 @@ from accordant.model.term import (
     Var,
     calculate,
     children,
+    conjuncts,
     free_among,
     free_variables,
     subterms,
@@ -193,6 +194,9 @@ def inputs(action: Action, sorts: Container[Sort] = (INT,)) -> tuple[Var, ...]:
     if isinstance(action.trigger, Requested | Forged | TimedOut):
         found += [v for field in action.trigger.fields for v in field.variables]
     others = arbitrary_inputs(action).union(*(content.variables for content in action.contents))
+    for part in conjuncts(action.assumption):  # such as the arguments of a delayed call
+        if type(part) is Apply and part.symbol.mutable:
+            others.update(v for v in part.arguments if type(v) is Var and v.sort == INT)
     return tuple(v for v in found if v.sort in sorts and v in action.parameters and v not in others)
 
 

@@ -13,7 +13,7 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
 from dataclasses import dataclass
-from typing import Self, TypeVar
+from typing import TYPE_CHECKING, Self, TypeVar
 
 from accordant_common.processes import Aside, pipe_for_answers
 
@@ -24,6 +24,9 @@ from accordant.modelcheck.trace_transfer import Execution, by_name, taken_again
 from accordant.native.build import using_cores
 from accordant.turns import Share, Turns, coroutine, interleave
 from accordant.verdict import NotReached, Reachable
+
+if TYPE_CHECKING:
+    from accordant.modelcheck.evaluated import EvaluatedSearch
 
 _AFTERWARDS = 1.5
 """The work for a shorter execution, and for the other claims, once one is violated."""
@@ -55,7 +58,9 @@ class Question:
 class Beside:
     """A search and its answers so far. Use it in a `with` statement, which ends it."""
 
-    def __init__(self, question: Question) -> None:
+    def __init__(self, question: Question, begun: EvaluatedSearch | None = None) -> None:
+        """`begun`: a search of the same model, which is continued if there is only one job."""
+        self._begun = begun
         self._question, self._stack = question, ExitStack()
         self._found = threading.Event()
         self._answers: dict[str, Execution | Reachable | NotReached] = {}
@@ -76,7 +81,7 @@ class Beside:
         try:
             enter_phase(0, 1, "searching for a counterexample")
             with using_cores(1):
-                for answer in answers(self._question, self._found.set):
+                for answer in answers(self._question, self._found.set, self._begun):
                     self._keep(answer)
         finally:
             self._ended = True
@@ -135,18 +140,20 @@ class Beside:
 
 
 def answers(
-    question: Question, on_violation: Callable[[], object] = lambda: None
+    question: Question,
+    on_violation: Callable[[], object] = lambda: None,
+    begun: EvaluatedSearch | None = None,
 ) -> Iterator[tuple[str, Reachable | NotReached]]:
     """Search until a claim is violated, the work is done, or nothing is left to search.
 
-    A later answer about a claim replaces an earlier one. `on_violation`: see `Search`.
+    A later answer about a claim replaces an earlier one. `on_violation`, `begun`: see `Search`.
     """
     from accordant.modelcheck.search import Search, SearchOptions
 
     if not (names := question.names):
         return
     options = SearchOptions(shorter=_AFTERWARDS, seed=question.seed)
-    search = Search(question.model, options, question.hints)
+    search = Search(question.model, options, question.hints, begun)
     search.sweep.agenda.endless, search.on_violation = question.endless, on_violation
     for found in search.turns(names, question.work):
         if found is None:

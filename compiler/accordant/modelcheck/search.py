@@ -1,11 +1,11 @@
 """The portfolio of searches for executions that violate a claim.
 
-Four engines take turns by their work (see `turns`): random walks (`random_walks`), beam search of
-small instances (`explicit/reachability.py`), novelty search of larger ones (`explicit/deep.py`),
-and bounded model checking (`bmc/`). They start in that order, except that a model with integers
-goes to the solver second, since the others know only small ones.
+Four engines take turns by their work (see `turns`): the searches on the evaluator (`evaluated`),
+beam search of small instances (`explicit/reachability.py`), novelty search of larger ones
+(`explicit/deep.py`), and bounded model checking (`bmc/`). They start in that order, except that a
+model with integers goes to the solver second, since the others know only small ones.
 
-The first execution that an exhaustive search finds is a shortest one of its instance. A random one
+The first execution that an exhaustive search finds is a shortest one of its instance. Any other one
 is shown only if the beam search and the solver do not soon find one as short. `Reachable.bound`
 says what is known of an execution's length. Every execution is replayed in the evaluator, which
 must agree on each step and on the violation.
@@ -30,21 +30,18 @@ from accordant.model.term import FALSE
 from accordant.modelcheck.armed import preferring_armed, with_armed_timers
 from accordant.modelcheck.enumeration import (
     search_scopes,
-    smallest_scopes,
     sweep_scopes,
     with_fewer_voters,
 )
+from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.explicit.deep import DeepSearch
 from accordant.modelcheck.explicit.reachability import Sweep
-from accordant.modelcheck.liveness.timed_calls import with_named_fields
 from accordant.modelcheck.needs import Needs, claim_needs
-from accordant.modelcheck.random_walks import Walks
-from accordant.modelcheck.replay import ReplayError, is_broken, replay
+from accordant.modelcheck.replay import is_broken
 from accordant.modelcheck.scope import (
     Scope,
 )
-from accordant.modelcheck.untimed import claims, retimed, simplified
-from accordant.modelcheck.width.instances import WidthSearch
+from accordant.modelcheck.untimed import retimed
 from accordant.turns import Share, Turns, interleave
 from accordant.verdict import NotReached, Reachable
 
@@ -52,10 +49,7 @@ if TYPE_CHECKING:
     from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 
 _FIRST = 1.0
-"""The work of the first random walks. Most of what walks can find is found by then."""
-
-_WIDTH_TURN, _WALKS_TURN = 0.04, 0.02
-"""The work of their turns in the first look."""
+"""The work of a turn on the evaluator. Most of what it can find is found in the first."""
 
 _TURN, _LONGEST_TURN = 2.0, 8.0
 """The work of the compiled engines' first turns, and of their later ones at most."""
@@ -63,10 +57,13 @@ _TURN, _LONGEST_TURN = 2.0, 8.0
 _SOLVER_TURN = 3.0
 """The work of the solver's first turn. Most of what it can find is found by then."""
 
+_OTHERS = 0.5
+"""The work of a first look for the other claims, once one is violated."""
+
 _LEAST = 0.01
 """The work that a turn counts at least."""
 
-_WALKS, _BEAM, _NOVELTY, _SOLVER = 0.08, 0.33, 0.45, 0.14
+_EVALUATED, _BEAM, _NOVELTY, _SOLVER = 0.12, 0.32, 0.43, 0.13
 """The engines' shares of the work."""
 
 _SOLVER_START, _NOVELTY_START = 5.0, 6.0
@@ -101,25 +98,32 @@ class Search:
     """A search over the executions of one model; all questions share its unrollings."""
 
     def __init__(
-        self, model: Model, options: SearchOptions | None = None, hints: Iterable[Needs] = ()
+        self,
+        model: Model,
+        options: SearchOptions | None = None,
+        hints: Iterable[Needs] = (),
+        begun: EvaluatedSearch | None = None,
     ) -> None:
-        """`hints`: the sizes of counterexamples to induction."""
+        """`hints`: the sizes of counterexamples to induction. `begun`: a search to continue."""
         self.model = model
         self.options = options or SearchOptions()
         self._shorter = self.options.shorter or _SHORTER
         ranks: dict[Scope, int] = {}
+        hints = tuple(hints)
         needs = [*claim_needs(model).values(), *hints]
         for rank, scope in search_scopes(model, needs):
             ranks.setdefault(scope, rank)
         self._ranks, self._needs = ranks, needs
         self.scopes = tuple(ranks)
-        self.walks = Walks(model, self.scopes, self.options.seed)
+        self._evaluated = begun or EvaluatedSearch(model, hints, self.options.seed)
+        self.walks = self._evaluated.walks
         self.sweep = Sweep(
-            simplified(model, claims(model)), tuple(sweep_scopes(model, self.scopes)), needs
+            self._evaluated.simplified, tuple(sweep_scopes(model, self.scopes)), needs
         )
         finalize(self, self.sweep.close)  # its suspended searches form a cycle with it
         self._deep = DeepSearch(self.sweep.model, needs, self.options.seed)
         self._met: dict[str, Reachable | None] = {}
+        self._looked = self._evaluated.work
         self.on_violation: Callable[[], object] = lambda: None
         """Called when there is a random execution, before the search for a shorter one."""
         self._solved: dict[str | None, bool] = {}
@@ -132,55 +136,26 @@ class Search:
         return SymbolicSearch(self.model, self._ranks, self.options.layers)
 
     @cached_property
-    def _width(self) -> WidthSearch:
-        model = with_named_fields(self.sweep.model) if self.model.calls else self.sweep.model
-        scopes = dict.fromkeys((*smallest_scopes(self.model, self._needs), *self.scopes))
-        width = WidthSearch(model, tuple(scopes), claim_needs(model), self.options.seed)
-        finalize(self, width.close)
-        return width
-
-    @cached_property
     def _armed(self) -> Search:
         return Search(with_armed_timers(self.model), self.options, self._needs)
 
     # --- violations -----------------------------------------------------------------------
 
     def look(self, names: Collection[str], work: float) -> None:
-        """Take the first random walks for several claims that will all be asked about."""
+        """Take the first turn on the evaluator for several claims that will all be asked about."""
         self._met = dict.fromkeys(names)
-        for found in self.walks.violations(names, min(_FIRST, work - _LEAST)):
+        for found in self._evaluated.violations(names, min(_FIRST - self._looked, work - _LEAST)):
             self._met[found.name] = found
 
     def shallow_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
         """Yield a short execution for each claim that a search on the evaluator alone violates."""
-        for met in list(self._first_violations(names, work)):
+        first = next(self._evaluated.violations(names, work), None)
+        if first is None:
+            return
+        others = [name for name in names if name != first.name]
+        for met in (first, *self._evaluated.violations(others, min(work, _OTHERS))):
             found = self._shortened(met, met.name, allowance(self._shorter))
             yield self._with_armed_timers(found, self._shorter)
-
-    def _first_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
-        """Let width-based search and random walks take turns; yield a violation of each claim."""
-        deadline = allowance(work)
-        left = list(names)
-        while left and deadline.remaining > 0:
-            found = self._width_violation(left, min(_WIDTH_TURN, deadline.work_left))
-            if found is None:
-                spend(_LEAST / 10)
-                turn = min(_WALKS_TURN, deadline.work_left)
-                found = next(self.walks.violations(left, turn), None)
-            if found is not None:
-                left.remove(found.name)
-                yield found
-
-    def _width_violation(self, names: Collection[str], work: float) -> Reachable | None:
-        """Give width-based search a turn."""
-        if (found := self._width.violation(names, work)) is None:
-            return None
-        scope, violation = found
-        trace = replay(self._width.model, violation.start, violation.steps)
-        if trace is None:
-            raise ReplayError("an execution to a violating state does not replay")
-        trace = retimed(self.model, Reachable(violation.claim, trace)).trace
-        return self.walks.shortened(scope, trace.states[0], trace.steps, violation.claim)
 
     def find_violation(
         self, name: str | None = None, work: float | None = None
@@ -217,11 +192,11 @@ class Search:
         def nearest(found: Reachable | None) -> Reachable | None:
             return found and self._nearer(found, min(self._shorter, work / 4))
 
-        def walks() -> Turns[Reachable]:
+        def evaluated() -> Turns[Reachable]:
             for turn in turns(_FIRST, _FIRST):
                 if not (met or self.walks.grown) and all(map(self._solved.get, asked)):
                     return
-                yield shortened(met or next(self.walks.violations(names, turn), None))
+                yield shortened(met or next(self._evaluated.violations(names, turn), None))
 
         def beam() -> Turns[Reachable]:
             for turn in turns(_TURN, _LONGEST_TURN):
@@ -242,9 +217,10 @@ class Search:
                 for name, share in self.shares(open_):
                     yield self._unroll(name, deadline.after_work(turn * share))
 
+        done = scale * _FIRST if looked or self._looked >= _FIRST else 0.0
         early = has_computed_values(self.model)
         shares = (
-            Share(walks(), _WALKS, scale * _FIRST / _WALKS if looked and not met else 0.0),
+            Share(evaluated(), _EVALUATED, 0.0 if met else done / _EVALUATED),
             Share(solver(), _SOLVER, 0.0 if early else scale * _SOLVER_START),
             Share(beam(), _BEAM),
             Share(novelty(), _NOVELTY, 0.0 if self.model.tasks else _NOVELTY_START),

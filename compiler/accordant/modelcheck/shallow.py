@@ -1,7 +1,6 @@
 """The look for shallow bugs that comes before anything slow.
 
-It runs on the evaluator alone: width-based search of the smallest instances (see `width`), and
-random walks. That it finds nothing means nothing.
+It runs on the evaluator alone: see `evaluated`. That it finds nothing means nothing.
 """
 
 from __future__ import annotations
@@ -10,6 +9,7 @@ from collections.abc import Collection, Iterable
 
 from accordant.model.system import Model
 from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.needs import Needs
 from accordant.modelcheck.search import Search, SearchOptions
 from accordant.verdict import Reachable
@@ -20,7 +20,9 @@ _PER_ACTION = 0.002
 _PER_INVARIANT = 0.1
 """More work for each written invariant. A written proof that fails often points to a bug."""
 
-_LEAST, _MOST = 0.08, 2.0
+_LEAST = 0.08
+_MOST = 2.0
+"""The limits of that work."""
 
 _SHORTER = 1.0
 """The work of each search for a shorter execution."""
@@ -39,11 +41,13 @@ def first_look(
     hints: Iterable[Needs] = (),
     work: float | None = None,
     seed: int = 0,
+    begun: EvaluatedSearch | None = None,
 ) -> dict[str, Reachable]:
     """Return confirmed executions that violate some of the claims. Raises `ReplayError`.
 
     `hints`: the sizes of counterexamples to induction. `work`: if not the `usual_work`.
+    `begun`: the search to use, so that the caller can continue it later.
     """
-    search = Search(model, SearchOptions(shorter=_SHORTER, seed=seed), hints)
+    search = Search(model, SearchOptions(shorter=_SHORTER, seed=seed), hints, begun)
     found = search.shallow_violations(names, usual_work(model) if work is None else work)
     return {execution.name: confirmed(model, execution) for execution in found}

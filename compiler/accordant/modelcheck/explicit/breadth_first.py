@@ -421,7 +421,7 @@ class EvaluatedVisit(Visit):
             try:
                 for child in self._free_children(node) if free else self._children(node):
                     self._steps += 1
-                    if len(self.nodes) > self._most or self._steps > _EACH * self._most:
+                    if self._is_full():
                         return Stop.LIMIT
                     if self._fits(child):
                         self._add(child)
@@ -432,6 +432,9 @@ class EvaluatedVisit(Visit):
             self._next_free += free
             self._next += not free
         return Stop.BROKEN if self._broken else Stop.DONE
+
+    def _is_full(self) -> bool:
+        return len(self.nodes) > self._most or self._steps > _EACH * self._most
 
     def _free_children(self, node: Node) -> Iterable[Node]:
         return ()

@@ -21,6 +21,7 @@ from accordant.modelcheck.agenda import Agenda, Entry
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
 from accordant.modelcheck.explicit.searched import Searched, searched
 from accordant.modelcheck.explicit.starts import FAR_CLOCKS
+from accordant.modelcheck.explicit.trial import TrialVisit
 from accordant.modelcheck.needs import Needs, claim_needs, is_inductive, meets
 from accordant.modelcheck.scope import Scope
 from accordant.native.build import NoCompiler, TooLarge
@@ -42,9 +43,6 @@ _PASSES = (
 _MEMORY = 2 << 30
 
 _FULL = frozenset((Stop.MEMORY, Stop.DISK, Stop.LIMIT))
-
-_FEW = 30
-"""States that are not worth compiling an instance for."""
 
 _MANY = 100_000
 """After a pass with so many states, other instances are due, and the next pass is optimized."""
@@ -255,7 +253,7 @@ class Sweep:
         for i, start in enumerate(starts):
             stop = Stop.LIMIT
             if i == len(visits):
-                visits.append(self._ready(EvaluatedVisit(own.model, start, self._claims, _FEW)))
+                visits.append(self._ready(TrialVisit(own.model, start, self._claims)))
             if not (number or own.zoned) or isinstance(visits[i], NativeVisit):
                 stop = self._run(instance, visits[i], work)
             if stop is Stop.LIMIT and isinstance(visits[i], EvaluatedVisit):

@@ -17,6 +17,7 @@ from accordant.model.system import Model
 from accordant.modelcheck.explicit.breadth_first import NativeVisit
 from accordant.modelcheck.explicit.few_values import FewValues, few_values
 from accordant.modelcheck.explicit.starts import begin, lacking
+from accordant.modelcheck.liveness.timed_calls import with_named_fields
 from accordant.modelcheck.scope import TICKS, Scope, with_range
 from accordant.native.build import TooLarge, compiler
 from accordant.native.engine import Limits
@@ -127,6 +128,8 @@ def searched(
 
     Unless it is `reduced`, inputs take the whole range, and clocks have concrete readings.
     """
+    if reduced and model.calls and has_ticks(model):
+        model = with_named_fields(model)  # so that an answer or an argument can be a reading
     few = few_values(model, scope) if reduced else FewValues({}, {})
 
     def instance(zoned: bool) -> Searched:

@@ -1,6 +1,6 @@
 """Best-first width search from one initial state (Nir Lipovetzky and Hector Geffner, 2017).
 
-It is breadth-first search with three queues. First come the states with a fact that no earlier
+It expands states in the order of their novelty. First come those with a fact that no earlier
 state had, then those with a new pair of facts, and last all others. The first two kinds are
 polynomially many, so parts of a model that run independently add to their number, and do not
 multiply it. Most shallow bugs are reached through such states alone.
@@ -10,10 +10,8 @@ The search proves nothing: it tells states apart only by their facts, and sample
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from heapq import heappop, heappush
 from random import Random
 
 from accordant.deadline import spend
@@ -26,6 +24,7 @@ from accordant.model.system import Action, Model, Ticked
 from accordant.model.term import Symbol, Var, symbols_of
 from accordant.modelcheck.watch import Watch
 from accordant.modelcheck.width.facts import Facts, Novelty, Seen
+from accordant.modelcheck.width.frontier import Frontier
 from accordant.modelcheck.width.slices import Slice
 from accordant.verdict import Step
 
@@ -42,8 +41,9 @@ _STATE = 4e-5
 _GUARD = 6e-6
 _ROW = 3e-6
 _MOVE = 2e-5
-_CHILD = 2e-6
-"""The work of expanding a state, of a guard, each of its solutions, a step, and a successor."""
+_CHILD = 1e-6
+_NEW = 1e-5
+"""The work of expanding a state, a guard, each solution, a step, a successor, and a new one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,6 +100,8 @@ class Stepper:
         for known in self._drawn_inputs(action, state):
             spend(_GUARD)
             rows += self._machine.enabled(action, state, known)
+            if len(rows) >= _MOST_STEPS:
+                break
         if not rows:
             return []
         spend(_ROW * len(rows))
@@ -133,9 +135,8 @@ class BestFirst:
         claimed = (p for p in stepper.model.properties if p.name in part.claims)
         self._claimed = frozenset[Symbol]().union(*(symbols_of(p.formula) for p in claimed))
         self._seen = Seen()
-        self._taken = Counter[str]()
         self._known: set[int] = set()
-        self._queue: list[tuple[Novelty, int, int, _Node, _Move, int]] = []
+        self._frontier = Frontier[tuple[_Node, _Move, int]]()
         self._begun = False
 
     @property
@@ -143,7 +144,7 @@ class BestFirst:
         """That of the next state; None if no state is left."""
         if not self._begun:
             return Novelty.FACT
-        return self._queue[0][0] if self._queue else None
+        return self._frontier.novelty
 
     def expand(self, watch: Watch) -> list[Violation]:
         """Expand the next state; return the violations among its successors."""
@@ -175,9 +176,8 @@ class BestFirst:
         name = move.step.action.name
         action = self._facts.of_action(name)
         novelty = self._seen.add(facts | action, facts & ~parent.facts | action)
-        self._taken[name] += 1
-        rank = parent.depth if novelty is Novelty.FACT else self._taken[name]
-        heappush(self._queue, (novelty, rank, len(self._known), parent, move, facts))
+        self._frontier.push((parent, move, facts), novelty, parent.depth, name)
+        spend(_NEW)
 
     def _first_node(self) -> _Node:
         self._begun = True
@@ -189,7 +189,7 @@ class BestFirst:
 
     def _next_node(self) -> _Node:
         """Return the next state. Actions that read nothing which has changed keep their moves."""
-        *_, parent, last, facts = heappop(self._queue)
+        parent, last, facts = self._frontier.pop()
         state = changed(parent.state, last.changes)
         moves = parent.moves.copy()
         is_tick = isinstance(last.step.action.trigger, Ticked)

@@ -126,6 +126,8 @@ class Facts:
             elif type(value) is tuple:
                 ends = value if len(value) <= 2 * _ENDS else (*value[:_ENDS], *value[-_ENDS:])
                 rounded.append(self._rounded(ends))
+            elif type(value) is frozenset:
+                rounded.append(frozenset(self._rounded((entry,)) for entry in value))
             else:
                 rounded.append(value)
         return tuple(rounded)
@@ -135,7 +137,7 @@ class Facts:
         assert self._layout is not None
         units = self._layout.units if symbol in self._layout.stamps else 1
         return tuple(
-            (min(value, _RADIUS), bisect_left(self._ages, now - value // units))
+            (min(abs(value), _RADIUS), bisect_left(self._ages, now - value // units))
             if type(value) is int
             else self._rounded((value,))
             for value in row

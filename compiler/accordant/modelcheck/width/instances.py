@@ -38,11 +38,17 @@ _STARTS = 3
 _STATES = 16
 """The states of one turn."""
 
-_STAGGER = 0.01
-"""The work between the first turns of two instances."""
+_NEXT = 0.6
+"""The share of an instance with novel states, relative to that of the one before it."""
 
-_WITHOUT_NOVELTY = 0.2
-"""The part of its share that an instance keeps once no novel state is left."""
+_LEAST_WEIGHT = 0.01
+"""The least share of such an instance, relative to that of the first."""
+
+_WITHOUT_NOVELTY = 0.3
+"""The share of the first instance once it has no novel states; the n-th gets 1/n of that."""
+
+_HEAD_START = 0.004
+"""The work that an instance is taken to have done before its first turn."""
 
 _MOST_STATES = 200_000
 """The most states that all searches together expand, which bounds their memory."""
@@ -73,8 +79,10 @@ class WidthSearch:
         self._deadline = Deadline(None)
         self._states = 0
         self._shares: dict[tuple[Scope, bool], Share[_Found]] = {}
-        for number, plan in enumerate(_plans(model, scopes)):
-            self._shares[plan] = Share(self._search(*plan), 1 / (1 + number), _STAGGER * number)
+        for plan in _plans(model, scopes):
+            self._shares[plan] = Share(self._search(*plan), work=_HEAD_START)
+        self._novel = set(self._shares.values())
+        self._set_weights()
 
     @property
     def idle(self) -> bool:
@@ -101,6 +109,20 @@ class WidthSearch:
             return None
         return min((one for one in self._shares.values() if not one.ended), key=lambda s: s.due)
 
+    def _set_weights(self) -> None:
+        weight = 1.0
+        for number, share in enumerate(self._shares.values(), 1):
+            if share in self._novel:
+                share.weight = weight
+                weight = max(weight * _NEXT, _LEAST_WEIGHT)
+            else:
+                share.weight = _WITHOUT_NOVELTY / number
+
+    def _without_novelty(self, share: Share[_Found]) -> None:
+        if share in self._novel:
+            self._novel.remove(share)
+            self._set_weights()
+
     def _search(self, scope: Scope, whole_range: bool) -> Turns[_Found]:
         """Search an instance. Its slices and initial states take turns, the most novel first."""
         share = self._shares[scope, whole_range]
@@ -112,10 +134,10 @@ class WidthSearch:
             for start in initial
             for part in parts
         ]
-        full_weight = share.weight
         while searches := [(p, s) for p, s in searches if s.novelty and p in self._watches]:
             novel = [(p, s) for p, s in searches if s.novelty is not Novelty.NOTHING]
-            share.weight = full_weight if novel else full_weight * _WITHOUT_NOVELTY
+            if not novel:
+                self._without_novelty(share)
             for part, search in novel or searches:
                 for _ in range(_STATES):
                     if search.novelty is None or part not in self._watches:
@@ -123,6 +145,7 @@ class WidthSearch:
                     self._states += 1
                     self._note(scope, search.expand(self._watches[part]))
                 yield self._known()
+        self._without_novelty(share)
 
     def _note(self, scope: Scope, violations: Iterable[Violation]) -> None:
         """Keep the first violation of each claim, which is then watched no more."""

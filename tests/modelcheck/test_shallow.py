@@ -1,0 +1,163 @@
+"""Shallow bugs are found on the evaluator, and C is compiled only where that pays."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from accordant.modelcheck.background import Beside, Question
+from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.enumeration import smallest_scopes
+from accordant.modelcheck.evaluated import EvaluatedSearch
+from accordant.modelcheck.explicit.reachability import Sweep
+from accordant.modelcheck.explicit.searched import searched
+from accordant.modelcheck.needs import claim_needs
+from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.shallow import first_look
+from accordant.modelcheck.width.instances import WidthSearch
+from accordant.modelcheck.width.slices import Dependencies
+from accordant.native import build
+
+from tests.compiling import model_of
+
+ELECTION = """
+protocol Election
+
+request Stand
+message Ask
+message Vote
+output Elected
+
+quorum Majority of Voter: 2 * size > total
+
+role Voter:
+    durable voted: option Candidate
+
+    on Ask from candidate when voted is none:
+        voted := some candidate
+        send Vote to candidate
+
+role Candidate:
+    votes: set Voter
+
+    on request Stand: broadcast Ask to Voter
+
+    on Vote from voter:
+        votes += voter
+        if votes includes Majority: output Elected
+
+safety one_leader:
+    forall a, b: Candidate: output Elected at a and output Elected at b implies a = b
+"""
+
+GROWING = """
+protocol Growing
+
+request Step
+
+role Node single:
+    clock: map Node to int
+    seen: list map Node to int
+
+    on request Step:
+        seen += clock
+        clock[self] += 1
+
+safety counted: forall n: Node: n.clock[n] >= 0
+"""
+
+
+def specimen(name):
+    return model_of((Path(__file__).parent / "shallow" / f"{name}.accord").read_text("utf-8"))
+
+
+@pytest.fixture
+def without_c(monkeypatch):
+    def refuse():
+        raise AssertionError("C was compiled")
+
+    monkeypatch.setattr(build, "compiler", refuse)
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("name", "claim", "most_steps"),
+    [
+        ("checkout", "stock_never_negative", 4),
+        ("blobs", "no_dangling", 19),
+        ("stamps", "in_time", 13),
+    ],
+)
+def test_a_shallow_bug_of_a_service_is_found_on_the_evaluator(name, claim, most_steps, without_c):
+    model = specimen(name)
+    found = next(EvaluatedSearch(model).violations([*claim_needs(model)], 2.0))
+    assert confirmed(model, found).name == claim
+    assert len(found.trace.steps) <= most_steps
+
+
+def test_a_small_spec_gets_a_shortest_counterexample_without_c(without_c):
+    model = model_of(ELECTION.replace("durable voted", "voted"))
+    found = first_look(model, ["one_leader"])["one_leader"]
+    assert len(found.trace.steps) == 7
+    assert found.bound == "with 1 Voter, 2 Candidate, no execution has fewer steps"
+
+
+def test_a_right_small_spec_costs_little(without_c):
+    model = model_of(ELECTION)
+    search = EvaluatedSearch(model)
+    assert first_look(model, ["one_leader"], begun=search) == {}
+    assert 0 < search.work < 0.15
+
+
+def test_the_search_beside_inference_continues_the_first_look():
+    model = model_of(ELECTION)
+    search = EvaluatedSearch(model)
+    first_look(model, ["one_leader"], begun=search)
+    before = search.work
+    with Beside(Question(model, ("one_leader",), 0.1), search) as beside:
+        beside.wait(60)
+    assert search.work > before
+
+
+def test_a_slice_has_only_the_actions_that_its_claims_depend_on():
+    model = model_of(
+        ELECTION.replace("request Stand\n", "request Stand\nrequest Poll\n").replace(
+            "    votes: set Voter\n",
+            "    votes: set Voter\n    durable polled: bool\n    on request Poll: polled := true\n",
+        )
+    )
+    (part,) = Dependencies(model).slices(["one_leader"])
+    left_out = {action.name for action in model.actions} - {action.name for action in part.actions}
+    assert left_out == {"Candidate.on_request_poll"}
+
+
+def test_values_that_grow_for_ever_are_finitely_many_facts():
+    model = model_of(GROWING)
+    search = WidthSearch(model, [*smallest_scopes(model, [{}])], ["counted"])
+    assert search.violation(["counted"], 0.02) is None
+    assert search.idle
+
+
+@pytest.mark.parametrize("name", ["stamps", "blobs"])
+def test_readings_in_answers_and_arguments_have_zones(name):
+    model = specimen(name)
+    (scope,) = smallest_scopes(model, [{}])
+    instance = searched(model, scope, None)
+    assert instance.without is None
+    assert instance.zoned
+
+
+@pytest.mark.ci
+def test_zones_find_a_late_call_that_carries_a_reading():
+    model = specimen("stamps")
+    found = Sweep(model, [*smallest_scopes(model, [{}])]).violation("in_time", 20)
+    assert "readings of up to" in confirmed(model, found).bound
+
+
+def test_an_instance_is_compiled_only_if_it_has_many_states(without_c):
+    model = model_of(ELECTION)
+    small = Sweep(model, [Scope((("Voter", 1), ("Candidate", 3)))])
+    assert small.violation("one_leader", 5) is None
+    assert small.whole[0].states > 30
+    with pytest.raises(AssertionError, match="C was compiled"):
+        Sweep(model, [Scope((("Voter", 4), ("Candidate", 3)))]).violation("one_leader", 5)
