@@ -330,7 +330,6 @@ class _Verification:
         """
         cache, notes, of = self.options.cache, self.options.search, self.abstraction or self
         shown = self._shown() if covered is None else frozenset[str]()
-        derived = self.options.derived
         own: tuple[Finding, ...] = ()
         if of is not self:
             usable = {*names_of(self.model)} if covered is None else covered
@@ -340,8 +339,9 @@ class _Verification:
             )
             shown |= self.search.walks.taken  # each execution here is one of the abstraction
         if covered is None:
+            searched = of is not self
             found = vacuity_of_whole(
-                of.work, of.search, of.finder, cache, proved, self.left, shown, notes, derived
+                of.work, of.search, of.finder, cache, proved, self.left, shown, notes, searched
             )
         else:
             found = vacuity_of_part(of.work, of.search, covered, self.left, shown)
@@ -370,6 +370,7 @@ class _Verification:
         seconds = _ABSTRACT_SHARE * self.left
         options = replace(self.options, timeout=seconds, likely=(), on_failure=None)
         other = _Abstraction(abstract, options, self.progress, self.on_verdict, {})
+        other.concrete = self
         answers, results = other._answers()
         if _unproved(results):
             self.proofs = other.reusable(answers)
@@ -859,6 +860,14 @@ class _Abstraction(_Verification):
     """The obligations with opaque payloads. A counterexample to one only ends the attempt."""
 
     after_failure = 0.0
+    concrete: _Verification
+
+    def _look_early(self, answer: Answer) -> None:
+        """Look in the spec's own model, so that a caller who waits for a failure gets it now."""
+        if not isinstance(answer.outcome, Proved):
+            for task in self.concrete.work.tasks:
+                if _key(task) == _key(answer.task):
+                    self.concrete._look_early(replace(answer, task=task))
 
     def reusable(self, answers: Sequence[Answer]) -> dict[tuple[str, str, str | None], Answer]:
         """Return the proofs that can stand beside those of the spec's own model.

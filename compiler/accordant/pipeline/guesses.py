@@ -9,7 +9,7 @@ from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled
 from accordant.inference.declaration import Declaration
 from accordant.pipeline.claims import Progress, VerifyOptions
-from accordant.pipeline.declarations import keep, remembered, with_those_that_compile
+from accordant.pipeline.declarations import keep, stored, with_those_that_compile
 from accordant.pipeline.derived import if_proved, verify_derived
 from accordant.pipeline.extended_proof import verify_with
 from accordant.pipeline.last_run import recall, record
@@ -33,23 +33,20 @@ class Guesses:
 
         With other claims the written proof comes first, since it may now need no lemma.
         """
-        report = self._inferred(remembered(self._one, self._options.cache))
+        report = self._inferred(next(stored(self._one.model, self._options.cache), ()))
         if report is None and self._last.has_claims_of(self._one):
             return self.last_run()
         return report
 
     def last_run(self) -> Report | None:
-        """Try those lemmas of the last run that still compile."""
+        """Try the lemmas of the last run."""
         last = self._last
         # `build` does not search. Its modules count the obligations, whatever ran before.
         is_wanted = last.sufficed and (last.inferred or self._options.search)
         if not is_wanted or last.lemmas in self._tried:
             return None
         self._progress(0, 1, "trying the lemmas of the last run")
-        spec, lemmas = with_those_that_compile(self._one, [*last.lemmas])
-        report = self._inferred(lemmas) if last.inferred else self._derived(spec, lemmas)
-        self._tried.add(last.lemmas)
-        return report
+        return self._inferred(last.lemmas) if last.inferred else self._derived(last.lemmas)
 
     def first_try(self) -> Report | None:
         """Try the provenance lemmas of a small spec."""
@@ -70,14 +67,17 @@ class Guesses:
 
         try:
             report = if_proved(lemmas, self._options, self._reached, attempt)
-        except SpecError:
+        except (SpecError, ValueError):
             return None
         if report is not None:
             keep(self._one.model, lemmas, self._options.cache)
             record(self._one, self._options.cache, lemmas, inferred=True)
         return report
 
-    def _derived(self, spec: Compiled, lemmas: Sequence[Declaration]) -> Report | None:
+    def _derived(self, earlier: Sequence[Declaration]) -> Report | None:
+        self._tried.add(tuple(earlier))
+        spec, lemmas = with_those_that_compile(self._one, [*earlier])
+
         def attempt(options: VerifyOptions, tell: Tell) -> Report:
             return verify_derived(spec, lemmas, options, self._progress, tell)
 

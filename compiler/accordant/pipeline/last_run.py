@@ -6,9 +6,11 @@ They are only hints: the edited spec is compiled with them and verified like any
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Sequence
+from dataclasses import replace
 
-from msgspec import Struct
+from msgspec import Struct, structs
 
 from accordant.cache import Cache, key_of
 from accordant.frontend import Compiled
@@ -16,18 +18,21 @@ from accordant.inference.declaration import Declaration
 from accordant.model.term import Term
 from accordant.pipeline.declarations import with_those_that_compile
 
+_NAME = re.compile(r"\w+")
+
 
 class LastRun(Struct, frozen=True):
     """The `lemmas` that a run has proved. `claims` is a digest of the properties that it had.
 
     `inferred`: they are from inference, and not all read off the code.
-    `sufficed`: they completed the proof.
+    `sufficed`: they completed the proof. `names`: those of the spec's variables, types and so on.
     """
 
     lemmas: tuple[Declaration, ...] = ()
     claims: str = ""
     inferred: bool = False
     sufficed: bool = False
+    names: frozenset[str] = frozenset()
 
     def has_claims_of(self, one: Compiled) -> bool:
         """Whether only the code of a spec has changed since."""
@@ -35,9 +40,21 @@ class LastRun(Struct, frozen=True):
 
 
 def recall(one: Compiled, cache: Cache | None) -> LastRun:
-    """Return what is recorded for the file of a spec."""
+    """Return what is recorded for the file of a spec. The lemmas follow a change of one name."""
     found = None if cache is None else cache.get(_key(one), LastRun)
-    return found or LastRun()
+    if found is None:
+        return LastRun()
+    names = _names(one)
+    match [*found.names - names], [*names - found.names]:
+        case [old], [new]:
+            lemmas = tuple(_renamed(lemma, old, new) for lemma in found.lemmas)
+            return structs.replace(found, lemmas=lemmas)
+    return found
+
+
+def _renamed(lemma: Declaration, old: str, new: str) -> Declaration:
+    text = _NAME.sub(lambda word: new if word[0] == old else word[0], lemma.text)
+    return replace(lemma, text=text)
 
 
 def record(
@@ -50,7 +67,7 @@ def record(
 ) -> None:
     """Record the lemmas of a run. Those of a failed one do not replace a whole proof."""
     if cache is not None and (sufficed or not recall(one, cache).sufficed):
-        cache.put(_key(one), LastRun(tuple(lemmas), _claims(one), inferred, sufficed))
+        cache.put(_key(one), LastRun(tuple(lemmas), _claims(one), inferred, sufficed, _names(one)))
 
 
 def earlier_formulas(one: Compiled, cache: Cache | None) -> tuple[Term, ...]:
@@ -65,6 +82,12 @@ def earlier_formulas(one: Compiled, cache: Cache | None) -> tuple[Term, ...]:
 
 def _key(one: Compiled) -> str:
     return key_of("last run", os.path.abspath(one.source.path), one.model.name)
+
+
+def _names(one: Compiled) -> frozenset[str]:
+    declared = [symbol.declared for symbol in one.model.symbols]
+    declared += (declaration.sort.name for declaration in one.model.sorts)
+    return frozenset(_NAME.findall(" ".join(declared)))
 
 
 def _claims(one: Compiled) -> str:

@@ -109,7 +109,9 @@ def is_quorum(model: Model, quorum: QuorumLayout, threshold: Condition) -> bool:
         counting, size = Counting(model), z3.Int("size")
         differ = counting.condition(quorum.threshold, size) != counting.condition(threshold, size)
         agree = counting.solve([size >= 0, size <= counting.totals[quorum.of.name], differ], ())
-        verdicts = (agree, counting.available(quorum), counting.monotone(quorum))
+        if not isinstance(agree, FactProved):
+            return False
+        verdicts = (counting.available(quorum), counting.monotone(quorum))
         return all(isinstance(verdict, FactProved) for verdict in verdicts)
     except Unsupported:
         return False

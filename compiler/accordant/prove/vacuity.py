@@ -193,31 +193,43 @@ def vacuity_of_whole(
     seconds: float,
     shown: frozenset[str] = frozenset(),
     notes: bool = True,
-    derived: Set[str] = frozenset(),
+    searched: bool = False,
 ) -> tuple[Finding, ...]:
     """Return what would make the proof of a model vacuous, and what a reader should know.
 
     `shown`: the actions that an execution, known already, has shown to be possible. `proved`: all
     obligations are. Only then is it asked which invariants follow from others, and only then do the
     properties say that an action can never happen. Without `notes` it is not asked what is only
-    good to know, and nothing is kept. `seconds` is a time limit. `derived` properties get no note.
+    good to know, and nothing is kept. `seconds` is a time limit.
+
+    The long search for each action only avoids notes. It is left out for a proof that has failed,
+    which gets none of these notes, and if the caller has `searched` and makes them itself.
     """
     model = search.model
     marked = _implied(model)
     with budget(seconds) as limit:
-        seen, looked = search.find_enabled(_WORK, shown | marked) if search.scopes else (shown, "")
+        if not search.scopes:
+            seen, looked = shown, ""
+        elif searched or not proved:
+            wanted = frozenset(action.name for action in model.actions if not action.skips)
+            seen = shown | search.walks.actions(wanted - shown - marked, _WALK_WORK)
+            looked = "random executions"
+        else:
+            seen, looked = search.find_enabled(_WORK, shown | marked)
         if not proved and limit.remaining <= 0:
-            return ()  # the report fails anyway, and would only list what nobody looked for
+            return ()  # the report fails anyway
         unseen = frozenset(a.name for a in model.actions if not a.skips) - seen - marked
         evidence = Evidence(
             seen=seen - marked,
             looked=looked or "nothing",
             inconsistent=not search.scopes and _inconsistent(work),
             dead=frozenset(name for name in sorted(unseen) if proved and _excluded(work, name)),
-            redundant=_followers(work, finder, derived) if proved and notes else frozenset(),
+            redundant=_followers(work, finder) if proved and notes else frozenset(),
         )
         found = findings(model, search, evidence, inf)
-    if proved and notes:
+    if not proved:
+        return tuple(finding for finding in found if finding.kind != "unseen_action")
+    if notes:
         remember(model, cache, found)
     return found
 
@@ -289,16 +301,16 @@ def _excluded(work: Obligations, name: str) -> bool:
     return _holds(replace(work, tasks=(exclusion(work, action),)))
 
 
-def _followers(
-    work: Obligations, finder: CounterexampleFinder, derived: Set[str]
-) -> frozenset[str]:
-    """Return invariants that follow from the other properties, without the step.
+def _followers(work: Obligations, finder: CounterexampleFinder) -> frozenset[str]:
+    """Return written invariants that follow from the other properties, without the step.
 
     A small structure in which all others hold and the one does not settles most of them.
     """
     deadline = allowance(_PROOF_WORK)
-    invariants = (p.name for p in finder.context.model.properties if p.kind == "invariant")
-    names = [name for name in invariants if name not in derived]
+    claims = finder.context.model.properties
+    names = [p.name for p in claims if p.kind == "invariant" and p.span is not None]
+    if not names:
+        return frozenset()
     try:
         independent = limited(None, lambda: finder.independent(names, _PROOF_WORK))
     except OutOfTime:  # these are only notes, and the finder is not used after them
