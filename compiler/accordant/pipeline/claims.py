@@ -170,6 +170,8 @@ class _Verification:
         self.after_refutation = _AFTER_REFUTATION
         self.patience = Deadline(options.timeout)
         """The limit for obligations that the first attempt leaves open."""
+        if options.has_violation:  # there is a bug to fix first
+            self.patience = self.patience.after_work(_AFTER_REFUTATION)
         self.first_look = min(_FIRST_LOOK, options.counterexample_seconds)
         self.looked_at: Obligation | None = None  # if an early look has found no counterexample
         self.abstraction: _Abstraction | None = None  # if it proves everything
@@ -209,8 +211,11 @@ class _Verification:
 
         found, only = [], self.options.only
         unproved = self.options.search and _unproved(self.answered.values())
+        known = {result.scenario.name: result for result in self.options.scenarios}
         for scenario in self.model.scenarios:
-            if not only or scenario.name in only or scenario.expectation in only:
+            if scenario.name in known:
+                found.append(known[scenario.name])
+            elif not only or scenario.name in only or scenario.expectation in only:
                 self.progress(0, 1, f"checking scenario {scenario.name}")
                 work, share = self.options.search_seconds, 1.0
                 if unproved:  # searches and inference come later, and need time too
@@ -682,19 +687,24 @@ class _Verification:
             if asked and met and failing.isdisjoint(reached[claim.name]):
                 places = assumptions(self.model, reached[claim.name])
                 self.options.on_proved(PropertyResult(claim, "proved", None, places))
-        self._look(asked)
+        if not self.options.has_violation:
+            self._look(asked)
+        violated = {execution.name for execution in self.options.executions}
         for property_ in claims:
             name = property_.name
             used = reached[name]
             result = PropertyResult(property_, "unknown", None)
             if failing.isdisjoint(used):
+                if met and name in violated:
+                    raise ReplayError(f"an execution violates {name}, which is proved")
                 if met:
                     places = assumptions(self.model, used)
                     result = PropertyResult(property_, "proved", None, places)
             else:
                 execution = None
-                if name in asked:
+                if name in asked or name in violated:
                     refuted = any(result.status == "refuted" for result in found)
+                    refuted = refuted or self.options.has_violation
                     execution = self._execution(property_, name in suspects, refuted)
                     confirmed(self.model, execution)
                 result = PropertyResult(
@@ -824,8 +834,8 @@ class _Verification:
 
     @cached_property
     def _led_to(self) -> dict[str, Reachable]:
-        """The executions that scenarios lead to, by the claim that they break."""
-        return {
+        """The known executions, by the claim that they break. Those of scenarios come first."""
+        return {execution.name: execution for execution in self.options.executions} | {
             result.scenario.expectation: result.verdict
             for result in reversed(self.scenarios)
             if isinstance(result.scenario.expectation, str)

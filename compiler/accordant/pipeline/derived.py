@@ -58,7 +58,7 @@ def verify_with_derived(
 ) -> Report:
     """Verify a spec, with those derived lemmas that its proof needs."""
     stages = Stages(one, options, progress, on_verdict)
-    return stages.written() or stages.report(stages.select())
+    return stages.written() or stages.refuted() or stages.report(stages.select())
 
 
 class Stages:
@@ -93,6 +93,18 @@ class Stages:
             if options.on_step is not None and failure.result is not None:
                 options.on_step(spec.model, failure.result)
         return None
+
+    def refuted(self) -> Report | None:
+        """Return the report without lemmas if the spec has a shallow bug, which comes first."""
+        from accordant.pipeline.shallow_bugs import with_shallow_bugs
+
+        if not self._options.search:
+            return None
+        options = with_shallow_bugs(self._one.model, self._options, self._failure, self._progress)
+        if not options.has_violation:
+            return None
+        self.lemmas = ()
+        return verify_derived(self._one, (), options, self._progress, self._tell)
 
     def select(self) -> Selected:
         """Return the derived lemmas that the claims need."""

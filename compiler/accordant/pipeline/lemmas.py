@@ -157,7 +157,7 @@ def _verify_with_found(
     if infers:
         report = _without_long_search(one, stages, Guesses(one, quick, progress, reached), options)
     else:
-        report = stages.written() or stages.report(stages.select())
+        report = stages.written() or stages.refuted() or stages.report(stages.select())
     if is_proved(report):
         return _report_rest(report, on_verdict, waiting.reported)
     derived = report.inferred
@@ -225,7 +225,7 @@ def _verify_with_found(
     if unproved and is_hurried and not options.quick and report.status != "refuted":
         report = _with_liveness_again(report, options, progress)
     if report.status == "refuted":
-        inferred = Inferred(notes=postponed_notes(report) if seconds >= LEAST_SECONDS else ())
+        inferred = Inferred(notes=postponed_notes(report) if infers else ())
     inferred = beside_derived(inferred, derived)
     return _report_rest(structs.replace(report, inferred=inferred), on_verdict, waiting.reported)
 
@@ -237,7 +237,7 @@ def _without_long_search(
     if report := guesses.before_written():
         return report
     if (report := stages.written()) is None:
-        if report := guesses.last_run():
+        if report := guesses.last_run() or stages.refuted():
             return report
         chosen = stages.select()
         if not chosen.suffice and (report := guesses.first_try()):

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
     from accordant.model.system import Model, Property
     from accordant.prove.advice import Advisor
-    from accordant.verdict import ObligationResult, PropertyResult
+    from accordant.verdict import ObligationResult, PropertyResult, Reachable, ScenarioResult
 
 Progress: TypeAlias = Callable[[int, int, str], None]
 """Called with how much is done, of how much, and a description of the current work."""
@@ -39,12 +39,13 @@ class VerifyOptions:
     `endless`: whether the search beside inference may use all of inference's time, if that is more
     than `search_seconds`, and continue with ever larger instances.
     `advisor`: who suggests hypotheses for the obligations that the first attempts leave open.
-    `derived`: the names of the properties that were read off the code, on which there are no notes.
+    `derived`: the names of the properties that were read off the code.
     `likely`: unproved invariants, which a counterexample to induction satisfies if it can.
     `on_failure` is called when an obligation has turned out to be false.
     `on_step` gets a counterexample to induction while the search for a proof continues, and later
     ones that satisfy more lemmas. `quick`: neither inference nor a long search follows.
     `on_proved` gets the proved claims before executions are searched for the others.
+    `executions` and `scenarios`: violations of this model's claims that are known already.
     """
 
     timeout: float = 300.0
@@ -70,6 +71,13 @@ class VerifyOptions:
     on_step: Callable[[Model, ObligationResult], None] | None = None
     on_proved: Callable[[PropertyResult], None] = lambda result: None
     quick: bool = False
+    executions: tuple[Reachable, ...] = ()
+    scenarios: tuple[ScenarioResult, ...] = ()
+
+    @property
+    def has_violation(self) -> bool:
+        """Whether a claim is known to be false."""
+        return bool(self.executions or self.scenarios)
 
     @property
     def before_inference(self) -> bool:
