@@ -93,6 +93,13 @@ _AFTER_REFUTATION = 1.5
 """Once one claim is refuted, the others that fail share so much work: there is
 a bug to fix, after which they may be proved. Mere dependents of a failed claim get none."""
 
+_AFTER_VIOLATION = 1.0
+"""If a bug is known before the proof, so much work goes into each of these: the attempts that fail,
+counterexamples to induction, and proofs that do without what has failed."""
+
+_LIVENESS_IF_UNSAFE = 3.0
+"""The work for all liveness claims once a property is refuted, unless the options ask for one."""
+
 _SCENARIO_SHARE = 1 / 3
 """Of the time that is left, so much may go into one scenario while a claim is not proved, and
 into all liveness checks before inference."""
@@ -167,11 +174,9 @@ class _Verification:
         progress(0, 1, "generating proof obligations")
         self.work = work_of(model, self.axioms, counted=True)
         self.corollaries = Corollaries(self.work, self._solve)
-        self.after_refutation = _AFTER_REFUTATION
+        self.after_refutation = _AFTER_VIOLATION / 2 if options.has_violation else _AFTER_REFUTATION
         self.patience = Deadline(options.timeout)
         """The limit for obligations that the first attempt leaves open."""
-        if options.has_violation:  # there is a bug to fix first
-            self.patience = self.patience.after_work(_AFTER_REFUTATION)
         self.first_look = min(_FIRST_LOOK, options.counterexample_seconds)
         self.looked_at: Obligation | None = None  # if an early look has found no counterexample
         self.abstraction: _Abstraction | None = None  # if it proves everything
@@ -249,7 +254,10 @@ class _Verification:
         facts = tuple(fact for fact in self.facts if self._is_reported(fact))
         for fact in facts:
             self.on_verdict(fact)
-        answers, results = self._answers() if abstract is None else self._answers_with(abstract)
+        if abstract is None or self.options.has_violation:
+            answers, results = self._answers()
+        else:
+            answers, results = self._answers_with(abstract)
         results = [
             structs.replace(result, uses=answer.depends_on, corollary=answer.corollary)
             for answer, result in zip(answers, results, strict=True)
@@ -408,7 +416,8 @@ class _Verification:
     def _first_attempts(self, tasks: Sequence[Task]) -> list[Answer]:
         """Return the first answers. Histories call for corollaries, and for hints."""
         advise = None
-        if (advisor := self.options.advisor) and lacks_hints(self.model):
+        has_violation = self.options.has_violation
+        if (advisor := self.options.advisor) and lacks_hints(self.model) and not has_violation:
             model = structs.replace(self.model, axioms=(*self.model.axioms, *self.axioms))
             advise = partial(advised, model=model, advisor=advisor, seconds=self.left / 2)
         solved = {t: replace(self.proofs[_key(t)], task=t) for t in tasks if _key(t) in self.proofs}
@@ -420,6 +429,8 @@ class _Verification:
             work = advise(replace(work, tasks=hard))
             self.work = replace(self.work, model=work.model)  # greater efforts follow them too
         solved |= {one.task: one for one in self._solve(work, noted=True)}
+        if has_violation:
+            self.patience = self._limit(self.patience, _AFTER_VIOLATION, 0.5)
         open_ = {_key(task): task for task in tasks if not isinstance(solved[task].outcome, Proved)}
         if open_ and uses_sums(self.model) and not uses_sums(self.work.model):
             # Sizes were read as quorums, which loses their arithmetic.
@@ -489,6 +500,8 @@ class _Verification:
             on_result=count,
             effort=effort,
             most=max(0.1, limit.work_left),
+            first_failure=self.options.has_violation,
+            spare=_AFTER_VIOLATION,
         )
 
     def _look_early(self, answer: Answer) -> None:
@@ -523,7 +536,7 @@ class _Verification:
 
     def _derive(self, answers: list[Answer], found: Mapping[int, Verdict], effort: Effort) -> None:
         """Prove corollaries in one state. Only with integers is that likely to be easier."""
-        if has_integers(self.model):
+        if has_integers(self.model) and not self.options.has_violation:
             refuted = {answers[i].obligation.name for i in found if isinstance(found[i], Refuted)}
             self.corollaries.derive(answers, refuted, effort)
 
@@ -587,7 +600,8 @@ class _Verification:
         2001). An answer that is not replaced still says what it depends on.
         """
         out = _unproved(results)
-        until = self._limit(Deadline(None), 2 * _AFTER_FAILURE, _REPROOF_SHARE)
+        most = _AFTER_VIOLATION if self.options.has_violation else 2 * _AFTER_FAILURE
+        until = self._limit(Deadline(None), most, _REPROOF_SHARE)
         while until.remaining > 0:
             again = [
                 i
@@ -690,6 +704,7 @@ class _Verification:
         if not self.options.has_violation:
             self._look(asked)
         violated = {execution.name for execution in self.options.executions}
+        is_unsafe = any(claim.kind == "safety" and claim.name in violated for claim in claims)
         for property_ in claims:
             name = property_.name
             used = reached[name]
@@ -704,7 +719,7 @@ class _Verification:
                 execution = None
                 if name in asked or name in violated:
                     refuted = any(result.status == "refuted" for result in found)
-                    refuted = refuted or self.options.has_violation
+                    refuted = refuted or is_unsafe
                     execution = self._execution(property_, name in suspects, refuted)
                     confirmed(self.model, execution)
                 result = PropertyResult(
@@ -720,10 +735,12 @@ class _Verification:
         return tuple(found)
 
     def _liveness_limits(self, properties: Sequence[PropertyResult]) -> tuple[float, float]:
-        """Return the work and seconds for one liveness check: less if inference follows."""
+        """Return the work and seconds for one liveness check: less if safety is not proved."""
         most = _POSSIBLE_SHARE * self.options.search_seconds
         statuses = {result.status for result in properties} - {"proved"}
         count = len(self.model.possibilities) + len(self.model.eventualities)
+        if "refuted" in statuses and count and not (self.options.only or self.options.sizes):
+            return min(most, _LIVENESS_IF_UNSAFE / count), self.left
         if self.options.before_inference and statuses == {"unknown"} and count:
             return min(most, FIRST_CHECK), self.left * _SCENARIO_SHARE / count
         return most, self.left

@@ -23,7 +23,7 @@ from accordant_common.workers.local import Processes
 from accordant_common.workers.pool import Job, Lost, Piece, WorkerPool
 
 from accordant.cache import Cache
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, meter
 from accordant.prove.cache_keys import Seals
 from accordant.prove.obligations import Obligations, Task, total_digest
 from accordant.prove.theory import Theory
@@ -113,6 +113,7 @@ def solve(
     fails_once: bool = False,
     pool: WorkerPool | None = None,
     most: float = math.inf,
+    spare: float = 0.0,
 ) -> list[Answer]:
     """Prove the tasks of `work`; return an answer for each, in their order.
 
@@ -121,10 +122,11 @@ def solve(
     comes. `effort`: `short` gives up early, so that a false obligation is soon left to the
     search for a counterexample; for what that search leaves open, ask again with `long` and
     `dataclasses.replace(work, tasks=…)`. `quick` gives up sooner still, where nothing is lost by
-    it. `first_failure`: once a task is not proved, the others are `Unknown`, since they are not
-    asked. `fails_once`: the same, but only for the others of the same property. `pool`: who solves,
-    in place of `jobs` processes here. `most`: the work after which this process begins no further
-    attempt. On an exception, `KeyboardInterrupt` among them, no process is left behind.
+    it. `first_failure`: once a task is not proved, and the failed attempts in this process have
+    used the `spare` work, the others are `Unknown`, since they are not asked. `fails_once`: the
+    others of the same property are not asked. `pool`: who solves, in place of `jobs` processes
+    here. `most`: the work after which this process begins no further attempt. On an exception,
+    `KeyboardInterrupt` among them, no process is left behind.
     """
     deadline = time.monotonic() + timeout
     answers: dict[int, Answer] = {}
@@ -156,6 +158,7 @@ def solve(
         return cache.near(work.tasks[index].digest) if cache is not None else ()
 
     failed: set[str] = set()
+    begun = meter().done
 
     def wanted(index: int) -> bool:
         return work.tasks[index].obligation.name not in failed
@@ -171,7 +174,10 @@ def solve(
                 cache.store(task.digest, finding.core, seal(task))
             record(index, _answer(task, finding, names))
             if first_failure and finding.status != "unsat":
-                break
+                spare -= meter().done - begun
+                if spare <= 0:
+                    break
+            begun = meter().done
     for index in range(len(work.tasks)):
         if index not in answers:
             answers[index] = Answer(work.tasks[index], NOT_ASKED, (), 0.0)

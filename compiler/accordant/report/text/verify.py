@@ -340,7 +340,8 @@ def _rest(document: Verification, details: bool) -> Iterator[str]:
         cut = more[_SHOWN:] if more[_SHOWN + 1 :] and not details else []
         yield from (f"    {line}" for line in more[: len(more) - len(cut)])
         yield from [f"    and {len(cut)} others"] * bool(cut)
-    yield from undecided(document, () if details else document.inferred)
+    if details or document.status != "refuted":  # a bug comes first
+        yield from undecided(document, () if details else document.inferred)
     if document.inference_notes:
         yield from ("", *(f"  {line}".rstrip() for line in document.inference_notes))
     if document.failure is not None and document.failure.additions:
