@@ -118,7 +118,7 @@ def test_both_searches_get_the_time_limit_unless_an_option_says_less(
     assert accordant.verify(path, timeout=1000, cache=False, **given).status == "proved"
     assert len({seed for seed, _ in attempts}) == 3
     assert searches[0].question.work == work
-    assert attempts[0][1] == 240 if given else 240 < attempts[0][1] <= 900
+    assert 240 < attempts[0][1] <= 900
 
 
 def test_an_execution_interrupts_inference_that_reports_no_progress(

@@ -174,7 +174,8 @@ class _Verification:
         progress(0, 1, "generating proof obligations")
         self.work = work_of(model, self.axioms, counted=True)
         self.corollaries = Corollaries(self.work, self._solve)
-        self.after_refutation = _AFTER_VIOLATION / 2 if options.has_violation else _AFTER_REFUTATION
+        # The search that has found the known executions has looked at the other claims too.
+        self.after_refutation = 0.0 if options.executions else _AFTER_REFUTATION
         self.patience = Deadline(options.timeout)
         """The limit for obligations that the first attempt leaves open."""
         self.first_look = min(_FIRST_LOOK, options.counterexample_seconds)
@@ -254,6 +255,7 @@ class _Verification:
         facts = tuple(fact for fact in self.facts if self._is_reported(fact))
         for fact in facts:
             self.on_verdict(fact)
+        self._tell_violations()
         if abstract is None or self.options.has_violation:
             answers, results = self._answers()
         else:
@@ -310,6 +312,12 @@ class _Verification:
             given=() if covered is None else self._given(answers, covered),
             abstracted=self.abstraction is not None,
         )
+
+    def _tell_violations(self) -> None:
+        """Report the known executions ahead of their turn."""
+        claims = {claim.name: claim for claim in self._claims()}
+        for execution in self.options.executions:
+            self.options.on_early(PropertyResult(claims[execution.name], "refuted", execution))
 
     def _findings(
         self, results: Sequence[ObligationResult], covered: Set[str] | None
@@ -700,8 +708,8 @@ class _Verification:
         for claim in claims:
             if asked and met and failing.isdisjoint(reached[claim.name]):
                 places = assumptions(self.model, reached[claim.name])
-                self.options.on_proved(PropertyResult(claim, "proved", None, places))
-        if not self.options.has_violation:
+                self.options.on_early(PropertyResult(claim, "proved", None, places))
+        if not self.options.executions:
             self._look(asked)
         violated = {execution.name for execution in self.options.executions}
         is_unsafe = any(claim.kind == "safety" and claim.name in violated for claim in claims)

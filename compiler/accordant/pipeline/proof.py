@@ -55,7 +55,7 @@ def prove(
     only = selected(one.model, settings.only)
     options = options_of(settings, pool, only, search)
     sizes = checked_sizes(one.model, settings)
-    options = dataclasses.replace(options, sizes=sizes, on_step=on_step, on_proved=reached)
+    options = dataclasses.replace(options, sizes=sizes, on_step=on_step, on_early=reached)
     last_in_time = "preparing"
 
     def show(done: int, total: int, text: str) -> None:

@@ -32,9 +32,10 @@ def with_shallow_bugs(
     with budget(_SHARE * min(options.timeout, time_left())):
         if scenarios := _violating_scenarios(model, names, options, progress):
             return replace(options, scenarios=scenarios)
+        if (work := usual_work(model)) > options.search_seconds:
+            return options
         progress(0, 1, "searching the smallest instances for a counterexample")
         hints = counterexample_sizes(model, [] if failure is None else [failure])
-        work = min(usual_work(model), options.search_seconds)
         found = first_look(model, names, hints, work, options.seed)
     return replace(options, executions=tuple(found.values()))
 

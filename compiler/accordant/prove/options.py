@@ -44,7 +44,7 @@ class VerifyOptions:
     `on_failure` is called when an obligation has turned out to be false.
     `on_step` gets a counterexample to induction while the search for a proof continues, and later
     ones that satisfy more lemmas. `quick`: neither inference nor a long search follows.
-    `on_proved` gets the proved claims before executions are searched for the others.
+    `on_early` gets verdicts ahead of their turn: known violations, and proofs before any search.
     `executions` and `scenarios`: violations of this model's claims that are known already.
     """
 
@@ -69,7 +69,7 @@ class VerifyOptions:
     likely: tuple[Property, ...] = ()
     on_failure: Callable[[ObligationResult], None] | None = None
     on_step: Callable[[Model, ObligationResult], None] | None = None
-    on_proved: Callable[[PropertyResult], None] = lambda result: None
+    on_early: Callable[[PropertyResult], None] = lambda result: None
     quick: bool = False
     executions: tuple[Reachable, ...] = ()
     scenarios: tuple[ScenarioResult, ...] = ()
