@@ -23,6 +23,17 @@ FORGETFUL = ONCE.replace("durable kept", "kept")
 """Refuted: a crash forgets what was told."""
 WEAK = ONCE[: ONCE.index("invariant")].replace("kept is none", "kept is none or kept = some value")
 """Not inductive: true, but it lacks an invariant, and its guard keeps that from being derived."""
+LOCKSTEP = """protocol Lockstep
+request Go
+role Node single never crashes:
+    a: int
+    b: int
+    on request Go:
+        a += 1
+        b += 2
+safety in_step: Node.a = 2 implies Node.b = 4
+"""
+"""True, but only the long inference finds the equation that it needs."""
 ASSUMING = ONCE.replace("role Store:", "parameter f: 2 * f < total Store\n\nrole Store:")
 """Proved for clusters in which less than half of the stores are `f`."""
 ASSERTING = ONCE.replace(

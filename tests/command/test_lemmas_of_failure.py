@@ -91,6 +91,15 @@ def test_the_step_satisfies_the_likely_lemmas_that_leave_one(monkeypatch):
 
 
 @pytest.mark.ci
+@pytest.mark.usefixtures("without_derived_lemmas")
+def test_without_inference_the_step_has_no_number_that_samples_exclude():
+    text = SHOP.replace("n * 2", "n").replace("Restock(n) to", "Restock(2 * n) to")
+    text = text.replace(">= 0", ">= 0 and Store.stock != 5")
+    result = accordant.verify(written(text), quick=True, search=0.1, jobs=1, cache=False)
+    assert int(re.search(r"Restock\((-?\d+)\)", result.data["failure"]["relevant"]["step"])[1]) > 0
+
+
+@pytest.mark.ci
 def test_failed_inference_gives_the_candidates_that_hold_in_its_samples():
     model = compile_file(written(RELAY + "safety idle: forall n: Node: not n.done\n")).model
     found = find(model, Options(seconds=300))

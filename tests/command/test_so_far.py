@@ -10,15 +10,13 @@ import pytest
 from accordant.deadline import enter_phase, reporting, spend, working_on
 from accordant.turns import Share, coroutine, interleave
 
-from tests.command.running import run
+from tests.command.running import LOCKSTEP, run
 from tests.command.test_terminal import terminal
-from tests.manual import block
 
-OPEN = block("README.md", "accord", "protocol Election")
-OPEN += "\nsafety trivial: forall v: Voter: v.voted = v.voted\n"
-"""`one_leader` needs inference, and `trivial` nothing."""
+OPEN = LOCKSTEP + "safety trivial: Node.a >= 0\n"
+"""`in_step` needs inference, and `trivial` nothing."""
 
-STEP = "Candidate.on_vote does not preserve one_leader:"
+STEP = "Node.on_request_go does not preserve in_step:"
 
 
 @pytest.fixture
@@ -56,7 +54,7 @@ def test_ctrl_c_prints_what_is_proved_and_the_failing_step(spec, monkeypatch):
     replace_inference(monkeypatch, KeyboardInterrupt())
     result = run("verify", spec, "--jobs", "1")
     assert result.code == 130
-    assert re.search(r"trivial +proved\n  not decided one_leader\n\nProvisional: ", result.out)
+    assert re.search(r"trivial +proved\n  not decided in_step\n\nProvisional: ", result.out)
     assert STEP in result.out
     assert result.out.endswith("was interrupted; 1 claim not decided\n")
 
@@ -94,19 +92,29 @@ def test_quick_has_nothing_to_add_to_a_refutation():
     assert "not_tried" not in data
 
 
+UNPROVABLE = OPEN.replace("Node.a = 2 implies Node.b = 4", "Node.b != 1000001")
+UNPROVABLE = UNPROVABLE.replace("a += 1", "a := 1")
+"""Inference knows nothing of even numbers, so the searches last long enough to be watched."""
+
+
 @pytest.mark.slow
 def test_a_terminal_shows_the_step_early_and_ends_with_only_the_report(spec, work):
-    with terminal(work / "cache", "verify", spec, "--jobs", "1") as (process, _, until):
-        early = screen(until(r"(?s)proved +trivial.*false for"))
+    Path(spec).write_text(UNPROVABLE)
+    options = "--jobs", "1", "--infer-time", "5", "--search", "5"
+    with terminal(work / "cache", "verify", spec, *options) as (process, _, until):
+        early = screen(until(r"(?s)proved +trivial.*  after "))
         last = screen(until())
-        assert process.wait() == 0
+        assert process.wait() == 1
     assert re.search(rf"proved +trivial\n.*\nProvisional: [^\n]*\n{STEP}", early, re.DOTALL)
-    piped = run("verify", spec, "--jobs", "1").out
-    assert last.splitlines()[:-1] == piped.splitlines()[:-1]
+    assert last.startswith("spec.accord: Lockstep\n  proved      trivial")
+    assert last.splitlines()[-1].startswith("not proved")
+    assert last.count(STEP) == 1
+    assert "Provisional" not in last
 
 
 @pytest.mark.slow
 def test_ctrl_c_on_a_terminal_leaves_the_step_once(spec, work):
+    Path(spec).write_text(UNPROVABLE)
     with terminal(work / "cache", "verify", spec, "--jobs", "1") as (process, keyboard, until):
         until(STEP)
         os.write(keyboard, b"\x03")

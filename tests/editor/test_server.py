@@ -12,7 +12,7 @@ from lsprotocol import types
 from pygls.exceptions import JsonRpcException
 from pygls.uris import to_fs_path
 
-from tests.command.running import FORGETFUL, ONCE, WEAK
+from tests.command.running import FORGETFUL, LOCKSTEP, ONCE
 from tests.command.running import run as command
 from tests.editor.client import Editor, at, editor, run
 from tests.editor.test_names import SPEC
@@ -192,7 +192,7 @@ def test_the_quick_answer_is_shown_while_inference_runs(
 ) -> None:
     monkeypatch.setenv("ACCORDANT_CACHE", str(tmp_path / "cache"))
     uri = (tmp_path / "weak.accord").as_uri()
-    line = WEAK[: WEAK.index("safety one_value")].count("\n")
+    line = LOCKSTEP[: LOCKSTEP.index("safety")].count("\n")
 
     async def session() -> None:
         async with editor(tmp_path) as client:
@@ -201,7 +201,7 @@ def test_the_quick_answer_is_shown_while_inference_runs(
                 params = types.CodeLensParams(types.TextDocumentIdentifier(uri))
                 return lens(await client.text_document_code_lens_async(params), line).title
 
-            client.open(uri, WEAK)
+            client.open(uri, LOCKSTEP)
             assert await title() == "verify"
             refreshed = client.refreshed
             params = types.ExecuteCommandParams("accordant.verify", [uri])

@@ -18,7 +18,7 @@ from accordant.mcp_server import server
 from accordant_common.processes import python
 from mcp import Client, StdioServerParameters
 
-from tests.command.running import FORGETFUL, ONCE, ROOT, WEAK, run
+from tests.command.running import FORGETFUL, LOCKSTEP, ONCE, ROOT, WEAK, run
 from tests.manual import read
 
 SCHEMA = json.loads((ROOT / "docs/reports.schema.json").read_text("utf-8"))
@@ -167,11 +167,11 @@ def test_a_proof_has_no_counterexamples_although_its_scenarios_have_executions()
 @pytest.mark.slow
 def test_a_quick_answer_says_what_was_not_tried(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ACCORDANT_CACHE", str(Path.cwd() / "cache"))
-    Path("x.accord").write_text(WEAK)
+    Path("x.accord").write_text(LOCKSTEP)
     found = answer("verify", spec="x.accord", quick=True, compact=True, timeout=600)
     assert found["status"] == "not inductive"
     assert "Not tried, since `quick` was set: inference, " in found["reach"]
-    assert "does not preserve one_value" in found["report"]
+    assert "does not preserve in_step" in found["report"]
 
 
 LATE = "eventually late on demand: forall s: Store: true leads to s.kept != none\n"

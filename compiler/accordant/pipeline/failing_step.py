@@ -14,11 +14,12 @@ from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, allowance, limited, time_left
 from accordant.describe.failure import failure_of
+from accordant.finite.integers import has_integers
 from accordant.finite.structure import Structure
 from accordant.finite.successors import machine
 from accordant.model.system import Model, Property
 from accordant.model.term import symbols_of
-from accordant.pipeline.claims import Progress
+from accordant.pipeline.claims import Progress, VerifyOptions
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.verdict import Counterexample, Obligation, ObligationResult, Refuted, Report
 
@@ -37,9 +38,12 @@ def satisfies(model: Model, state: Structure, lemma: Property) -> bool:
     return bool(machine(model).compile(lemma.formula)(state))
 
 
-def with_likely_step(report: Report, progress: Progress, quick: bool = False) -> Report:
-    """Return a report whose failing step satisfies as many of the `likely` lemmas as possible."""
-    failure = failure_of(report, "") if report.inferred.likely else None
+def with_likely_step(report: Report, options: VerifyOptions, progress: Progress) -> Report:
+    """Return a report whose failing step satisfies as many of the `likely` lemmas as possible.
+
+    If inference has not run, a spec with integers gets a few samples of its own for this.
+    """
+    failure = failure_of(report, "")
     old = None if failure is None else failure.obligation
     if old is None or not isinstance(old.verdict, Refuted) or old.obligation.action is None:
         return report
@@ -49,14 +53,20 @@ def with_likely_step(report: Report, progress: Progress, quick: bool = False) ->
     progress(0, 1, f"looking for a more plausible step that breaks {old.obligation.name}")
     context = Context(attempt.model, attempt.model.properties, attempt.axioms)
     search = _Search(context, old.obligation, old.verdict.counterexample)
-    symbols = {*attempt.model.symbols}
-    likely = [
-        lemma
-        for lemma in report.inferred.likely
-        if all(symbol in symbols for symbol in symbols_of(lemma.formula))
-    ]
+
+    def improve() -> None:
+        likely = [*report.inferred.likely]
+        if not report.inferred.reason and has_integers(attempt.model):
+            from accordant.inference.sampled_facts import sampled_facts
+
+            facts = sampled_facts(attempt.model, options.seed)
+            likely += (Property("invariant", "a sampled fact", formula) for formula in facts)
+        symbols = {*attempt.model.symbols}
+        usable = [lemma for lemma in likely if symbols.issuperset(symbols_of(lemma.formula))]
+        search.improve(usable, _QUICK_WORK if options.quick else _WORK)
+
     with suppress(OutOfTime):
-        limited(time_left() / 2, lambda: search.improve(likely, _QUICK_WORK if quick else _WORK))
+        limited(time_left() / 2, improve)
     new = structs.replace(old, verdict=Refuted(search.best))
     if report.inferred.attempt is not None:
         inferred = structs.replace(report.inferred, attempt=_replaced(attempt, old, new))

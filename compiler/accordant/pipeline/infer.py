@@ -114,7 +114,7 @@ def _failed(one: Compiled, found: Found, options: VerifyOptions, call: Call) -> 
     """Return the report on a spec with invariants that do not suffice."""
     attempt = attempt_with(one, found, options, call.advance)
     inferred = unfinished(one, found, attempt, options, call.advance)
-    return with_likely_step(structs.replace(attempt, inferred=inferred), call.advance)
+    return with_likely_step(structs.replace(attempt, inferred=inferred), options, call.advance)
 
 
 def _with(one: Compiled, found: Found, options: VerifyOptions) -> Report:

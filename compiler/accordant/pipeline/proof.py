@@ -70,10 +70,10 @@ def prove(
             report = verify_with_found(
                 one, options, advance, seconds, on_verdict, call.warn, reached
             )
-            if report.inferred.likely:
+            if report.status == "not inductive":
                 from accordant.pipeline.failing_step import with_likely_step
 
-                report = with_likely_step(report, advance, settings.quick)
+                report = with_likely_step(report, options, advance)
             if not options.only or report.rests_on:
                 call.advance(1, 1, "checking the delays against the assumptions")
                 report = with_delays(report, one, options.cache)
