@@ -125,7 +125,9 @@ class Search(Protocol):
 _Search = TypeVar("_Search", bound=Search)
 
 
-def in_turns(searches: Sequence[_Search]) -> Generator[_Search, None, None]:
+def in_turns(
+    searches: Sequence[_Search], after_turn: Callable[[], None] = lambda: None
+) -> Generator[_Search, None, None]:
     """Run searches, the most promising one first; yield each as it ends. Close this when done."""
 
     def run(search: _Search) -> _Search:
@@ -147,5 +149,6 @@ def in_turns(searches: Sequence[_Search]) -> Generator[_Search, None, None]:
             for share, search in owners.items():
                 search.work = share.work
                 share.ended |= search is result
+            after_turn()
             if result is not None:
                 yield result

@@ -8,7 +8,7 @@ import accordant
 import pytest
 from accordant.frontend import compile_file
 from accordant.inference.declaration import Declaration
-from accordant.inference.find import Found, Options, find
+from accordant.inference.find import STALLED, Found, Options, find
 from accordant.pipeline import derived_selection, lemmas, unfinished
 from accordant.pipeline.declarations import extended
 
@@ -61,8 +61,8 @@ def after_inference(monkeypatch, text, found, **options):
     return accordant.verify(written(text), search=0.1, jobs=1, cache=False, **options)
 
 
-def gave_up(*invariants, **fields):
-    return Found(invariants, False, "the search made no progress", **fields)
+def gave_up(*invariants, reason="the search made no progress", **fields):
+    return Found(invariants, False, reason, **fields)
 
 
 @pytest.mark.ci
@@ -135,7 +135,7 @@ def test_a_long_list_of_lemmas_is_whole_only_with_details(monkeypatch):
         invariant(f"own_{n}", "sent First implies " + "not not " * n + "requested Go")
         for n in range(1, 13)
     ]
-    short = after_inference(monkeypatch, RELAY, gave_up(*many, stalled=True))
+    short = after_inference(monkeypatch, RELAY, gave_up(*many, reason=STALLED, stalled=True))
     assert re.search(r"\n {14}and \d more, which `--details` lists\n", short.text)
     assert "own_" not in short.text
     assert "gave up: nothing had improved for a while" in short.text

@@ -95,7 +95,7 @@ def test_the_end_of_inference_is_announced_while_the_search_goes_on(
 
     monkeypatch.setattr(lemmas, "_find", find)
     monkeypatch.setattr(lemmas.Beside, "has_ended", False)
-    monkeypatch.setattr(lemmas.Beside, "wait", lambda self, seconds: events.append("wait"))
+    monkeypatch.setattr(lemmas.Beside, "wait", lambda self, *limits: events.append("wait"))
     monkeypatch.setattr(lemmas, "_RETRIES", 0)
     result = run("verify", spec, "--jobs", "1")
     assert events == ["infer", "wait"]

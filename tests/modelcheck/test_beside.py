@@ -86,6 +86,7 @@ class Scripted:
     def __init__(self, question: Question | None = None) -> None:
         self.question, self.answers = question, {}
         self.has_found = self.has_ended = False
+        self.work = 0.0
 
     def __enter__(self) -> Scripted:
         return self
@@ -96,7 +97,7 @@ class Scripted:
     def unless_found(self, run: Any) -> Any:
         return run()
 
-    def wait(self, seconds: float) -> None:
+    def wait(self, seconds: float, work: float) -> None:
         pass
 
 

@@ -20,8 +20,10 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from dataclasses import replace
+from functools import partial
 
-from accordant.deadline import Deadline, OutOfTime, limited, meter, time_left
+from accordant.deadline import OutOfTime, limited, meter, time_left
+from accordant.inference.patience import Progress, UntilStalled
 from accordant.inference.printing.formulas import Inexpressible
 from accordant.inference.sampling import sizes
 from accordant.inference.schedule import scheduled
@@ -30,6 +32,8 @@ from accordant.inference.source import Found as Found
 from accordant.inference.source import Options as Options
 from accordant.model.system import Assertion, Model, Property
 from accordant.turns import in_turns
+
+STALLED = "nothing had improved for a while, so the search was stopped early"
 
 _LIKELY = 1000
 """The most candidates in `Found.likely`."""
@@ -53,9 +57,10 @@ def find(
 
 def _find(model: Model, options: Options, progress: Callable[[str], None]) -> Found:
     start = meter().done
-    deadline = Deadline(options.seconds - min(LAST_SECONDS, options.seconds / 10))
+    watch = Progress(options.patience)
+    deadline = UntilStalled(options.seconds - min(LAST_SECONDS, options.seconds / 10), watch)
     sources = scheduled(model, options, deadline, progress)
-    with closing(in_turns(sources)) as ended:
+    with closing(in_turns(sources, partial(watch.note_turn, sources))) as ended:
         for source in (source for source in ended if not source.reason):
             simple = source.problem.simple
             with suppress(Inexpressible):
@@ -65,10 +70,14 @@ def _find(model: Model, options: Options, progress: Callable[[str], None]) -> Fo
                 )
     exhausted = all(s.is_exhausted or not s.is_wanted for s in sources) and deadline.remaining > 0
     found = _failure([source for source in sources if source.problem.simple is None])
-    if deadline.remaining <= 0 and any(s.is_wanted and not s.is_exhausted for s in sources):
-        settled = any(source.problem.settled_by and not source.problem.simple for source in sources)
-        found = found if settled else replace(found, reason="time ran out")
-    return replace(found, exhausted=exhausted, work=meter().done - start)
+    problems = [source.problem for source in sources if source.problem.simple is None]
+    settled = any(problem.settled_by for problem in problems)
+    is_cut = deadline.remaining <= 0 and any(s.is_wanted and not s.is_exhausted for s in sources)
+    if is_cut and not settled:
+        reason = STALLED if watch.has_stalled else "time ran out"
+        found = replace(found, reason=reason, stalled=watch.has_stalled)
+    violated = settled or any(problem.samples.broken for problem in problems)
+    return replace(found, exhausted=exhausted, violated=violated, work=meter().done - start)
 
 
 def _failure(sources: Sequence[Source]) -> Found:

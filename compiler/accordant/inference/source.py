@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -47,7 +48,8 @@ class Options:
     `native`: whether instances may be compiled. `name`: the key of earlier lemmas in the `cache`,
     if the search should start from them. `swapped`: start with the search that seems less suited to
     the model. `simplify`: search simplified models too. `earlier`: formulas that held of an earlier
-    version of the spec, from which the searches start.
+    version of the spec, from which the searches start. `patience`: the work without an improvement
+    after which they end.
     """
 
     seconds: float = 120.0
@@ -60,6 +62,7 @@ class Options:
     swapped: bool = False
     simplify: bool = True
     earlier: tuple[Term, ...] = ()
+    patience: float = math.inf
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,6 +76,7 @@ class Found:
     needs. `exhausted`: every search ended before the time limit. `simplified`: the proof was of a
     simplified model, so the verifier may reject it. `work`: that of all searches; see `deadline`.
     `stalled`: the search was stopped early, since nothing had improved for a while.
+    `violated`: a sampled state violates a claim.
     `likely`: candidates that no sampled state refutes, the simplest first.
     """
 
@@ -87,6 +91,7 @@ class Found:
     simplified: bool = False
     work: float = field(default=0.0, compare=False)
     stalled: bool = False
+    violated: bool = False
     likely: tuple[Term, ...] = field(default=(), compare=False, repr=False)
 
 
@@ -166,6 +171,11 @@ class Source(ABC):
         if self.deadline.remaining <= 0:
             return self.has_begun
         return self.problem.settled_by in (None, self) and self.is_allowed()
+
+    @property
+    def follows_schema(self) -> bool:
+        """Whether it is working through a schema that fits the model."""
+        return self.credit >= SCHEMA_CREDIT and self.has_begun and not self.has_ended
 
     def run(self) -> None:
         """Search until there is a proof, no candidate or no time."""

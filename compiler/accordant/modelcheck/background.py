@@ -10,6 +10,7 @@ import math
 import pickle
 import sys
 import threading
+import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
 from dataclasses import dataclass
@@ -67,6 +68,8 @@ class Beside:
         self._turns = self._stack.enter_context(closing(coroutine(self._search)))
         self._process: Aside | None = None
         self._ended = not question.names
+        self._work = 0.0
+        self._start = time.monotonic()
         if question.jobs > 1:
             aside = Aside("accordant.modelcheck.background", question, self._keep)
             self._process = self._stack.enter_context(aside)
@@ -120,7 +123,9 @@ class Beside:
         turns: Turns[_Result] = (None for _ in self._turns)  # closing this leaves the search open
         own, search = Share[_Result](coroutine(run)), Share[_Result](turns, start=_HEAD_START)
         with closing(interleave((own, search))) as results:
+            earlier = self._work
             for result in results:
+                self._work = earlier + search.work
                 if result is not None:
                     return result
                 if self.has_found:
@@ -129,12 +134,17 @@ class Beside:
         self.wait(math.inf)  # its last answers; it has its own limits
         return None
 
-    def wait(self, seconds: float) -> None:
-        """Let the search continue to its end, for at most so many seconds."""
+    @property
+    def work(self) -> float:
+        """The work that the search has done; that of another process can only be timed."""
+        return self._work if self._process is None else time.monotonic() - self._start
+
+    def wait(self, seconds: float, work: float = math.inf) -> None:
+        """Let the search continue to its end, for at most so many seconds and so much more work."""
         if self._process is not None:
-            self._process.wait(seconds)
+            self._process.wait(min(seconds, work))
             return
-        deadline = Deadline(seconds)
+        deadline = Deadline(seconds).after_work(work)
         while deadline.remaining > 0 and not self._ended:
             next(self._turns, None)
 

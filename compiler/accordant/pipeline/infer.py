@@ -20,6 +20,7 @@ from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_source, compile_within
 from accordant.inference.declaration import Declaration, text_of
 from accordant.inference.find import Found, Options
+from accordant.inference.patience import patience_for
 from accordant.inference.portfolio import find_in_parallel
 from accordant.interrupts import interruptible
 from accordant.options.kinds import PathLike, path_of
@@ -72,6 +73,7 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
                 options = Options(
                     end.remaining, settings.seed, jobs, proofs, name=name, simplify=simplify
                 )
+                options = dataclasses.replace(options, patience=patience_for(one.model, time))
                 found = find_in_parallel(one.model, options, jobs - 1, partial(call.advance, 0, 1))
                 found = compiling(one, found)
             if found.complete and (why := _objection(_with(one, found, again))):

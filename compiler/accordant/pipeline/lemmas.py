@@ -22,6 +22,7 @@ from accordant.describe.infer import exhausted_note, postponed_notes
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled
 from accordant.inference.declaration import Declaration
+from accordant.inference.patience import patience_for
 from accordant.model.claims import selects_all
 from accordant.model.system import Model
 from accordant.modelcheck.background import Beside, Question
@@ -73,6 +74,10 @@ _SCENARIO_SHARE = 0.25
 
 _RETRIES = 2
 """Inference that has run out of candidates gets so many further seeds."""
+
+_SEARCH_PATIENCE = 2.0
+"""Once inference has ended, the search for executions ends when it has done so many times the work
+for which inference may go without an improvement."""
 
 _NOTICEABLE = 20.0
 """Seconds of further waiting from which it is worth saying that inference has ended."""
@@ -216,11 +221,14 @@ def _verify_with_found(
                     if is_proved(complete):
                         _keep(one, found.invariants, options)
                         return _report_rest(complete, on_verdict, waiting.reported)
-                left = min(work, until.remaining)
+                more = math.inf
+                if options.endless and not found.violated:  # only its work tells how far it got
+                    more = _SEARCH_PATIENCE * patience_for(one.model, options.timeout) - search.work
+                left = min(work, more, until.remaining)
                 if found.exhausted and not search.has_ended and left > _NOTICEABLE:
                     announce(exhausted_note(open_ - {*found.proved}, left))
                 progress(0, 1, "searching for a counterexample to the unproved properties")
-                search.wait(until.remaining)
+                search.wait(until.remaining, max(0.0, more))
             report = _with_answers(report, search.answers)
     if unproved and is_hurried and not options.quick and report.status != "refuted":
         report = _with_liveness_again(report, options, progress)
@@ -330,6 +338,7 @@ def _attempts(
             break
         if (
             search.has_ended
+            or best.stalled
             or deadline.remaining < first
             or (best.exhausted and retries >= _RETRIES)
         ):
@@ -416,7 +425,8 @@ def _find(
     chosen = Options(
         seconds, options.seed, options.jobs, options.cache, name=name, simplify=simplify
     )
-    chosen = replace(chosen, earlier=earlier_formulas(one, options.cache))
+    earlier = earlier_formulas(one, options.cache)
+    chosen = replace(chosen, earlier=earlier, patience=patience_for(one.model, options.timeout))
     # One processor looks for executions; if there is no other, the portfolio waits for it.
     others, busy = (1, options.search_seconds) if options.jobs == 2 else (options.jobs - 2, 0.0)
     return find_in_parallel(one.model, chosen, others, lambda text: progress(0, 1, text), busy)

@@ -68,8 +68,6 @@ _SPARE_SHARE = 0.2
 _IMPLICATION_WORK = 1.0
 """The work for a state which shows that a lemma says more than the claims."""
 
-_STALLED = "nothing had improved for a while, so the search was stopped early"
-
 
 def with_derived(
     one: Compiled, found: Found, report: Report, options: VerifyOptions, progress: Progress
@@ -241,7 +239,6 @@ def unfinished(
     Its notes omit the derived lemmas, which a report lists by themselves.
     """
     found = worth_stating(one, found, options.seed, progress)
-    found = replace(found, reason=_STALLED) if found.stalled else found
     own = tuple(lemma for lemma in found.invariants if not lemma.derived)
     likely = (Property("invariant", "a likely lemma", formula) for formula in found.likely)
     return Inferred(

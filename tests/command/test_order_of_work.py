@@ -1,0 +1,194 @@
+"""What `verify` tries first, what it keeps after an edit, and when it stops."""
+
+import subprocess
+import sys
+import tomllib
+from dataclasses import dataclass
+from pathlib import Path
+
+import accordant
+import pytest
+from accordant.cache import Cache
+from accordant.frontend import compile_file
+from accordant.inference import find, patience
+from accordant.inference.declaration import Declaration
+from accordant.inference.first_try import first_try
+from accordant.inference.source import Options
+from accordant.options.settings import VerifySettings
+from accordant.pipeline import derived_selection, last_run, lemmas
+from accordant.pipeline.guesses import Guesses
+from accordant.pipeline.proof import infer_seconds
+
+from tests.inference.specimens import REGISTRATION
+
+ROOT = Path(__file__).parents[2]
+EDITS = ROOT / "benchmarks" / "edits"
+ELECTION = (EDITS / "election.accord").read_text()
+GUARDED = ELECTION.replace("on Vote from voter:", "on Vote from voter when voter not in votes:")
+
+
+@pytest.fixture
+def verify(tmp_path):
+    """Return a function that saves a text in one file and verifies it, with a cache of its own."""
+
+    def run(text, **options):
+        (tmp_path / "spec.accord").write_text(text)
+        return accordant.verify(
+            tmp_path / "spec.accord", jobs=1, cache=tmp_path / "cache", **options
+        )
+
+    return run
+
+
+def forbidden(*arguments, **keywords):
+    pytest.fail("this work is not needed")
+
+
+def forbid_searches_for_lemmas(monkeypatch):
+    monkeypatch.setattr(lemmas, "_find", forbidden)
+    monkeypatch.setattr(Guesses, "first_try", forbidden)
+    monkeypatch.setattr(derived_selection, "select", forbidden)
+
+
+@pytest.mark.ci
+def test_a_small_spec_is_proved_without_compiling_c(tmp_path, monkeypatch):
+    monkeypatch.setenv("ACCORDANT_CACHE", str(tmp_path))
+    line = [sys.executable, "-m", "accordant", "verify", EDITS / "election.accord", "--jobs=1"]
+    assert "inferred invariants" in subprocess.check_output(line, text=True)
+    assert (tmp_path / "reports").exists()
+    assert not (tmp_path / "native").exists()
+
+
+def test_the_first_try_proves_nothing_of_a_broken_spec(tmp_path):
+    (path := tmp_path / "spec.accord").write_text(ELECTION.replace("durable ", ""))
+    assert first_try(compile_file(path).model, Options(), lambda text: None) is None
+
+
+@pytest.mark.parametrize(
+    "edited", [GUARDED, ELECTION.replace("voted", "chosen")], ids=["guard", "new name"]
+)
+def test_an_edit_keeps_the_lemmas(verify, monkeypatch, edited):
+    verify(ELECTION)
+    forbid_searches_for_lemmas(monkeypatch)
+    assert verify(edited).status == "proved"
+
+
+@pytest.mark.ci
+def test_a_shallow_bug_comes_before_any_lemma_and_its_fix_has_the_old_ones(verify, monkeypatch):
+    verify(ELECTION)
+    forbid_searches_for_lemmas(monkeypatch)
+    assert verify(ELECTION.replace("durable ", "")).status == "refuted"
+    assert verify(GUARDED).status == "proved"
+
+
+@pytest.mark.ci
+def test_no_infer_leaves_out_the_lemmas_of_the_last_run(verify):
+    verify(ELECTION)
+    assert verify(GUARDED, infer=False, search=0.01).status == "not inductive"
+
+
+@pytest.mark.ci
+def test_written_invariants_come_before_those_of_the_last_run(verify):
+    verify(ELECTION)
+    written = """
+fact meet: forall p, q: Majority: exists v: Voter: v in p and v in q
+invariant a: forall v: Voter, c: Candidate: sent Vote from v to c implies v.voted = some c
+invariant b: forall v: Voter, c: Candidate: v in c.votes implies v.voted = some c
+invariant c: forall c: Candidate:
+    output Elected at c implies exists q: Majority: forall v in q: v.voted = some c
+"""
+    result = verify(ELECTION + written)
+    assert result.status == "proved"
+    assert result.data["inferred"] == []
+
+
+@pytest.mark.parametrize(
+    "false",
+    [
+        "fact guess: forall p: Majority, v: Voter: v in p\n",
+        "invariant guess: forall v: Voter: v.voted = none\n",
+        "invariant guess: no_such_name\n",
+        "assume guess: false\n",
+    ],
+)
+@pytest.mark.ci
+def test_a_false_lemma_of_the_last_run_leaves_no_trace(verify, tmp_path, false):
+    verify(ELECTION)
+    one, cache = compile_file(tmp_path / "spec.accord"), Cache(tmp_path / "cache")
+    kept = (*last_run.recall(one, cache).lemmas, Declaration("guess", false))
+    last_run.record(one, cache, kept, inferred=True)
+    result = verify(GUARDED)
+    assert result.status == "proved"
+    assert "guess" not in str(result.data["facts"]) + str(result.data["inferred"])
+
+
+@pytest.mark.ci
+def test_inference_starts_from_the_lemmas_that_an_edit_has_left(verify, monkeypatch):
+    verify(ELECTION)
+    seen = []
+
+    def search(model, options, *rest):
+        seen.extend(options.earlier)
+        return find.find(model, options)
+
+    monkeypatch.setattr("accordant.inference.portfolio.find_in_parallel", search)
+    monkeypatch.setattr(Guesses, "first_try", lambda self: None)
+    asked = "safety asked: forall c: Candidate: output Elected at c implies requested Stand at c\n"
+    assert verify(ELECTION + asked).status == "proved"
+    assert seen
+
+
+def test_only_its_own_option_limits_inference():
+    assert infer_seconds(VerifySettings(search=0.5)) == VerifySettings().timeout
+    assert infer_seconds(VerifySettings(search=500, infer_time=7)) == 7
+
+
+@dataclass(eq=False)
+class Source:
+    work: float = 0.0
+    lemmas: int = 0
+    follows_schema: bool = False
+
+    def inductive(self):
+        return range(self.lemmas)
+
+
+@pytest.mark.parametrize(
+    ("turns", "stalled"),
+    [
+        ([Source(5, 1), Source(15, 1)], False),
+        ([Source(5, 1), Source(16, 1)], True),
+        ([Source(5, 1), Source(14, 2), Source(23, 2)], False),
+        ([Source(5, 2), Source(10, 1), Source(16, 2)], True),
+        ([Source(5, 0, True), Source(50, 0, True)], False),
+    ],
+)
+def test_a_search_stalls_when_no_further_claim_becomes_inductive(turns, stalled):
+    progress, source = patience.Progress(10), Source()
+    for turn in turns:
+        vars(source).update(vars(turn))
+        progress.note_turn([source])
+    assert progress.has_stalled == stalled
+
+
+@pytest.mark.ci
+@pytest.mark.usefixtures("without_derived_lemmas")
+def test_a_stalled_proof_stops_both_searches_and_says_so(verify, monkeypatch):
+    monkeypatch.setattr(lemmas, "patience_for", lambda model, seconds: 0.01)
+    monkeypatch.setattr(Guesses, "first_try", lambda self: None)
+    result = verify(REGISTRATION, timeout=3000)
+    assert result.status == "not inductive"
+    assert "nothing had improved for a while" in result.text
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("script", sorted(EDITS.glob("*.toml")), ids=lambda path: path.stem)
+def test_the_edits_of_the_benchmark_apply(script, tmp_path):
+    content = tomllib.loads(script.read_text())
+    text = (ROOT / content["spec"]).read_text()
+    assert len(content["edit"]) == 10
+    for edit in content["edit"]:
+        assert edit["old"] in text
+        text = text.replace(edit["old"], edit["new"])
+    (path := tmp_path / "spec.accord").write_text(text)
+    compile_file(path)
