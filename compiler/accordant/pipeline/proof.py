@@ -23,7 +23,7 @@ from accordant.pipeline.claims import VerifyOptions
 from accordant.pipeline.delays import with_delays
 from accordant.pipeline.lemmas import verify_with_found
 from accordant.pipeline.sizes import checked_sizes
-from accordant.pipeline.time_limit import out_of_time
+from accordant.pipeline.time_limit import first_phase, out_of_time
 from accordant.verdict import ObligationResult, Possible, Report, Result
 
 if TYPE_CHECKING:
@@ -56,7 +56,7 @@ def prove(
     options = options_of(settings, pool, only, search)
     sizes = checked_sizes(one.model, settings)
     options = dataclasses.replace(options, sizes=sizes, on_step=on_step, on_early=reached)
-    last_in_time = "preparing"
+    last_in_time = first_phase()
 
     def show(done: int, total: int, text: str) -> None:
         nonlocal last_in_time

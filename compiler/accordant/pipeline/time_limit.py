@@ -37,7 +37,7 @@ def report_in_time(
 
     All other claims are `unknown` in that case, and the report does not pass.
     """
-    start, phase, known = time.monotonic(), "preparing", list[Result]()
+    start, phase, known = time.monotonic(), first_phase(), list[Result]()
 
     def advance(done: int, total: int, text: str) -> None:
         nonlocal phase
@@ -56,6 +56,11 @@ def report_in_time(
             keep(result)
         report = out_of_time(report_so_far(model, known), phase)
         return replace(report, selected=only, seconds=time.monotonic() - start)
+
+
+def first_phase() -> str:
+    """Return what to call the start of a proof. Earlier specs may have used all the time."""
+    return "preparing" if time_left() > 0 else "before the proof began"
 
 
 def out_of_time(report: Report, phase: str) -> Report:
