@@ -245,7 +245,7 @@ def _property(one: Property) -> str:
 def _instances(one: ModelChecked, details: bool) -> Iterator[str]:
     """Yield the instances of a verdict. Of many, those that it decides are folded by size."""
     plain = sorted((i for i in one.instances if not i.lacks), key=lambda i: i.states)
-    small = plain[:-2] if plain[3:] and not details else []
+    small = plain[:-2] if plain[3:] and not details and one.status != "unknown" else []
     yield from (seen(instance) for instance in one.instances if instance not in small)
     yield from [f"and {len(small)} instances with fewer states"] * bool(small)
     more = one.skipped[1:] if one.skipped[2:] and not details else []
