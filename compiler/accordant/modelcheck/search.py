@@ -57,7 +57,7 @@ _TURN, _LONGEST_TURN = 2.0, 8.0
 _SOLVER_TURN = 3.0
 """The work of the solver's first turn. Most of what it can find is found by then."""
 
-_OTHERS = 0.5
+_OTHERS = 0.25
 """The work of a first look for the other claims, once one is violated."""
 
 _LEAST = 0.01
@@ -74,6 +74,9 @@ _INVARIANT = 0.05
 
 _SHORTER = 4.0
 """The work of each search for a shorter execution than the first one."""
+
+_COMPILATION = 0.03
+"""The work of compiling an instance, for each action. With less, no shorter execution is sought."""
 
 _ENDS = "the only one found violates it only because a finite instance lacks further values or sets"
 
@@ -104,7 +107,10 @@ class Search:
         hints: Iterable[Needs] = (),
         begun: EvaluatedSearch | None = None,
     ) -> None:
-        """`hints`: the sizes of counterexamples to induction. `begun`: a search to continue."""
+        """`hints`: the sizes of counterexamples to induction.
+
+        `begun`: a search to continue, if it is one of this very model.
+        """
         self.model = model
         self.options = options or SearchOptions()
         self._shorter = self.options.shorter or _SHORTER
@@ -115,7 +121,9 @@ class Search:
             ranks.setdefault(scope, rank)
         self._ranks, self._needs = ranks, needs
         self.scopes = tuple(ranks)
-        self._evaluated = begun or EvaluatedSearch(model, hints, self.options.seed)
+        if begun is None or begun.model is not model:
+            begun = EvaluatedSearch(model, hints, self.options.seed)
+        self._evaluated = begun
         self.walks = self._evaluated.walks
         self.sweep = Sweep(
             self._evaluated.simplified, tuple(sweep_scopes(model, self.scopes)), needs
@@ -148,14 +156,24 @@ class Search:
             self._met[found.name] = found
 
     def shallow_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
-        """Yield a short execution for each claim that a search on the evaluator alone violates."""
-        first = next(self._evaluated.violations(names, work), None)
-        if first is None:
-            return
-        others = [name for name in names if name != first.name]
-        for met in (first, *self._evaluated.violations(others, min(work, _OTHERS))):
-            found = self._shortened(met, met.name, allowance(self._shorter))
-            yield self._with_armed_timers(found, self._shorter)
+        """Yield a short execution for each claim that a search on the evaluator alone violates.
+
+        Invariants are there for the sake of other claims. So they come last, and their violation
+        does not end the search.
+        """
+        invariants = {p.name for p in self.model.properties if p.kind == "invariant"}
+        met: dict[str, Reachable] = {}
+        for found in self._evaluated.violations(names, work):
+            met[found.name] = found
+            if found.name not in invariants:
+                others = [name for name in names if name not in met]
+                more = self._evaluated.violations(others, min(work, _OTHERS))
+                met |= {other.name: other for other in more}
+                break
+        deadline = allowance(self._shorter)
+        for name in sorted(met, key=lambda name: name in invariants):
+            shortest = self._shortened(met[name], name, deadline)
+            yield self._with_armed_timers(shortest, self._shorter)
 
     def find_violation(
         self, name: str | None = None, work: float | None = None
@@ -260,6 +278,9 @@ class Search:
         """Return a random execution, unless the solver or the beam search finds one as short."""
         self.on_violation()
         met, found = self._rounded(met), None
+        if deadline.work_left < _COMPILATION * len(self.model.actions):
+            found = self.sweep.violation(name, 0.0)  # only if it is known already
+            return _no_longer(found and self._nearer(found, 0.0), met)
         self.sweep.begin_with(with_fewer_voters(self.model, self.walks.instances[met.name]))
         if has_computed_values(self.model):
             found = self._unroll(name, deadline.after_work(min(_TURN, deadline.work_left / 4)))
@@ -267,7 +288,7 @@ class Search:
             found = self.sweep.violation(name, min(self._shorter, deadline.work_left))
             found = found and self._nearer(found, min(self._shorter, deadline.work_left / 4))
         found = found or self._unroll(name, deadline.after_work(self._shorter))
-        return found if found and len(found.trace.steps) <= len(met.trace.steps) else met
+        return _no_longer(found, met)
 
     def _rounded(self, met: Reachable) -> Reachable:
         """Return a random execution with fewer ticks and round clock values, if it has clocks."""
@@ -351,3 +372,8 @@ class Search:
             return {name for name in sorted(names) if sweep.violation(name, deadline.work_left)}
         finally:
             sweep.close()
+
+
+def _no_longer(found: Reachable | None, met: Reachable) -> Reachable:
+    """Return the execution `found` if there is one and it has no more steps, and else `met`."""
+    return found if found and len(found.trace.steps) <= len(met.trace.steps) else met

@@ -208,7 +208,7 @@ class _Verification:
         from accordant.modelcheck.search import Search, SearchOptions
 
         hints = counterexample_sizes(self.model, self.answered.values())
-        return Search(self.model, SearchOptions(seed=self.options.seed), hints)
+        return Search(self.model, SearchOptions(seed=self.options.seed), hints, self.options.begun)
 
     @cached_property
     def scenarios(self) -> tuple[ScenarioResult, ...]:

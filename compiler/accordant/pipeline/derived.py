@@ -32,6 +32,7 @@ from accordant.verdict import (
 )
 
 if TYPE_CHECKING:
+    from accordant.modelcheck.evaluated import EvaluatedSearch
     from accordant.pipeline.derived_selection import Selected
 
 _KIND = "derived lemmas"
@@ -101,10 +102,16 @@ class Stages:
         if not self._options.search:
             return None
         options = with_shallow_bugs(self._one.model, self._options, self._failure, self._progress)
+        self._options = replace(self._options, begun=options.begun)
         if not options.has_violation:
             return None
         self.lemmas = ()
         return verify_derived(self._one, (), options, self._progress, self._tell)
+
+    @property
+    def begun(self) -> EvaluatedSearch | None:
+        """The search for shallow bugs, if there has been one."""
+        return self._options.begun
 
     def select(self) -> Selected:
         """Return the derived lemmas that the claims need."""

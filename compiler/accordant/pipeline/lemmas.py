@@ -191,7 +191,7 @@ def _verify_with_found(
         question = Question(
             one.model, tuple(names), work, hints, options.endless, options.seed, options.jobs
         )
-        with Beside(question) as search:
+        with Beside(question, stages.begun) as search:
             open_ = {result.property.name for result in unproved}
             end = Deadline(seconds)
             if any(result.status == "unknown" for result in report.scenarios):

@@ -8,6 +8,7 @@ from accordant.deadline import budget, time_left
 from accordant.model.claims import assertions_of, selects_all
 from accordant.model.system import Model
 from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.needs import counterexample_sizes
 from accordant.modelcheck.shallow import first_look, usual_work
 from accordant.pipeline.claims import FIRST_CHECK, Progress, VerifyOptions
@@ -36,8 +37,9 @@ def with_shallow_bugs(
             return options
         progress(0, 1, "searching the smallest instances for a counterexample")
         hints = counterexample_sizes(model, [] if failure is None else [failure])
-        found = first_look(model, names, hints, work, options.seed)
-    return replace(options, executions=tuple(found.values()))
+        begun = EvaluatedSearch(model, hints, options.seed)
+        found = first_look(model, names, hints, work, options.seed, begun)
+    return replace(options, executions=tuple(found.values()), begun=begun)
 
 
 def _violating_scenarios(

@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
 
     from accordant.model.system import Model, Property
+    from accordant.modelcheck.evaluated import EvaluatedSearch
     from accordant.prove.advice import Advisor
     from accordant.verdict import ObligationResult, PropertyResult, Reachable, ScenarioResult
 
@@ -46,6 +47,7 @@ class VerifyOptions:
     ones that satisfy more lemmas. `quick`: neither inference nor a long search follows.
     `on_early` gets verdicts ahead of their turn: known violations, and proofs before any search.
     `executions` and `scenarios`: violations of this model's claims that are known already.
+    `begun`: the search that has looked for them, which later ones of the same model continue.
     """
 
     timeout: float = 300.0
@@ -73,6 +75,7 @@ class VerifyOptions:
     quick: bool = False
     executions: tuple[Reachable, ...] = ()
     scenarios: tuple[ScenarioResult, ...] = ()
+    begun: EvaluatedSearch | None = None
 
     @property
     def has_violation(self) -> bool:

@@ -15,7 +15,7 @@ _MOST = 600
 _AHEAD = 3
 """The levels that are expected to grow like the last one."""
 
-_LEAST = 30
+_LEAST = 120
 """With fewer states, the growth says little."""
 
 
