@@ -93,7 +93,7 @@ def test_an_inner_limit_does_not_end_the_outer_work(monkeypatch):
         ("pipeline.claims.prove_facts", "unknown"),
         ("pipeline.claims.work_of", "unknown"),
         ("pipeline.claims.solve", "unknown"),
-        ("pipeline.lemmas.remembered", "unknown"),
+        ("pipeline.derived.remembered", "unknown"),
         ("pipeline.claims.vacuity_of_whole", "proved"),
         ("modelcheck.liveness.possible.decide", "proved"),
     ],
