@@ -5,7 +5,7 @@ from accordant.deadline import Deadline
 from accordant.describe.liveness_proof import liveness_proof
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.pipeline.liveness_proof import prove
+from accordant.pipeline.liveness_proof import Tools, prove
 from accordant.prove.solve import solve
 
 SPEC = """\
@@ -34,7 +34,8 @@ def failed(*steps):
     text = SPEC + "".join(f"        {step}\n" for step in steps)
     model = compile_source(Source("drain.accord", text)).model
     (claim,) = model.eventualities
-    proof = prove(model, claim, (), lambda work, e: solve(work, effort=e), lambda: Deadline(60))
+    tools = Tools(lambda work, e: solve(work, effort=e), lambda: Deadline(60), None, 0)
+    proof = prove(model, claim, (), tools)
     return liveness_proof(model, claim, proof)
 
 
