@@ -107,6 +107,9 @@ into all liveness checks before inference."""
 FIRST_CHECK = 10.0
 """The most work for a scenario or a liveness claim before inference."""
 
+_QUICK_CHECK = 0.5
+"""The work for a liveness claim in a quick run that has a failing step to show."""
+
 _FIRST_LOOK = 2.0
 """The work for a counterexample to what the first attempt leaves open, before the solver gets more.
 Where one is not found the others wait until after that, since there may be proofs."""
@@ -749,6 +752,8 @@ class _Verification:
         count = len(self.model.possibilities) + len(self.model.eventualities)
         if "refuted" in statuses and count and not (self.options.only or self.options.sizes):
             return min(most, _LIVENESS_IF_UNSAFE / count), self.left
+        if self.options.quick and statuses == {"unknown"}:
+            return min(most, _QUICK_CHECK), self.left
         if self.options.before_inference and statuses == {"unknown"} and count:
             return min(most, FIRST_CHECK), self.left * _SCENARIO_SHARE / count
         return most, self.left

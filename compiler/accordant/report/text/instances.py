@@ -109,6 +109,11 @@ def limits(document: Verification, status: str) -> str:
     return text + "".join(f"; warning: {one.warning.text}" for one in liveness if one.warning)
 
 
+def left_out(document: Verification) -> str:
+    """Return the clause on the work that `--quick` has left out, if there is any."""
+    return f"; --quick left out {listed(document.not_tried)}" if document.not_tried else ""
+
+
 def linearizability_text(one: Linearizability) -> str:
     """Return the verdict, and how it was reached."""
     if one.status == "proved" and one.marks is not None:

@@ -50,7 +50,7 @@ def _lines(data: Verification, upgrade: Upgrade, details: bool) -> Iterator[str]
             yield from (f"  {line}" for line in upgrade.modes[mode].details)
     yield ""
     yield from _advice(data, upgrade)
-    yield f"{data.status}: {conclusion(data, upgrade)} ({data.seconds:.1f} s)"
+    yield f"{data.status}: {conclusion(data, upgrade)}{left_out(data)} ({data.seconds:.1f} s)"
 
 
 def _assumptions(data: Verification, upgrade: Upgrade) -> list[str]:

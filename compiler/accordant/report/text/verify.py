@@ -35,6 +35,7 @@ from accordant.report.text.failure import (
 from accordant.report.text.instances import (
     MONOTONE,
     execution_lines,
+    left_out,
     limits,
     linearizability_text,
     listed,
@@ -482,9 +483,7 @@ def _conclusion(document: Verification) -> str:
     if document.upgrade is not None:
         status, seconds = document.upgrade.versions[-1].status, document.upgrade.spec_seconds
     verdict = _verdict(document, status) + limits(document, status)
-    if document.not_tried:
-        verdict += f"; --quick left out {listed(document.not_tried)}"
-    return f"{verdict} ({seconds:.1f} s)"
+    return f"{verdict}{left_out(document)} ({seconds:.1f} s)"
 
 
 def _verdict(document: Verification, status: str) -> str:
