@@ -86,6 +86,16 @@ def test_quick_says_what_it_left_out_and_uses_the_last_proof(spec, monkeypatch):
     assert "not_tried" not in again.data
 
 
+@pytest.mark.ci
+def test_the_verdict_on_an_upgrade_says_what_quick_left_out(spec):
+    Path("old.accord").write_text(OPEN)
+    result = run(
+        "verify", spec, "--from", "old.accord", "--quick", "--search", "0.1", "--jobs", "1"
+    )
+    assert result.code != 0
+    assert "--quick left out inference" in result.out.splitlines()[-1]
+
+
 def test_quick_has_nothing_to_add_to_a_refutation():
     (data,) = json.loads(run("verify", "forgetful.accord", "--quick", "--json").out)
     assert data["status"] == "refuted"

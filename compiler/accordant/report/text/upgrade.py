@@ -8,7 +8,7 @@ from typing import Final
 from accordant.document.proofs import Upgrade, UpgradeMode, UpgradeStep, Verification
 from accordant.report.text.counterexample import HINT, short_lines
 from accordant.report.text.instances import STOP as STOP
-from accordant.report.text.instances import event_text, limits, under
+from accordant.report.text.instances import event_text, left_out, limits, under
 
 TITLES: Final = {"stop": "full stop", "rolling": "rolling upgrade", "rollback": "rolling back"}
 """What reports call the modes."""
