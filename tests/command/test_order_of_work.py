@@ -174,7 +174,7 @@ def test_a_search_stalls_when_no_further_claim_becomes_inductive(turns, stalled)
 @pytest.mark.ci
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_stalled_proof_stops_both_searches_and_says_so(verify, monkeypatch):
-    monkeypatch.setattr(lemmas, "patience_for", lambda model, seconds: 0.01)
+    monkeypatch.setattr(lemmas, "patience_for", lambda seconds: 0.01)
     monkeypatch.setattr(Guesses, "first_try", lambda self: None)
     result = verify(REGISTRATION, timeout=3000)
     assert result.status == "not inductive"

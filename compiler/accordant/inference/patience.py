@@ -6,22 +6,20 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from accordant.deadline import Deadline
-from accordant.model.system import Model
 
 if TYPE_CHECKING:
     from accordant.inference.source import Source
 
-_PER_ACTION, _LEAST, _MOST = 2.5, 20.0, 60.0
-"""The work without an improvement that a spec gets for each action, at least and at most."""
+_PATIENCE = 60.0
+"""The usual work without an improvement. The backward search has gone 40 before it succeeded."""
 
 _USUAL_SECONDS = 300.0
 """A longer time limit than this raises the patience in proportion."""
 
 
-def patience_for(model: Model, seconds: float) -> float:
+def patience_for(seconds: float) -> float:
     """Return the work without an improvement after which a search with a time limit ends."""
-    usual = min(_MOST, max(_LEAST, _PER_ACTION * len(model.actions)))
-    return usual * max(1.0, seconds / _USUAL_SECONDS)
+    return _PATIENCE * max(1.0, seconds / _USUAL_SECONDS)
 
 
 class Progress:

@@ -73,7 +73,7 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
                 options = Options(
                     end.remaining, settings.seed, jobs, proofs, name=name, simplify=simplify
                 )
-                options = dataclasses.replace(options, patience=patience_for(one.model, time))
+                options = dataclasses.replace(options, patience=patience_for(time))
                 found = find_in_parallel(one.model, options, jobs - 1, partial(call.advance, 0, 1))
                 found = compiling(one, found)
             if found.complete and (why := _objection(_with(one, found, again))):

@@ -75,9 +75,8 @@ _SCENARIO_SHARE = 0.25
 _RETRIES = 2
 """Inference that has run out of candidates gets so many further seeds."""
 
-_SEARCH_PATIENCE = 2.0
-"""Once inference has ended, the search for executions ends when it has done so many times the work
-for which inference may go without an improvement."""
+_USUAL_ACTIONS = 12
+"""With so many actions, the search for executions has the same patience as inference."""
 
 _NOTICEABLE = 20.0
 """Seconds of further waiting from which it is worth saying that inference has ended."""
@@ -222,8 +221,8 @@ def _verify_with_found(
                         _keep(one, found.invariants, options)
                         return _report_rest(complete, on_verdict, waiting.reported)
                 more = math.inf
-                if options.endless and not found.violated:  # only its work tells how far it got
-                    more = _SEARCH_PATIENCE * patience_for(one.model, options.timeout) - search.work
+                if options.endless and not found.violated:
+                    more = _search_work(one.model, options.timeout) - search.work
                 left = min(work, more, until.remaining)
                 if found.exhausted and not search.has_ended and left > _NOTICEABLE:
                     announce(exhausted_note(open_ - {*found.proved}, left))
@@ -236,6 +235,14 @@ def _verify_with_found(
         inferred = Inferred(notes=postponed_notes(report) if infers else ())
     inferred = beside_derived(inferred, derived)
     return _report_rest(structs.replace(report, inferred=inferred), on_verdict, waiting.reported)
+
+
+def _search_work(model: Model, seconds: float) -> float:
+    """Return the work in all after which the search for executions ends, once inference has.
+
+    A larger spec has deeper bugs, so it gets more: from half to twice the patience of inference.
+    """
+    return patience_for(seconds) * min(2.0, max(0.5, len(model.actions) / _USUAL_ACTIONS))
 
 
 def _without_long_search(
@@ -426,7 +433,7 @@ def _find(
         seconds, options.seed, options.jobs, options.cache, name=name, simplify=simplify
     )
     earlier = earlier_formulas(one, options.cache)
-    chosen = replace(chosen, earlier=earlier, patience=patience_for(one.model, options.timeout))
+    chosen = replace(chosen, earlier=earlier, patience=patience_for(options.timeout))
     # One processor looks for executions; if there is no other, the portfolio waits for it.
     others, busy = (1, options.search_seconds) if options.jobs == 2 else (options.jobs - 2, 0.0)
     return find_in_parallel(one.model, chosen, others, lambda text: progress(0, 1, text), busy)
