@@ -3,8 +3,11 @@
 from pathlib import Path
 
 import pytest
+from accordant.deadline import Deadline
 from accordant.inference.atoms.atom import NEVER
 from accordant.inference.atoms.vocabulary import vocabulary
+from accordant.inference.derived.seeds import seeds
+from accordant.inference.printing.declare import declarations
 from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.simplify import simplifications
 from accordant.model.term import INT
@@ -65,8 +68,15 @@ def test_atoms_use_the_syntax_of_formulas():
     assert "c.Submit.swap_answer[n]" in text
     assert "delayed(Store.swap(n, _, _))" in text
     assert "delayed(Store.swap(_, _, _), c)" in text
-    assert "Id.used" in text
     assert "Client.Submit" not in text
+
+
+def test_which_values_are_used_is_derived_and_not_searched_for():
+    model = model_of(KEYED)
+    derived = [one.text for one in declarations(model, seeds(model, Deadline(None)))]
+    assert any("Submit.id[" in text and "Id.used" in text for text in derived)
+    assert any("Store.orders[" in text and "Id.used" in text for text in derived)
+    assert "Id.used" not in "".join(said(model).values())
 
 
 def test_an_answer_is_mentioned_only_once_it_has_come_and_is_never_negated():

@@ -61,11 +61,9 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
         again = VerifyOptions(
             time, jobs, cache=proofs, search=False, instances=False, objects=False
         )
-        # The derived lemmas of tasks are bookkeeping. Only a liveness proof needs them written.
+        # The derived lemmas of tasks are bookkeeping, which no proof needs written.
         can_outline = bool(one.model.tasks or one.model.outlines)
-        can_outline = can_outline and not any(claim.proof for claim in one.model.eventualities)
-        is_short = can_outline and not one.model.eventualities
-        suffice = is_short and not found.invariants and _derived_suffice(one, again, call)
+        suffice = can_outline and not found.invariants and _derived_suffice(one, again, call)
         # The lemmas of a simplified model may not carry over.
         for simplify in () if suffice else (True, False):
             if not found.invariants or found.simplified:
@@ -86,7 +84,7 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
         if found.complete and found.invariants and can_outline:
             call.advance(0, 1, "restating the invariants as outlines")
             restated = outlined(one, found.invariants, again, min(_OUTLINE_SECONDS, end.remaining))
-            if restated is None and is_short:
+            if restated is None:
                 found = _without_derived(one, found, again)
         failed = None if found.complete else _failed(one, found, again, call)
         if failed is not None:  # what the search says of its own success is no verdict

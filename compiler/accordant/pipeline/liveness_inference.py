@@ -9,20 +9,23 @@ from itertools import product
 
 from msgspec import structs
 
-from accordant.deadline import OutOfTime, budget, limited, time_left
+from accordant.deadline import Deadline, OutOfTime, budget, limited, time_left
 from accordant.diagnostics import Source, SpecError
 from accordant.document.proofs import InferredProof
 from accordant.finite.integers import has_computed_values
 from accordant.frontend import Compiled, compile_source
-from accordant.inference.declaration import Declaration
-from accordant.model.system import Eventuality, Model
+from accordant.inference.declaration import Declaration, text_of
+from accordant.model.system import Axiom, Eventuality, Model, Property
 from accordant.model.term import symbols_of
-from accordant.pipeline.claims import VerifyOptions, verify
-from accordant.pipeline.lemmas import extended
+from accordant.pipeline.claims import VerifyOptions
+from accordant.pipeline.derived import verify_with_derived
 from accordant.prove.facts import prove_facts, usable
 
 _CHECK_WORK = 5.0
 """Seconds of model checking before the search, since a false claim has no proof."""
+
+_LEMMA_WORK = 10.0
+"""The most work for deriving and proving the lemmas from which the search starts."""
 
 _WIDTH = 100
 
@@ -67,21 +70,24 @@ class _Attempt:
     ) -> None:
         self._one, self._invariants, self._claim, self._options = one, invariants, claim, options
 
-    def _model(self, one: Compiled) -> Model:
-        model = (extended(one, self._invariants) if self._invariants else one).model
-        return structs.replace(model, scenarios=(), possibilities=())
+    def _spec(self, one: Compiled) -> Compiled:
+        """Return a spec with the inferred invariants written in it, and only what needs proofs."""
+        text = f"{one.source.text.rstrip()}\n\n{text_of(self._invariants)}"
+        whole = compile_source(Source(one.source.path, text), one.protocol.imports)
+        return replace(whole, model=structs.replace(whole.model, scenarios=(), possibilities=()))
 
     def result(self) -> InferredProof:
         from accordant.inference.liveness.search import BOUNDS, Search
         from accordant.modelcheck.liveness.eventually import decide
 
-        model, claim, options = self._model(self._one), self._claim, self._options
+        model, claim, options = self._spec(self._one).model, self._claim, self._options
         with budget(time_left() / 4):
             if decide(model, claim, _CHECK_WORK, options.cache).status == "refuted":
                 return InferredProof(claim.name, "refuted", "", "a fair execution violates it")
         if reason := _unsupported(model, claim):
             return InferredProof(claim.name, "unknown", "", reason)
         facts, reason = usable(model, prove_facts(model, options.cache)), "the search found none"
+        model = _with_derived(model, facts)
         attempts = [*product(enumerate(BOUNDS), _searched(model, claim))]
         for count, ((number, bounds), searched) in enumerate(attempts, 1):
             try:
@@ -101,15 +107,32 @@ class _Attempt:
     def _objection(self, proof: InferredProof) -> str:
         """Return why a proof does not count, or nothing if it is verified."""
         try:
-            model = self._model(with_proofs(self._one, [proof]))
+            spec = self._spec(with_proofs(self._one, [proof]))
         except SpecError as error:
             message = error.diagnostics[0].message
             return f"steps were found, but do not compile at the end of the claim ({message})"
         options = replace(self._options, only=(proof.name,), instances=True)
-        report = verify(model, replace(options, timeout=time_left() / 2))
+        report = verify_with_derived(spec, replace(options, timeout=time_left() / 2))
         if [result.status for result in report.eventualities] == ["proved"]:
             return ""
         return "the prover did not confirm the steps that were found in a small instance"
+
+
+def _with_derived(model: Model, facts: Sequence[Axiom]) -> Model:
+    """Return the model with those derived lemmas that are proved; a proof need not state them."""
+    from accordant.inference.derived.seeds import seeds
+    from accordant.inference.search.induction import Proofs
+
+    deadline = Deadline(time_left() / 4).after_work(_LEMMA_WORK)
+    proofs = Proofs(structs.replace(model, axioms=(*model.axioms, *facts)), deadline)
+    try:
+        lemmas = seeds(model, deadline)
+    except OutOfTime:
+        return model
+    proved = proofs.among(lemmas, {})
+    numbered = enumerate(lemma for lemma in lemmas if lemma in proved)
+    more = (Property("invariant", f"derived {n}", lemma.formula) for n, lemma in numbered)
+    return structs.replace(model, properties=(*model.properties, *more))
 
 
 def _searched(model: Model, claim: Eventuality) -> Iterator[Model]:

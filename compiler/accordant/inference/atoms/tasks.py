@@ -66,8 +66,11 @@ def with_tasks(model: Model, atoms: Iterable[Atom]) -> Iterator[Atom]:
     owners = {s: task for task in tasks for s in (task.awaits, *task.flags, *task.scopes)}
     delayed = TaskNames(model).delayed
     opaque = frozenset(declaration.sort for declaration in model.sorts_of(OpaqueSort))
+    used = _used_values(model)
     for atom in atoms:
         applications = [a for a in subterms(atom.term) if isinstance(a, Apply) and a.symbol.mutable]
+        if any(applied.symbol in used for applied in applications):
+            continue
         if any(applied.symbol in owners for applied in applications):
             task = owners.get(applications[0].symbol)
             if task and applications[0].symbol in task.scopes and atom.kind in ("atom", "value"):
@@ -86,6 +89,13 @@ def with_tasks(model: Model, atoms: Iterable[Atom]) -> Iterator[Atom]:
             yield replace(atom, loose=atom.loose | opaque)
     for task in tasks:
         yield from _of_sites(model, task)
+
+
+def _used_values(model: Model) -> set[Symbol]:
+    """Return the sets `T.used` of `fresh`. What a proof needs to know of them is derived."""
+    names = {f"{declaration.sort.name}.used" for declaration in model.sorts_of(OpaqueSort)}
+    ghosts = (ghost for ghost in model.ghosts.variables if ghost.name in names)
+    return {symbol for ghost in ghosts for symbol in symbols_in(ghost.stored)}
 
 
 def _is_entry(atom: Atom) -> bool:
