@@ -7,7 +7,7 @@ import accordant
 import pytest
 from accordant.cache import Cache, default_directory
 from accordant.emit.identity import spec_hash
-from accordant.inference.declaration import Declaration
+from accordant.inference.declaration import Declaration, text_of
 from accordant.pipeline.claims import VerifyOptions
 from accordant.pipeline.declarations import keep
 from accordant.pipeline.outlining.awaits import awaits_of, inserted
@@ -15,7 +15,9 @@ from accordant.pipeline.outlining.clauses import clauses_of
 from accordant.pipeline.outlining.restating import outlines_for
 from accordant.pipeline.outlining.selection import outlined
 
-from tests.compiling import compile_text
+from tests.compiling import compile_spec, compile_text
+from tests.features.liveness_proofs.test_additions import READS_BACK
+from tests.inference.patiently import infer
 from tests.upgrade.verified import edited
 
 SPEC = """protocol Files
@@ -55,6 +57,9 @@ CASES = {
     ],
     "n.Put.awaits[f] = none implies not n.busy": [],
     "n.Put.awaits[f] = sleep and n.Drop.awaits != none implies n.busy": [],
+    "n.Put.awaits[f] = Db.add and n.Put.answered[f] and n.Drop.awaits != none implies n.busy": [
+        (17, True, "self.Drop.awaits != none implies busy")
+    ],
 }
 
 
@@ -101,6 +106,16 @@ def test_an_answer_that_the_code_takes_apart_is_restated_with_the_names_of_its_p
     )
 
 
+def test_the_answer_to_a_single_node_is_restated():
+    text = """invariant lemma:
+    Node.Go.awaits = Db.bounds and Node.Go.answered implies Db.low <= Db.high
+"""
+    (clause,) = clauses_of(Declaration("lemma", text))
+    spec = compile_text(edited(PAIR, ("role Node:", "role Node single:")))
+    (outline,) = outlines_for(clause, list(awaits_of(spec)))
+    assert (outline.line, outline.after, outline.formula) == (9, True, "Db.low <= Db.high")
+
+
 PAID = """protocol Paid
 opaque Job
 request Do(job: Job)
@@ -137,6 +152,24 @@ def test_the_copies_of_one_fact_become_one_outline():
     proof = outlined(compile_text(PAID), declarations(BOOKKEEPING), options, 600)
     assert [(one.line, one.formula) for one in proof.outlines] == [(12, "job in Db.paid")]
     assert proof.invariants == ()
+
+
+@pytest.mark.ci
+def test_infer_writes_no_derived_lemma_for_a_liveness_proof(tmp_path):
+    path = tmp_path / "spec.accord"
+    text = f"{READS_BACK}safety read: Node.done implies Db.held\n"
+    path.write_text(text)
+    assert accordant.infer(path, jobs=1, write=True, cache=False).exit_code == 0
+    assert not re.search(r"\.answered|_answer", path.read_text())
+    assert accordant.verify(path, jobs=1, infer=False).claim("ends").status == "proved"
+
+
+@pytest.mark.slow
+def test_what_two_winning_answers_would_mean_is_left_to_the_derivation():
+    one = compile_spec("tests/services/specs/commit.accord")
+    options = VerifyOptions(600, 1, search=False, instances=False)
+    proof = outlined(one, infer(one.model).invariants, options, 600)
+    assert not re.search(r"\.answered|_answer", text_of(proof.invariants))
 
 
 @pytest.mark.ci

@@ -4,6 +4,7 @@
 | --- | --- |
 | a task that waits at an `await` | before that statement |
 | the answer to a call | after that statement, with the name that the answer gets there |
+| such an answer, and where other tasks wait | there too; the other tasks stay quantified |
 | a delayed call | before each `await` of the operation, with the arguments that it has there |
 
 An outline also claims its formula at the later awaits of its block, so it may be false.
@@ -28,7 +29,7 @@ _LATE = re.compile(r"delayed\((?P<operation>\w+\.\w+)\((?P<arguments>[\w, ]*)\)\
 
 @dataclass(frozen=True, slots=True)
 class _Subject:
-    """The task of which a clause speaks: that of the variable `node`, for the variables `keys`."""
+    """The task of which a clause speaks: that of a variable or single `node`, for some `keys`."""
 
     node: str
     task: str
@@ -51,18 +52,25 @@ class Topic(Enum):
 def topic_of(clause: Clause, awaits: Sequence[Await]) -> Topic | None:
     """Return the topic of a clause; None if it is about no task and no call."""
     names = [name for _, name in _parts(clause, awaits)]
-    if any(name in (ANSWERED, DELAYED) or re.search(r"_answer(_\d+)?$", name) for name in names):
+    if any(map(_is_of_a_call, names)):
         return Topic.ANSWER
     if any("delayed(" in text for text in clause.literals):
         return Topic.LATE_CALL
     return Topic.WAITING_TASK if names else None
 
 
+def _is_of_a_call(name: str) -> bool:
+    """Whether a part of a task says how far its call is, or what the answer is."""
+    return name in (ANSWERED, DELAYED) or re.search(r"_answer(_\d+)?$", name) is not None
+
+
 def outlines_for(clause: Clause, awaits: Sequence[Await]) -> list[Outline]:
     """Return the outlines that would replace a clause; none if it cannot be restated."""
     subjects = {subject for subject, _ in _parts(clause, awaits)}
-    if len(subjects) > 1:
-        return []
+    if len(subjects) > 1:  # an outline for the task with the answer can quantify over the others
+        subjects = {subject for subject, name in _parts(clause, awaits) if _is_of_a_call(name)}
+        if len(subjects) != 1:
+            return []
     found = list(
         _of_task(clause, subjects.pop(), awaits) if subjects else _of_late_call(clause, awaits)
     )
@@ -75,7 +83,8 @@ def _parts(clause: Clause, awaits: Sequence[Await]) -> Iterator[tuple[_Subject, 
     types, keyed = dict(clause.variables), {(one.role, one.task): one.keys for one in awaits}
     for text in clause.literals:
         for part in _PART.finditer(text):
-            keys = keyed.get((types.get(part["node"], ""), part["task"]))
+            role = types.get(part["node"], part["node"])  # a single node has its role's name
+            keys = keyed.get((role, part["task"]))
             if keys is not None:
                 index = re.match(_KEY, text[part.end() :]) if keys else None
                 given = tuple(index["key"].split(", ")) if index else ()
@@ -87,13 +96,14 @@ def _of_task(
 ) -> Iterator[Outline | None]:
     """Yield an outline for each await of which a clause speaks; None if it can have none."""
     types = dict(clause.variables)
-    names = {name for _, name in _parts(clause, awaits)} - {AWAITS, ANSWERED, DELAYED}
+    own = {name for other, name in _parts(clause, awaits) if other == subject}
+    names = own - {AWAITS, ANSWERED, DELAYED}
     if not types.keys() >= {*subject.keys} or len({*subject.keys}) < len(subject.keys):
         return
     if not names and _at(clause, subject, IDLE, answered=False) is not None:
         return
     for one in awaits:
-        if (one.role, one.task) != (types[subject.node], subject.task):
+        if (one.role, one.task) != (types.get(subject.node, subject.node), subject.task):
             continue
         if names <= one.locals.keys() and (rest := _at(clause, subject, one.label, answered=False)):
             yield _outline(_in_code(rest, subject, one, one.locals), one, after=False)

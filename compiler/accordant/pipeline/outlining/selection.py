@@ -106,10 +106,13 @@ class _Selection:
             if (rest := self._needed(optional, required, more)) is not None:
                 outlines = more
                 needed = [*required, *rest]
-        if not outlines and len(needed) == len(self._every):
-            return None
-        proof = Outlined(outlines, tuple(self._declarations({*needed})))
-        return proof if self._suffices(proof) else None
+        # Lemmas about the answers of two tasks are derived only where a proof fails without them.
+        without_answers = [clause for clause in needed if topics[clause] is not Topic.ANSWER]
+        for kept in dict.fromkeys((frozenset(without_answers), frozenset(needed))):
+            proof = Outlined(outlines, tuple(self._declarations(kept)))
+            if (outlines or len(kept) < len(self._every)) and self._suffices(proof):
+                return proof
+        return None
 
     def _distinct(self, groups: Iterable[Sequence[Outline]]) -> tuple[Outline, ...]:
         outlines = (outline for group in groups for outline in group)
