@@ -16,6 +16,8 @@ from tests.command.test_terminal import terminal
 OPEN = LOCKSTEP + "safety trivial: Node.a >= 0\n"
 """`in_step` needs inference, and `trivial` nothing."""
 
+TWICE = "invariant twice: Node.b = 2 * Node.a\n"
+
 STEP = "Node.on_request_go does not preserve in_step:"
 
 
@@ -88,12 +90,17 @@ def test_quick_says_what_it_left_out_and_uses_the_last_proof(spec, monkeypatch):
 
 @pytest.mark.ci
 def test_the_verdict_on_an_upgrade_says_what_quick_left_out(spec):
-    Path("old.accord").write_text(OPEN)
+    """The new version's invariant holds in the old one only because `c` stays zero."""
+    new = OPEN.replace("    b: int\n", "    b: int\n    c: int\n")
+    Path("old.accord").write_text(
+        new.replace("b += 2", "b += 2 + c\n        c := 3 * c + b - 2 * a")
+    )
+    Path(spec).write_text(new + TWICE)
     result = run(
         "verify", spec, "--from", "old.accord", "--quick", "--search", "0.1", "--jobs", "1"
     )
-    assert result.code != 0
-    assert "--quick left out inference" in result.out.splitlines()[-1]
+    last = result.out.splitlines()[-1]
+    assert "--quick left out inference and the long search for the upgrade" in last
 
 
 def test_quick_has_nothing_to_add_to_a_refutation():

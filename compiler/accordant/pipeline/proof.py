@@ -99,7 +99,8 @@ def _not_tried(report: Report, settings: VerifySettings, can_infer: bool) -> Ite
     if is_open or (settings.counterexamples > 1 and report.executions):
         yield "the long search for a counterexample"
     checks = (*report.linearizabilities, *report.in_instances, *report.scenarios)
-    if any(
+    # A written proof of liveness also needs a search, for an execution in which its goal is due.
+    if any(result.is_open for result in report.eventualities) or any(
         check.status == "unknown" or (isinstance(check.verdict, Possible) and check.verdict.skipped)
         for check in checks
     ):
