@@ -102,6 +102,12 @@ def test_a_small_spec_gets_a_shortest_counterexample_without_c(without_c):
     assert found.bound == "with 1 Voter, 2 Candidate, no execution has fewer steps"
 
 
+def test_a_violated_invariant_does_not_end_the_look(without_c):
+    text = ELECTION.replace("durable voted", "voted")
+    model = model_of(f"{text}invariant nobody_votes: forall v: Voter: v.voted is none\n")
+    assert [*first_look(model, ["nobody_votes", "one_leader"])] == ["one_leader", "nobody_votes"]
+
+
 def test_a_right_small_spec_costs_little(without_c):
     model = model_of(ELECTION)
     search = EvaluatedSearch(model)

@@ -115,7 +115,7 @@ def smallest_scopes(model: Model, needs: Iterable[Needs] = ()) -> Iterator[Scope
 
     They have one node or value of each sort, and two ordered values above zero.
     """
-    least = _named(model, Sizes(1, 1, 3, 2, link=max(2, burst(model)), fresh=2, call=1), {})
+    least = _named(model, Sizes(1, 1, 3, 3, link=max(2, burst(model)), fresh=2, call=1), {})
     named = dict.fromkeys(_enlarged(least, need) for need in needs)
     for sizes in sorted(named, key=lambda sizes: Scope(sizes).total):
         yield from with_parameters(model, sizes)

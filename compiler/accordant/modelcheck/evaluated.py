@@ -6,11 +6,11 @@ other misses. Neither proves anything.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import cached_property
 from weakref import finalize
 
-from accordant.deadline import allowance, meter, spend
+from accordant.deadline import Deadline, allowance, meter, spend
 from accordant.model.system import Model
 from accordant.modelcheck.enumeration import search_scopes, smallest_scopes
 from accordant.modelcheck.liveness.timed_calls import with_named_fields
@@ -24,6 +24,9 @@ from accordant.verdict import Reachable
 _TURN = 0.03
 """The work of a turn of either search."""
 
+_INVARIANTS_TURN = 0.01
+"""The same for width-based search of invariants, while another claim is asked about too."""
+
 _LEAST = 0.001
 """The work that a turn counts at least."""
 
@@ -31,7 +34,7 @@ _LEAST = 0.001
 class EvaluatedSearch:
     """Both searches of one model. Each question continues where the last one has stopped.
 
-    `work`: what they have done so far.
+    `work`: what they have done so far. `invariants`: the claims that only support others.
     """
 
     def __init__(self, model: Model, hints: Iterable[Needs] = (), seed: int = 0) -> None:
@@ -43,6 +46,8 @@ class EvaluatedSearch:
         self._needs = claim_needs(model)
         ranked = search_scopes(model, (*self._needs.values(), *self._hints))
         self._scopes = tuple(dict.fromkeys(scope for _, scope in ranked))
+        self.invariants = _invariants(model)
+        self._widths: dict[bool, WidthSearch] = {}
         self.walks = Walks(model, self._scopes, seed)
 
     @cached_property
@@ -51,15 +56,26 @@ class EvaluatedSearch:
         return simplified(self.model, claims(self.model))
 
     @cached_property
-    def _width(self) -> WidthSearch:
-        invariants = {p.name for p in self.model.properties if p.kind == "invariant"}
-        needs = [own for name, own in self._needs.items() if name not in invariants]
-        smallest = smallest_scopes(self.model, (*needs, *self._hints))
-        scopes = tuple(dict.fromkeys((*smallest, *self._scopes)))
-        model = with_named_fields(self.simplified) if self.model.calls else self.simplified
-        width = WidthSearch(model, scopes, claim_needs(model), self._seed)
-        finalize(self, width.close)  # its suspended searches form a cycle with it
-        return width
+    def _searched(self) -> Model:
+        return with_named_fields(self.simplified) if self.model.calls else self.simplified
+
+    def _width(self, of_invariants: bool) -> WidthSearch:
+        """Return the search for the invariants, or that for the other claims.
+
+        They are apart, since checking many invariants in each state would slow down the other.
+        """
+        if of_invariants not in self._widths:
+            needs = {
+                name: own
+                for name, own in claim_needs(self._searched).items()
+                if (name in self.invariants) == of_invariants
+            }
+            smallest = smallest_scopes(self.model, (*needs.values(), *self._hints))
+            scopes = tuple(dict.fromkeys((*smallest, *self._scopes)))
+            width = WidthSearch(self._searched, scopes, needs, self._seed)
+            finalize(self, width.close)  # its suspended searches form a cycle with it
+            self._widths[of_invariants] = width
+        return self._widths[of_invariants]
 
     def violations(self, names: Collection[str] | None, work: float) -> Iterator[Reachable]:
         """Yield an execution for each of some claims, or of all, that is found to be violated.
@@ -71,20 +87,37 @@ class EvaluatedSearch:
         while left and deadline.remaining > 0:
             before = meter().done
             spend(_LEAST)
-            found = self._width_violation(left, min(_TURN, deadline.work_left))
-            if found is None:
-                found = next(self.walks.violations(left, min(_TURN, deadline.work_left)), None)
+            found = self._round(left, deadline)
             self.work += meter().done - before
             if found is not None:
                 left.remove(found.name)
                 yield found
 
-    def _width_violation(self, names: Collection[str], work: float) -> Reachable | None:
-        if (found := self._width.violation(names, work)) is None:
+    def _round(self, names: Collection[str], deadline: Deadline) -> Reachable | None:
+        """Give each search a turn."""
+        invariants = [name for name in names if name in self.invariants]
+        others = [name for name in names if name not in self.invariants]
+        turns = ((others, _TURN), (invariants, _INVARIANTS_TURN if others else _TURN))
+        for asked, turn in turns:
+            if asked and (found := self._width_violation(asked, min(turn, deadline.work_left))):
+                return found
+        return next(self.walks.violations(names, min(_TURN, deadline.work_left)), None)
+
+    def _width_violation(self, names: Sequence[str], work: float) -> Reachable | None:
+        width = self._width(names[0] in self.invariants)
+        if (found := width.violation(names, work)) is None:
             return None
         scope, violation = found
-        trace = replay(self._width.model, violation.start, violation.steps)
+        trace = replay(width.model, violation.start, violation.steps)
         if trace is None:
             raise ReplayError("an execution to a violating state does not replay")
         trace = retimed(self.model, Reachable(violation.claim, trace)).trace
         return self.walks.shortened(scope, trace.states[0], trace.steps, violation.claim)
+
+
+def _invariants(model: Model) -> set[str]:
+    """Return the names of the written invariants, and of the assertions that outlines make."""
+    outlines = {outline.span for outline in model.outlines}
+    asserted = (one for action in model.actions for one in action.assertions)
+    names = {one.name for one in asserted if one.span in outlines}
+    return names | {p.name for p in model.properties if p.kind == "invariant"}

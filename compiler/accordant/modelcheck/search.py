@@ -161,7 +161,7 @@ class Search:
         Invariants are there for the sake of other claims. So they come last, and their violation
         does not end the search.
         """
-        invariants = {p.name for p in self.model.properties if p.kind == "invariant"}
+        invariants = self._evaluated.invariants
         met: dict[str, Reachable] = {}
         for found in self._evaluated.violations(names, work):
             met[found.name] = found

@@ -10,9 +10,10 @@ The search proves nothing: it tells states apart only by their facts, and sample
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from random import Random
+from typing import cast
 
 from accordant.deadline import spend
 from accordant.finite.priority import HandlerPriority
@@ -20,6 +21,7 @@ from accordant.finite.ranges import size_of
 from accordant.finite.stepping import Change, changed
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
+from accordant.model.clocks import NANOSECONDS
 from accordant.model.system import Action, Model, Ticked
 from accordant.model.term import Symbol, Var, symbols_of
 from accordant.modelcheck.watch import Watch
@@ -36,6 +38,12 @@ _DEPTH = 80
 
 _DRAWS = 24
 """How often the inputs of an action are drawn if they are too many to enumerate."""
+
+_APART = 1.1
+"""The ratio below which two ticks differ only a little."""
+
+_TICK = 1e-4
+"""The further work of a tick."""
 
 _STATE = 4e-5
 _GUARD = 6e-6
@@ -123,8 +131,12 @@ class Stepper:
 class BestFirst:
     """The search of one slice from one initial state."""
 
-    def __init__(self, stepper: Stepper, part: Slice, facts: Facts, start: Structure) -> None:
+    def __init__(
+        self, stepper: Stepper, part: Slice, facts: Facts, start: Structure, fine: bool
+    ) -> None:
+        """`fine`: whether to take ticks that differ only a little."""
         self._stepper = stepper
+        self._fine = fine
         self._machine = machine(stepper.model)
         self._actions = part.actions
         self._facts = facts
@@ -164,7 +176,6 @@ class BestFirst:
                     after = changed(node.state, move.changes)
                     if (claim := watch.after(node.state, move.step, after)) is not None:
                         found.append(Violation(claim, self._start, [*_path(node), move.step]))
-                        continue
                 if is_new and node.depth < _DEPTH:
                     self._enqueue(node, move, facts)
         spend(_CHILD * sum(map(len, node.moves)))
@@ -212,19 +223,33 @@ class BestFirst:
 
     def _moves(self, action: Action, state: Structure) -> Sequence[_Move]:
         moves = []
-        for step in self._stepper.steps(action, state):
+        steps = self._stepper.steps(action, state)
+        trigger = action.trigger
+        if isinstance(trigger, Ticked) and not self._fine:
+            steps = _far_apart(steps, trigger.amount)
+        before_tick = self._facts.of_readings(state) if isinstance(trigger, Ticked) else 0
+        for step in steps:
             changes = self._machine.changes(action, state, step.arguments)
             spend(_MOVE + _ROW * sum(len(c.gained) + len(c.lost) + 1 for c in changes.values()))
             lost, gained = self._facts.changed(state, changes)
-            if isinstance(action.trigger, Ticked):
-                spend(_MOVE)
-                old, new = self._facts.aged(state, changed(state, changes))
-                lost |= old
-                gained |= new
+            if isinstance(trigger, Ticked):
+                spend(_TICK)
+                lost |= before_tick
+                gained |= self._facts.of_readings(changed(state, changes))
             affects_claims = not self._claimed.isdisjoint(changes)
             if changes or action.assertions:
                 moves.append(_Move(step, changes, lost, gained, affects_claims))
         return moves
+
+
+def _far_apart(ticks: Iterable[Step], amount: Var) -> list[Step]:
+    """Return the longest of each group of similar ticks, without those of about a millisecond."""
+    by_length = {cast(int, tick.arguments[amount]): tick for tick in ticks}
+    kept: list[int] = []
+    for length in sorted(by_length, reverse=True):
+        if not kept or _APART * NANOSECONDS < length < kept[-1] / _APART:
+            kept.append(length)
+    return [by_length[length] for length in reversed(kept)]
 
 
 def _path(node: _Node) -> list[Step]:

@@ -8,7 +8,7 @@ spec's constants, a long list by its ends, and a reading of a clock by its age.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Hashable, Iterable, Mapping, Set
+from collections.abc import Hashable, Iterable, Mapping, Sequence, Set
 from enum import IntEnum
 from typing import cast
 
@@ -28,21 +28,23 @@ _ENDS = 2
 
 
 class Facts:
-    """Numbers the facts about some symbols, in the order in which they are met."""
+    """Numbers the facts about some symbols, in the order in which they are met.
 
-    def __init__(self, model: Model, symbols: Set[Symbol]) -> None:
+    `timed`: the symbols that may hold readings of clocks.
+    """
+
+    def __init__(self, model: Model, symbols: Set[Symbol], fine: bool) -> None:
+        """`fine`: whether ages are told apart at each of the spec's durations."""
         self._bits: dict[Symbol, dict[Hashable, int]] = {
             symbol: {} for symbol in model.symbols if symbol in symbols and symbol.kind != "clock"
         }
+        self._facts: dict[Hashable, int] = {}
         self._actions: dict[str, int] = {}
         self._count = 0
         self._marks = integer_range(model, {}, _RADIUS)
         self._layout = model.clocks if has_ticks(model) else None
         self.timed = timed_symbols(model)
-        spans = durations(model) if self._layout else []
-        self._ages = sorted(
-            {sign * n + d for n in (0, *spans) for sign in (1, -1) for d in (-1, 0)}
-        )
+        self._ages = _ages(durations(model) if self._layout else [], fine)
 
     def of(self, state: Structure) -> int:
         """Return the facts of a state."""
@@ -54,13 +56,10 @@ class Facts:
             self._actions[name] = self._new_bit()
         return self._actions[name]
 
-    def aged(self, before: Structure, after: Structure) -> tuple[int, int]:
-        """Return the facts about readings before and after a tick."""
+    def of_readings(self, state: Structure) -> int:
+        """Return those facts of a state that a tick can change."""
         timed = [symbol for symbol in self._bits if symbol in self.timed]
-        return (
-            self._of_symbols(before, timed, self._now(before)),
-            self._of_symbols(after, timed, self._now(after)),
-        )
+        return self._of_symbols(state, timed, self._now(state))
 
     def changed(self, state: Structure, changes: Mapping[Symbol, Change]) -> tuple[int, int]:
         """Return the facts that a step removes from a state, and those that it adds."""
@@ -101,18 +100,15 @@ class Facts:
         return found
 
     def _bit(self, symbol: Symbol, row: Row, now: int) -> int:
+        is_timed = symbol in self.timed
+        exact = (now, row) if is_timed else row
         known = self._bits[symbol]
-        if symbol in self.timed:
-            key: Hashable = self._timed_row(symbol, row, now)
-        elif (bit := known.get(row)) is not None:
-            return bit
-        else:
-            key = ("rounded", self._rounded(row))
-        if key not in known:
-            known[key] = self._new_bit()
-        if symbol not in self.timed:
-            known[row] = known[key]
-        return known[key]
+        if (bit := known.get(exact)) is None:
+            fact = symbol, self._timed_row(symbol, row, now) if is_timed else self._rounded(row)
+            if fact not in self._facts:
+                self._facts[fact] = self._new_bit()
+            bit = known[exact] = self._facts[fact]
+        return bit
 
     def _new_bit(self) -> int:
         self._count += 1
@@ -142,6 +138,12 @@ class Facts:
             else self._rounded((value,))
             for value in row
         )
+
+
+def _ages(spans: Sequence[int], fine: bool) -> list[int]:
+    """Return the greatest age of each class but the last. A deadline's age is negative at first."""
+    bounds = [0, *spans, *(-span for span in spans)] if fine else [0]
+    return sorted({age for bound in bounds for age in (bound - 1, bound)})
 
 
 class Novelty(IntEnum):

@@ -13,6 +13,7 @@ from accordant.deadline import Deadline, OutOfTime, allowance, spend
 from accordant.finite.integers import needs_range
 from accordant.finite.ranges import renewed
 from accordant.finite.structure import Structure, Value
+from accordant.finite.timed import has_ticks
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
 from accordant.model.term import INT, Sort
@@ -23,14 +24,15 @@ from accordant.modelcheck.scope import Scope, carriers
 from accordant.modelcheck.watch import Watch
 from accordant.modelcheck.width.best_first import BestFirst, Stepper, Violation
 from accordant.modelcheck.width.facts import Facts, Novelty
-from accordant.modelcheck.width.slices import Dependencies
+from accordant.modelcheck.width.slices import Dependencies, Slice
 from accordant.turns import Share, Turns, interleave
 
 _FEW_INTEGERS = (-1, 0, 1, 2)
 """The values of integer inputs in most instances."""
 
-_WHOLE_RANGE = 2
-"""So many of the first instances are also searched with the whole range of integers."""
+_FINE = 2
+"""So many of the first instances are also searched *finely*: with the whole range of integers,
+with all ticks that the evaluator selects, and with more classes of ages."""
 
 _STARTS = 3
 """The most initial states of an instance that are searched."""
@@ -39,13 +41,14 @@ _STATES = 16
 """The states of one turn."""
 
 _NEXT = 0.6
-"""The share of an instance with novel states, relative to that of the one before it."""
+"""The factor on the share of an instance with novel states, for each such instance before it."""
 
 _LEAST_WEIGHT = 0.01
-"""The least share of such an instance, relative to that of the first."""
+"""The least product of those factors."""
 
-_WITHOUT_NOVELTY = 0.3
-"""The share of the first instance once it has no novel states; the n-th gets 1/n of that."""
+_WITHOUT_NOVELTY = 0.5
+_ALIKE = 3
+"""Without novel states, the n-th instance has 1/n of this share; the first few have the same."""
 
 _HEAD_START = 0.004
 """The work that an instance is taken to have done before its first turn."""
@@ -72,7 +75,7 @@ class WidthSearch:
         dependencies = Dependencies(model)
         self._stepper = Stepper(model, dependencies.inputs, seed)
         self._slices = dependencies.slices(claims)
-        self._facts = {part: Facts(model, part.symbols) for part in self._slices}
+        self._facts: dict[tuple[Slice, bool], Facts] = {}
         self._watches = {part: Watch(model, part.claims) for part in self._slices}
         self._found: dict[str, _Found] = {}
         self._asked: Collection[str] = claims
@@ -113,24 +116,24 @@ class WidthSearch:
         weight = 1.0
         for number, share in enumerate(self._shares.values(), 1):
             if share in self._novel:
-                share.weight = weight
+                share.weight = weight * 2 / (1 + number)
                 weight = max(weight * _NEXT, _LEAST_WEIGHT)
             else:
-                share.weight = _WITHOUT_NOVELTY / number
+                share.weight = _WITHOUT_NOVELTY / max(_ALIKE, number)
 
     def _without_novelty(self, share: Share[_Found]) -> None:
         if share in self._novel:
             self._novel.remove(share)
             self._set_weights()
 
-    def _search(self, scope: Scope, whole_range: bool) -> Turns[_Found]:
+    def _search(self, scope: Scope, fine: bool) -> Turns[_Found]:
         """Search an instance. Its slices and initial states take turns, the most novel first."""
-        share = self._shares[scope, whole_range]
+        share = self._shares[scope, fine]
         parts = [p for p in self._slices if any(meets(scope, self._needs[n]) for n in p.claims)]
-        while (initial := self._starts(scope, whole_range) if parts else []) is None:
+        while (initial := self._starts(scope, fine) if parts else []) is None:
             yield None
         searches = [
-            (part, BestFirst(self._stepper, part, self._facts[part], start))
+            (part, BestFirst(self._stepper, part, self._facts_of(part, fine), start, fine))
             for start in initial
             for part in parts
         ]
@@ -147,6 +150,11 @@ class WidthSearch:
                 yield self._known()
         self._without_novelty(share)
 
+    def _facts_of(self, part: Slice, fine: bool) -> Facts:
+        if (part, fine) not in self._facts:
+            self._facts[part, fine] = Facts(self.model, part.symbols, fine)
+        return self._facts[part, fine]
+
     def _note(self, scope: Scope, violations: Iterable[Violation]) -> None:
         """Keep the first violation of each claim, which is then watched no more."""
         for violation in violations:
@@ -157,11 +165,11 @@ class WidthSearch:
                 else:
                     self._watches.pop(part, None)
 
-    def _starts(self, scope: Scope, whole_range: bool) -> list[Structure] | None:
+    def _starts(self, scope: Scope, fine: bool) -> list[Structure] | None:
         """Return a few initial states, most faulty nodes first; None if the deadline passes."""
         model = self.model
         known: dict[Sort, tuple[Value, ...]] = dict(carriers(model, scope))
-        if INT in known and not whole_range:
+        if INT in known and not fine:
             known = renewed({**known, INT: _FEW_INTEGERS})
         for declaration in model.sorts_of(SetSort):
             known[declaration.sort] = small_sets(declaration.element, known)
@@ -178,9 +186,9 @@ class WidthSearch:
 
 
 def _plans(model: Model, scopes: Sequence[Scope]) -> Iterator[tuple[Scope, bool]]:
-    """Yield each instance, with whether its inputs take the whole range of integers."""
-    ranged = needs_range(model)
+    """Yield each instance, with whether it is searched finely."""
+    differs = needs_range(model) or has_ticks(model)
     for number, scope in enumerate(scopes):
         yield scope, False
-        if ranged and number < _WHOLE_RANGE:
+        if differs and number < _FINE:
             yield scope, True

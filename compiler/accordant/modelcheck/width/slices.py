@@ -49,7 +49,7 @@ class Dependencies:
     def slices(self, names: Collection[str]) -> list[Slice]:
         """Return slices for some claims, the smallest first. Similar ones are merged.
 
-        A written invariant is there for the sake of other claims, and gets no slice of its own.
+        Written invariants can be many, so they get no slices of their own.
         """
         invariants = {p.name for p in self._model.properties if p.kind == "invariant"}
         cones = {name: _cone(self._roots[name], self._sources) for name in names}
