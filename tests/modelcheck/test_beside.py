@@ -114,7 +114,7 @@ def test_both_searches_get_the_time_limit_unless_an_option_says_less(
         return find(one, options, progress, seconds, *rest)
 
     monkeypatch.setattr(found, "_find", unlucky)
-    monkeypatch.setattr(found, "Beside", lambda *q: searches.append(Scripted(*q)) or searches[-1])
+    monkeypatch.setattr(found, "Beside", lambda q, _: searches.append(Scripted(q)) or searches[-1])
     path = written(tmp_path, ALARM)
     assert accordant.verify(path, timeout=1000, cache=False, **given).status == "proved"
     assert len({seed for seed, _ in attempts}) == 3
