@@ -11,7 +11,7 @@ from msgspec import convert, structs
 from accordant.describe import common
 from accordant.describe.calls import title
 from accordant.describe.common import place, range_of
-from accordant.describe.failure import failure_of
+from accordant.describe.failure import failure_of, is_bookkeeping
 from accordant.describe.graph import claim_text, proof_graph
 from accordant.describe.liveness_proof import liveness_proof
 from accordant.diagnostics import Diagnostic, Span
@@ -260,7 +260,10 @@ def _failure(report: Report, path: str) -> doc.Failure | None:
         obligation=chosen,
         additions=[doc.Lemma(*one) for one in report.inferred.facts or report.inferred.nearly],
         exhausted=report.inferred.exhausted,
-        lemmas=[doc.Lemma(node.name, node.text) for node in failure.lemmas],
+        lemmas=[
+            doc.Lemma(node.name, node.text, is_bookkeeping(report.model, node.text))
+            for node in failure.lemmas
+        ],
         stalled=report.inferred.stalled,
         cut_short=report.inferred.cut_short,
     )

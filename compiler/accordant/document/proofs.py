@@ -324,10 +324,11 @@ class Relevant(Record, frozen=True):
 
 
 class Lemma(Record, frozen=True):
-    """An inferred declaration."""
+    """An inferred declaration. A `bookkeeping` one names an answer under way or a late call."""
 
     name: str
     text: str
+    bookkeeping: bool = False
 
 
 class Failure(Record, frozen=True):

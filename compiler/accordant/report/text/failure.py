@@ -93,16 +93,21 @@ def failure_lines(
 
 
 def _lemma_lines(failure: Failure, width: int) -> list[str]:
-    """Return the formulas of the first few proved lemmas, and the number of the others."""
-    texts = [*dict.fromkeys(_formula(one.name, one.text) for one in failure.lemmas)]
+    """Return the formulas of the first few proved lemmas, and the number of the others.
+
+    Those about the prover's bookkeeping are only counted, since users write outlines instead.
+    """
+    is_hidden = {_formula(one.name, one.text): one.bookkeeping for one in failure.lemmas}
     lines: list[str] = []
-    for number, text in enumerate(texts):
+    left = len(is_hidden)
+    for text in (text for text, hidden in is_hidden.items() if not hidden):
         own = wrap(text, width - _LABEL, subsequent_indent="    ", break_on_hyphens=False)
         if len(lines) + len(own) > _LEMMA_LINES:
-            rest = len(texts) - number
-            lines.append(f"{f'and {rest} more' if lines else rest}, which `--details` lists")
             break
         lines += own
+        left -= 1
+    if lines and left:
+        lines.append(f"and {left} more, which `--details` lists")
     return _labelled("lemmas", lines)
 
 
