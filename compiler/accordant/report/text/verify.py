@@ -366,6 +366,26 @@ def _findings(document: Verification) -> Iterator[str]:
     yield from (f"  note: {text}" for text in note_texts(document.on_demand))
 
 
+def _errors_first(
+    groups: list[list[Property | ModelChecked]],
+) -> list[list[Property | ModelChecked]]:
+    """Put first the executions in which code raises, such as by an index out of range.
+
+    The model continues past such a step, but a node does not. So another counterexample that is no
+    shorter may only show what the model makes of the missing value.
+    """
+
+    def length(group: list[Property | ModelChecked]) -> int:
+        execution = group[0].execution
+        return 0 if execution is None else len(execution.steps)
+
+    def is_early_error(group: list[Property | ModelChecked]) -> bool:
+        raises = any(one.name.startswith(("index in range", "non-empty set for")) for one in group)
+        return raises and length(group) <= length(groups[0])
+
+    return sorted(groups, key=lambda group: not is_early_error(group))
+
+
 def _executions(document: Verification, details: bool) -> Iterator[str]:
     """Yield each counterexample once, and the execution of a scenario that was selected.
 
@@ -387,6 +407,7 @@ def _executions(document: Verification, details: bool) -> Iterator[str]:
                 same.append(one)
         else:
             groups.append([one])
+    groups = _errors_first(groups)
     shown = [g for g in groups if any(one.name not in quiet for one in g)] or groups[:1]
     asked = {*document.selected, *(one.name for one in document.properties if one.others)}
     if not details:
