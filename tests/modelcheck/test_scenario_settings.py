@@ -11,7 +11,7 @@ from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.scenarios import search
 from accordant.modelcheck.scenarios.search import decide
 from accordant.modelcheck.search import Search
-from accordant.pipeline import lemmas
+from accordant.pipeline import lemmas, shallow_bugs
 from accordant.pipeline.claims import VerifyOptions
 from accordant.verdict import Impossible, NotReached, Reachable, ScenarioResult, Unknown
 
@@ -106,6 +106,7 @@ def test_an_undecided_scenario_continues_beside_the_search(monkeypatch: pytest.M
 
     monkeypatch.setattr(search, "decide", slow)
     monkeypatch.setattr(Search, "find_violation", lambda *given: NotReached("nothing"))
+    monkeypatch.setattr(shallow_bugs, "with_shallow_bugs", lambda model, options, *_: options)
     monkeypatch.setattr(lemmas, "Beside", beside)
     one = compile_text(spec(ALL.format(1, "true"), "violation of stays"))
     report = lemmas.verify_with_found(one, VerifyOptions(timeout=3600), lambda *told: None, 200.0)

@@ -17,7 +17,7 @@ from accordant.verdict import Reachable
 _PER_ACTION = 0.002
 """The work of a first look, times the square of the number of actions."""
 
-_PER_INVARIANT = 0.1
+_PER_INVARIANT = 0.06
 """More work for each written invariant. A written proof that fails often points to a bug."""
 
 _LEAST = 0.08
