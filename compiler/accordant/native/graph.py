@@ -10,10 +10,11 @@ import ctypes
 import math
 from array import array
 from collections.abc import Iterable
+from math import inf
 from typing import Literal, TypeAlias, get_args
 from weakref import finalize
 
-from accordant.deadline import spend
+from accordant.deadline import OutOfTime, spend
 from accordant.native.build import load
 from accordant.native.layout import WORD, Layout
 from accordant.native.renewal import Renewals
@@ -33,9 +34,14 @@ _EDGE, _WORD = 1e-7, 5e-9
 class NativeGraph:
     """One compiled instance. All results are copies; no pointer to C's memory leaves this class."""
 
-    def __init__(self, layout: Layout, labels: Labels, renewals: Renewals | None = None) -> None:
-        """Compile the instance. Raises `NoCompiler`."""
+    def __init__(
+        self, layout: Layout, labels: Labels, renewals: Renewals | None = None, most: float = inf
+    ) -> None:
+        """Compile the instance. Raises `NoCompiler`, or `OutOfTime` above the `most` work."""
         program = write_graph(layout, labels)
+        if program.compilation > most:
+            spend(most)
+            raise OutOfTime
         library = self._library = load(program.files)
         self._edge = _EDGE + _WORD * layout.words
         number, pointer = ctypes.c_uint64, ctypes.c_void_p

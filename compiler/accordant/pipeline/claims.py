@@ -97,7 +97,7 @@ _AFTER_VIOLATION = 1.0
 """If a bug is known before the proof, so much work goes into each of these: the attempts that fail,
 counterexamples to induction, and proofs that do without what has failed."""
 
-_LIVENESS_IF_UNSAFE = 3.0
+_LIVENESS_IF_UNSAFE = 2.0
 """The work for all liveness claims once a property is refuted, unless the options ask for one."""
 
 _SCENARIO_SHARE = 1 / 3

@@ -159,7 +159,9 @@ class Instance:
             self.large = not self.space.complete
         if self.large:
             with suppress(*[NoCompiler] * (self.layout.zones is None)):  # only C has zones
-                self.space = CompiledGraph(self.layout, self.labels, self._renewals)
+                self.space = CompiledGraph(
+                    self.layout, self.labels, self._renewals, deadline.work_left
+                )
         limit, stage = limit if self.compiled else max(1, limit // slower), STAGE
         while True:
             self.space.expand(min(stage, limit), deadline)

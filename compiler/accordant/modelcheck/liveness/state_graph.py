@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache
+from math import inf
 from typing import Any, NamedTuple, TypeVar
 
 from accordant.deadline import Deadline
@@ -204,10 +205,12 @@ class StateGraph:
 class CompiledGraph(StateGraph):
     """The graph in C. Python decodes only the states that it is asked about."""
 
-    def __init__(self, layout: Layout, labels: Labels, renewals: Renewals | None = None) -> None:
-        """Raise `NoCompiler` if the instance cannot be compiled."""
+    def __init__(
+        self, layout: Layout, labels: Labels, renewals: Renewals | None = None, most: float = inf
+    ) -> None:
+        """Raise `NoCompiler` if the instance cannot be compiled; for `most`, see `NativeGraph`."""
         super().__init__(layout, labels, renewals)
-        self._native = NativeGraph(layout, labels, renewals)
+        self._native = NativeGraph(layout, labels, renewals, most)
 
     def expand(self, limit: int, deadline: Deadline) -> None:
         """See `StateGraph`. Large states and many successors lower the limit; see `_WORK`."""
