@@ -102,6 +102,43 @@ invariant c: forall c: Candidate:
     assert result.data["inferred"] == []
 
 
+PINGS = """protocol Pings
+request Go
+message Ping(loud: bool)
+output Whisper
+role Node:
+    bad: bool
+    on request Go: broadcast Ping(true) to Node
+    on Ping(loud):
+        if not loud: bad := true
+safety good: forall n: Node: not n.bad
+"""
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    "handler",
+    [
+        "on Ping(loud) when not loud: output Whisper",
+        "on Ping(loud) when not loud: bad := not loud and loud",
+        "on Ping(loud): output Whisper",
+    ],
+)
+def test_needless_lemmas_of_the_last_run_change_no_verdict(verify, handler):
+    assert "1 lemma derived" in verify(PINGS).text
+    result = verify(PINGS.replace("on Ping(loud):\n        if not loud: bad := true", handler))
+    assert result.status == "proved"
+    assert "derived" not in result.text
+
+
+@pytest.mark.ci
+def test_a_liveness_proof_gets_no_needless_lemma_of_the_last_run(verify, monkeypatch):
+    live = "eventually ends: true leads to true\n    proof:\n        inductive true\n"
+    verify(PINGS + live, search=0.1)
+    monkeypatch.setattr(Guesses, "_derived", forbidden)
+    verify(PINGS.replace("bad := true", "output Whisper") + live, search=0.1)
+
+
 @pytest.mark.parametrize(
     "false",
     [

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import partial
+from functools import cached_property, partial
+from typing import NamedTuple
 
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled
@@ -15,6 +16,14 @@ from accordant.pipeline.extended_proof import verify_with
 from accordant.pipeline.last_run import recall, record
 from accordant.pipeline.linearizable import Tell
 from accordant.verdict import Report
+
+
+class _Proof(NamedTuple):
+    """A `report` in which all is proved with some `lemmas`, which are `inferred` or all derived."""
+
+    report: Report
+    lemmas: Sequence[Declaration]
+    inferred: bool
 
 
 class Guesses:
@@ -31,22 +40,26 @@ class Guesses:
     def before_written(self) -> Report | None:
         """Try the invariants of this very model, then the last run's if its claims were the same.
 
-        With other claims the written proof comes first, since it may now need no lemma.
+        With other claims the written proof comes first, since it may now need no lemma. It also
+        does wherever needless lemmas could change a verdict: a liveness proof may use them, and
+        they may show that a handler never runs. A run with an empty cache would not have them.
         """
-        report = self._inferred(next(stored(self._one.model, self._options.cache), ()))
-        if report is None and self._last.has_claims_of(self._one):
-            return self.last_run()
-        return report
+        model = self._one.model
+        if report := self._accept(self._inferred(next(stored(model, self._options.cache), ()))):
+            return report
+        has_liveness_proof = any(claim.proof for claim in model.eventualities)
+        if has_liveness_proof or not self._last.has_claims_of(self._one):
+            return None
+        proof = self._with_last_lemmas
+        if proof is None or not _uses_lemmas(proof.report):
+            return None
+        if any(finding.kind == "dead_action" for finding in proof.report.findings):
+            return None
+        return self._accept(proof)
 
     def last_run(self) -> Report | None:
         """Try the lemmas of the last run."""
-        last = self._last
-        # `build` does not search. Its modules count the obligations, whatever ran before.
-        is_wanted = last.sufficed and (last.inferred or self._options.search)
-        if not is_wanted or last.lemmas in self._tried:
-            return None
-        self._progress(0, 1, "trying the lemmas of the last run")
-        return self._inferred(last.lemmas) if last.inferred else self._derived(last.lemmas)
+        return self._accept(self._with_last_lemmas)
 
     def first_try(self) -> Report | None:
         """Try the provenance lemmas of a small spec."""
@@ -55,9 +68,28 @@ class Guesses:
 
         options = Options(seed=self._options.seed, cache=self._options.cache)
         found = first_try(self._one.model, options, partial(self._progress, 0, 1))
-        return None if found is None else self._inferred(found.invariants)
+        return None if found is None else self._accept(self._inferred(found.invariants))
 
-    def _inferred(self, lemmas: Sequence[Declaration]) -> Report | None:
+    @cached_property
+    def _with_last_lemmas(self) -> _Proof | None:
+        last = self._last
+        # `build` does not search. Its modules count the obligations, whatever ran before.
+        is_wanted = last.sufficed and (last.inferred or self._options.search)
+        if not is_wanted or last.lemmas in self._tried:
+            return None
+        self._progress(0, 1, "trying the lemmas of the last run")
+        return self._inferred(last.lemmas) if last.inferred else self._derived(last.lemmas)
+
+    def _accept(self, proof: _Proof | None) -> Report | None:
+        """Store the lemmas of a proof for later runs, and return its report."""
+        if proof is None:
+            return None
+        if proof.inferred:
+            keep(self._one.model, proof.lemmas, self._options.cache)
+        record(self._one, self._options.cache, proof.lemmas, inferred=proof.inferred)
+        return proof.report
+
+    def _inferred(self, lemmas: Sequence[Declaration]) -> _Proof | None:
         if tuple(lemmas) in self._tried:
             return None
         self._tried.add(tuple(lemmas))
@@ -69,12 +101,9 @@ class Guesses:
             report = if_proved(lemmas, self._options, self._reached, attempt)
         except (SpecError, ValueError):
             return None
-        if report is not None:
-            keep(self._one.model, lemmas, self._options.cache)
-            record(self._one, self._options.cache, lemmas, inferred=True)
-        return report
+        return None if report is None else _Proof(report, lemmas, inferred=True)
 
-    def _derived(self, earlier: Sequence[Declaration]) -> Report | None:
+    def _derived(self, earlier: Sequence[Declaration]) -> _Proof | None:
         self._tried.add(tuple(earlier))
         spec, lemmas = with_those_that_compile(self._one, [*earlier])
 
@@ -82,6 +111,11 @@ class Guesses:
             return verify_derived(spec, lemmas, options, self._progress, tell)
 
         report = if_proved(lemmas, self._options, self._reached, attempt) if lemmas else None
-        if report is not None:
-            record(self._one, self._options.cache, lemmas, inferred=False)
-        return report
+        return None if report is None else _Proof(report, lemmas, inferred=False)
+
+
+def _uses_lemmas(report: Report) -> bool:
+    """Whether the proof of one of the spec's own claims uses a lemma that was added."""
+    added = set(report.inferred.names)
+    own = (result for result in report.properties if result.property.name not in added)
+    return any(not added.isdisjoint(result.depends_on) for result in own)
