@@ -294,14 +294,17 @@ def colon_before_role(tokens: Sequence[Token], index: int) -> bool:
 
 
 def colon_before_result(tokens: Sequence[Token], index: int) -> bool:
-    """Whether a type and then `:` or `=` follow the `:` at `index`, rather than a statement."""
+    """Whether a type and then `:` or `=` follow the `:` at `index`, rather than a statement.
+
+    A type before an indented block counts too: only its colon was forgotten.
+    """
     rest = islice(tokens, index + 1, None)
     type_ = list(takewhile(lambda t: can_be_name(t) or t.type in {"LPAR", "RPAR", "COMMA"}, rest))
     depth = sum(_BRACKETS.get(token.type, 0) for token in type_)
-    end = tokens[min(index + 1 + len(type_), len(tokens) - 1)].type
-    return (
-        bool(type_) and not depth and end in {"COLON", "EQUAL"} and type_[0] not in STATEMENT_WORDS
-    )
+    after = index + 1 + len(type_)
+    ending = [token.type for token in tokens[after : after + 2]]
+    is_ended = ending[:1] in (["COLON"], ["EQUAL"]) or ending == ["_NEWLINE", "_INDENT"]
+    return bool(type_) and not depth and is_ended and type_[0] not in STATEMENT_WORDS
 
 
 def nearest(word: str, candidates: Iterable[str]) -> str | None:
