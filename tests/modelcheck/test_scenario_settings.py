@@ -106,7 +106,7 @@ def test_an_undecided_scenario_continues_beside_the_search(monkeypatch: pytest.M
 
     monkeypatch.setattr(search, "decide", slow)
     monkeypatch.setattr(Search, "find_violation", lambda *given: NotReached("nothing"))
-    monkeypatch.setattr(shallow_bugs, "with_shallow_bugs", lambda model, options, *_: options)
+    monkeypatch.setattr(shallow_bugs, "first_look", lambda *given: {})
     monkeypatch.setattr(lemmas, "Beside", beside)
     one = compile_text(spec(ALL.format(1, "true"), "violation of stays"))
     report = lemmas.verify_with_found(one, VerifyOptions(timeout=3600), lambda *told: None, 200.0)

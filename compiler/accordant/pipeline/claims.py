@@ -221,6 +221,8 @@ class _Verification:
         found, only = [], self.options.only
         unproved = self.options.search and _unproved(self.answered.values())
         known = {result.scenario.name: result for result in self.options.scenarios}
+        if not (self.options.has_violation or (unproved and self.options.before_inference)):
+            known.clear()  # they get more work than the first look had
         for scenario in self.model.scenarios:
             if scenario.name in known:
                 found.append(known[scenario.name])

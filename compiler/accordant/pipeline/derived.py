@@ -102,7 +102,7 @@ class Stages:
         if not self._options.search:
             return None
         options = with_shallow_bugs(self._one.model, self._options, self._failure, self._progress)
-        self._options = replace(self._options, begun=options.begun)
+        self._options = replace(self._options, begun=options.begun, scenarios=options.scenarios)
         if not options.has_violation:
             return None
         self.lemmas = ()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 
 from accordant.deadline import budget, time_left
@@ -31,9 +32,8 @@ def with_shallow_bugs(
     if not names:
         return options
     with budget(_SHARE * min(options.timeout, time_left())):
-        if scenarios := _violating_scenarios(model, names, options, progress):
-            return replace(options, scenarios=scenarios)
-        if (work := usual_work(model)) > options.search_seconds:
+        options = replace(options, scenarios=tuple(_scenarios(model, names, options, progress)))
+        if options.has_violation or (work := usual_work(model)) > options.search_seconds:
             return options
         progress(0, 1, "searching the smallest instances for a counterexample")
         hints = counterexample_sizes(model, [] if failure is None else [failure])
@@ -42,16 +42,16 @@ def with_shallow_bugs(
     return replace(options, executions=tuple(found.values()), begun=begun)
 
 
-def _violating_scenarios(
+def _scenarios(
     model: Model, names: list[str], options: VerifyOptions, progress: Progress
-) -> tuple[ScenarioResult, ...]:
-    """Return the verdict on the first scenario that leads to the violation which it expects."""
+) -> Iterator[ScenarioResult]:
+    """Yield first verdicts on the scenarios that expect a violation, until one leads there."""
     for scenario in model.scenarios:
         if scenario.expectation in names:
             from accordant.modelcheck.scenarios.search import decide
 
             progress(0, 1, f"checking scenario {scenario.name}")
             result = decide(model, scenario, min(options.search_seconds, FIRST_CHECK))
+            yield result
             if isinstance(confirmed(model, result.verdict), Reachable):
-                return (result,)
-    return ()
+                return

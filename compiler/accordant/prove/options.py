@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from accordant.cache import Cache
 from accordant.modelcheck import LIVENESS_STATES
+from accordant.verdict import Reachable
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
@@ -15,7 +16,7 @@ if TYPE_CHECKING:
     from accordant.model.system import Model, Property
     from accordant.modelcheck.evaluated import EvaluatedSearch
     from accordant.prove.advice import Advisor
-    from accordant.verdict import ObligationResult, PropertyResult, Reachable, ScenarioResult
+    from accordant.verdict import ObligationResult, PropertyResult, ScenarioResult
 
 Progress: TypeAlias = Callable[[int, int, str], None]
 """Called with how much is done, of how much, and a description of the current work."""
@@ -46,7 +47,7 @@ class VerifyOptions:
     `on_step` gets a counterexample to induction while the search for a proof continues, and later
     ones that satisfy more lemmas. `quick`: neither inference nor a long search follows.
     `on_early` gets verdicts ahead of their turn: known violations, and proofs before any search.
-    `executions` and `scenarios`: violations of this model's claims that are known already.
+    `executions`: known violations of the claims. `scenarios`: the verdicts of a first look.
     `begun`: the search that has looked for them, which later ones of the same model continue.
     """
 
@@ -80,7 +81,8 @@ class VerifyOptions:
     @property
     def has_violation(self) -> bool:
         """Whether a claim is known to be false."""
-        return bool(self.executions or self.scenarios)
+        led_to = (isinstance(result.verdict, Reachable) for result in self.scenarios)
+        return bool(self.executions) or any(led_to)
 
     @property
     def before_inference(self) -> bool:

@@ -68,7 +68,9 @@ def test_the_advice_is_reported_only_when_inference_has_failed():
     options = VerifyOptions(timeout=3000, search=False, instances=False, vacuity=False)
     report = verify(one.model, options)
     assert "counts messages" not in failure_of(report, "a.accord").advice
-    inferred = unfinished(one, Found((), False, "time ran out"), report, options)
+    inferred = unfinished(
+        one, Found((), False, "time ran out"), report, options, lambda *told: None
+    )
     assert "counts messages" in failure_of(replace(report, inferred=inferred), "a.accord").advice
 
 
