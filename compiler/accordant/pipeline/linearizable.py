@@ -69,15 +69,25 @@ def with_objects(
                 partial(decide_scenario, model, claim, scenario, options.search_seconds),
             )
         shown.append(result or ScenarioResult(scenario, Unknown("out of time")))
-    with budget(deadline.remaining):
-        results = [_result(model, c, report, shown, options, progress) for c in claims]
-    misplaced = {r.claim.name for r in results if r.misplaced is not None or _refutes([r])}
-    report = _without(report, misplaced)
-    open_ = any(result.status == "unknown" for result in report.properties)
-    if misplaced and open_ and report.status != "refuted" and not _refutes(results):
-        # The failed obligation has kept invariants from being inferred for the other properties.
-        unmarked = (replace(c, marks=None) if c.name in misplaced else c for c in by_name.values())
-        report = verified(replace(rest, linearizabilities=tuple(unmarked)))
+
+    def result_of(claim: Linearizability) -> LinearizabilityResult:
+        with budget(deadline.remaining):
+            return _result(model, claim, report, shown, options, progress)
+
+    results = [result_of(claim) for claim in claims]
+    unmarked: set[str] = set()
+    while True:
+        misplaced = {r.claim.name for r in results if r.misplaced is not None or _refutes([r])}
+        report = _without(report, misplaced)
+        is_final = report.status == "refuted" or _refutes(results) or not _is_open(report)
+        if is_final or misplaced <= unmarked:
+            break
+        # The failed obligation has kept the other claims from getting their lemmas and searches.
+        unmarked = misplaced
+        kept = (replace(c, marks=None) if c.name in unmarked else c for c in by_name.values())
+        report = verified(replace(rest, linearizabilities=tuple(kept)))
+        decided = {r.property.name for r in report.properties if r.status != "unknown"}
+        results = [result_of(r.claim) if r.claim.name in decided else r for r in results]
     hidden = {*by_name, *(c.lemma.name for c in by_name.values() if c.lemma is not None)}
     report = replace(
         report,
@@ -89,6 +99,13 @@ def with_objects(
     for known in report.results:
         tell(known)
     return report
+
+
+def _is_open(report: Report) -> bool:
+    """Whether a property is undecided, or an obligation, which may be one of the encoding's."""
+    if any(result.status == "unknown" for result in report.properties):
+        return True
+    return any(isinstance(result.verdict, Unknown) for result in report.obligations)
 
 
 def _refutes(results: Sequence[LinearizabilityResult]) -> bool:

@@ -112,6 +112,35 @@ def test_a_missing_mark_falls_back_on_model_checking(tmp_path: Path, proofs: Pat
     assert accordant.build(spec, output=tmp_path, cache=proofs).status == "written"
 
 
+SECOND_OBJECT = """    durable count: int
+    on request Count: count += 1
+    on request Ask:
+        if CONDITION: linearize
+        output Said
+request Count
+request Ask
+output Said
+object Echo:
+    on request Ask: output Said
+linearizable echoes: Echo
+"""
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("condition", "marks"), [("count < 14", "refuted"), ("count >= 0", "proved")]
+)
+def test_a_misplaced_mark_leaves_the_marks_of_another_object_their_verdict(
+    condition: str, marks: str, tmp_path: Path, proofs: Path
+) -> None:
+    text = LOCAL.replace(READ, f"        linearize\n{READ}")
+    spec = saved(tmp_path, text + SECOND_OBJECT.replace("CONDITION", condition))
+    result = accordant.verify(spec, jobs=1, cache=proofs)
+    assert result.exit_code == 0
+    found = [entry["marks"]["status"] for entry in result.data["linearizabilities"]]
+    assert found == ["refuted", marks]
+
+
 @pytest.mark.default_cases("unmarked")
 @pytest.mark.parametrize("text", [LOCAL, MARKED], ids=["unmarked", "marked"])
 def test_a_write_that_a_crash_loses_refutes_it(text: str, tmp_path: Path, proofs: Path) -> None:
