@@ -139,6 +139,15 @@ def test_a_liveness_proof_gets_no_needless_lemma_of_the_last_run(verify, monkeyp
     verify(PINGS.replace("bad := true", "output Whisper") + live, search=0.1)
 
 
+@pytest.mark.ci
+def test_an_old_version_that_violates_a_dropped_claim_keeps_its_lemmas(verify, tmp_path):
+    old = tmp_path / "old.accord"
+    old.write_text(PINGS + "safety dropped: forall n: Node: not requested Go at n\n")
+    new = PINGS.replace("if not loud: bad := true", "output Whisper")
+    result = verify(new, previous=old, mode="rolling", infer=False)
+    assert result.status == "safe to roll"
+
+
 @pytest.mark.parametrize(
     "false",
     [

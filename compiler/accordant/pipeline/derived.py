@@ -99,7 +99,7 @@ class Stages:
         """Return the report without lemmas if the spec has a shallow bug, which comes first."""
         from accordant.pipeline.shallow_bugs import with_shallow_bugs
 
-        if not self._options.search:
+        if not (self._options.search and self._options.stops_at_bugs):
             return None
         options = with_shallow_bugs(self._one.model, self._options, self._failure, self._progress)
         self._options = replace(self._options, begun=options.begun, scenarios=options.scenarios)

@@ -84,7 +84,8 @@ def _check(checked: Checked, settings: VerifySettings, options: VerifyOptions, c
     plan, seconds = checked.plan, infer_seconds(settings)
     for index, one in enumerate(plan.old):
         marked = any(claim.marks for claim in one.model.linearizabilities)  # lemmas may need them
-        alone = replace(options, objects=marked, vacuity=False, sizes=())
+        # It may violate a claim that the new version has dropped, and its lemmas are still needed.
+        alone = replace(options, objects=marked, vacuity=False, sizes=(), stops_at_bugs=False)
         checked.old.append(verify_with_found(one, alone, call.advance, seconds))
         if (execution := _forbidden(checked.old[-1], checked.new)) is not None:
             checked.unsafe = index, execution

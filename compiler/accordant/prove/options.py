@@ -48,6 +48,7 @@ class VerifyOptions:
     ones that satisfy more lemmas. `quick`: neither inference nor a long search follows.
     `on_early` gets verdicts ahead of their turn: known violations, and proofs before any search.
     `executions`: known violations of the claims. `scenarios`: the verdicts of a first look.
+    `stops_at_bugs`: a shallow bug is looked for first, and ends the work on the other claims.
     `begun`: the search that has looked for them, which later ones of the same model continue.
     """
 
@@ -74,6 +75,7 @@ class VerifyOptions:
     on_step: Callable[[Model, ObligationResult], None] | None = None
     on_early: Callable[[PropertyResult], None] = lambda result: None
     quick: bool = False
+    stops_at_bugs: bool = True
     executions: tuple[Reachable, ...] = ()
     scenarios: tuple[ScenarioResult, ...] = ()
     begun: EvaluatedSearch | None = None
