@@ -25,6 +25,7 @@ ROOT = Path(__file__).parents[2]
 EDITS = ROOT / "benchmarks" / "edits"
 ELECTION = (EDITS / "election.accord").read_text()
 GUARDED = ELECTION.replace("on Vote from voter:", "on Vote from voter when voter not in votes:")
+ASKED = "safety asked: forall c: Candidate: output Elected at c implies requested Stand at c\n"
 
 
 @pytest.fixture
@@ -79,6 +80,23 @@ def test_a_shallow_bug_comes_before_any_lemma_and_its_fix_has_the_old_ones(verif
     forbid_searches_for_lemmas(monkeypatch)
     assert verify(ELECTION.replace("durable ", "")).status == "refuted"
     assert verify(GUARDED).status == "proved"
+
+
+@pytest.mark.ci
+@pytest.mark.usefixtures("without_derived_lemmas")
+def test_a_new_claim_that_is_open_leaves_the_old_one_proved(verify, monkeypatch):
+    verify(ELECTION)
+    monkeypatch.setattr(Guesses, "first_try", lambda self: None)
+    result = verify(ELECTION + ASKED, quick=True)
+    verdicts = {claim["name"]: claim["status"] for claim in result.data["properties"]}
+    assert (verdicts["one_leader"], verdicts["asked"]) == ("proved", "unknown")
+
+
+@pytest.mark.ci
+def test_a_proof_that_has_no_time_left_for_inference_says_so(verify, monkeypatch):
+    monkeypatch.setattr(Guesses, "first_try", lambda self: None)
+    monkeypatch.setattr(lemmas, "time_left", lambda: 0.5)
+    assert "time ran out" in verify(ELECTION).text
 
 
 @pytest.mark.ci
@@ -169,6 +187,7 @@ def test_a_false_lemma_of_the_last_run_leaves_no_trace(verify, tmp_path, false):
 
 
 @pytest.mark.ci
+@pytest.mark.usefixtures("without_derived_lemmas")
 def test_inference_starts_from_the_lemmas_that_an_edit_has_left(verify, monkeypatch):
     verify(ELECTION)
     seen = []
@@ -179,8 +198,7 @@ def test_inference_starts_from_the_lemmas_that_an_edit_has_left(verify, monkeypa
 
     monkeypatch.setattr("accordant.inference.portfolio.find_in_parallel", search)
     monkeypatch.setattr(Guesses, "first_try", lambda self: None)
-    asked = "safety asked: forall c: Candidate: output Elected at c implies requested Stand at c\n"
-    assert verify(ELECTION + asked).status == "proved"
+    assert verify(ELECTION + ASKED).status == "proved"
     assert seen
 
 

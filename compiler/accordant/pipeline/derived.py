@@ -113,12 +113,12 @@ class Stages:
         """The search for shallow bugs, if there has been one."""
         return self._options.begun
 
-    def select(self) -> Selected:
-        """Return the derived lemmas that the claims need."""
+    def select(self, earlier: Sequence[Declaration] = ()) -> Selected:
+        """Return those of the derived and the `earlier` lemmas that the claims need."""
         from accordant.pipeline.derived_selection import select
 
         first = None if self._failure is None else self._failure.obligation
-        return select(self._one, self._options, self._progress, first)
+        return select(self._one, self._options, self._progress, first, earlier=earlier)
 
     def report(self, chosen: Selected) -> Report:
         """Return the report on the spec with the lemmas that were chosen."""
@@ -126,13 +126,15 @@ class Stages:
         report = verify_derived(chosen.spec, chosen.lemmas, options, self._progress, self._tell)
         known = structs.replace(
             report.inferred,
+            derived=tuple(name for name in report.inferred.names if name not in chosen.earlier),
             likely=chosen.likely,
             spare=tuple((lemma.name, lemma.text) for lemma in chosen.spare),
             cut_short=chosen.cut_short,
         )
         report = structs.replace(report, inferred=known)
         self.lemmas = chosen.lemmas
-        if not options.only and all(result.status == "proved" for result in report.properties):
+        is_whole = not options.only and all(r.status == "proved" for r in report.properties)
+        if is_whole and not chosen.earlier:
             keep(self._one.model, chosen.lemmas, self._lasting, _KIND)
         failing = [result for result in report.obligations if isinstance(result.verdict, Refuted)]
         if failing and options.on_step is not None and report.status != "refuted":

@@ -39,7 +39,7 @@ class Selected:
 
     A lemma with a span in the model is not proved: it shows why the outline there fails.
     `cut_short`: the time limit ended the selection, so further lemmas might have sufficed.
-    `spare` are the declarations of the `likely` candidates.
+    `spare` are the declarations of the `likely` candidates. `earlier` names those not derived.
     """
 
     spec: Compiled
@@ -48,6 +48,7 @@ class Selected:
     suffice: bool = False
     cut_short: bool = False
     spare: tuple[Declaration, ...] = ()
+    earlier: frozenset[str] = frozenset()
 
 
 def select(
@@ -56,10 +57,13 @@ def select(
     progress: Progress,
     first: Obligation | None,
     optional: Sequence[str] = (),
+    earlier: Sequence[Declaration] = (),
 ) -> Selected:
     """Return the proved lemmas that the claims use. The claim that failed is the `first`.
 
     The `optional` invariants of the spec stay in its model only where no derived lemma will do.
+    The `earlier` invariants, of another version of the spec, are candidates too. The facts among
+    them must be proved; they are kept if any of these invariants is.
     """
     deadline = Deadline(_SHARE * min(options.timeout, time_left()))
     advance = partial(progress, 0, 1)
@@ -71,7 +75,7 @@ def select(
     except OutOfTime:
         return Selected(one, cut_short=deadline.remaining <= 0)
     roots = sorted(_roots(required, options.only), key=lambda n: first is None or n != first.name)
-    attempt = _Attempt(one, found, optional)
+    attempt = _Attempt(one, found, optional, earlier)
     if not attempt.lemmas:
         return Selected(one)
     selection, needed = attempt.select(roots, options, deadline, advance)
@@ -80,23 +84,27 @@ def select(
     with suppress(OutOfTime):
         more = further(required, deadline.after_work(_DERIVATION), failed)
     if more:
-        attempt = _Attempt(one, [*found, *more], optional)
+        attempt = _Attempt(one, [*found, *more], optional, earlier)
         selection, needed = attempt.select(roots, options, deadline, advance)
     whole = attempt.whole
     broken = _broken_outlines(one.model, selection, attempt.offers)
     if broken:  # so that only those of their obligations are reported which no lemma proves
         selection.require(broken.keys())
         needed = selection.select([*broken, *roots], deadline, advance) | broken.keys()
-    unused = {*attempt.order} - needed
+    if not needed.isdisjoint(attempt.earlier):
+        needed |= attempt.facts
+    unused = {*attempt.order, *attempt.facts} - needed
     likely = attempt.offers.of_kind[Kind.FACT] - needed - selection.dropped
     properties = tuple(
         structs.replace(claim, span=broken.get(claim.name, claim.span))
         for claim in whole.model.properties
         if claim.name not in unused
     )
-    model = structs.replace(whole.model, properties=properties)
+    facts = tuple(fact for fact in whole.model.facts if fact.name not in unused)
+    model = structs.replace(whole.model, properties=properties, facts=facts)
     claims = tuple(claim for claim in whole.protocol.properties if claim.name not in unused)
-    protocol = structs.replace(whole.protocol, properties=claims)
+    stated = tuple(fact for fact in whole.protocol.facts if fact.name not in unused)
+    protocol = structs.replace(whole.protocol, properties=claims, facts=stated)
     return Selected(
         replace(whole, protocol=protocol, model=model),
         tuple(lemma for lemma in attempt.lemmas if lemma.name in needed),
@@ -104,6 +112,7 @@ def select(
         selection.is_complete,
         cut_short=not selection.is_complete and deadline.remaining <= 0,
         spare=tuple(lemma for lemma in attempt.lemmas if lemma.name in likely),
+        earlier=frozenset(needed & (attempt.earlier | attempt.facts)),
     )
 
 
@@ -111,14 +120,23 @@ class _Attempt:
     """The `whole` spec with `lemmas` for some candidates. The `optional` invariants come last."""
 
     def __init__(
-        self, one: Compiled, offered: Sequence[Candidate], optional: Sequence[str]
+        self,
+        one: Compiled,
+        offered: Sequence[Candidate],
+        optional: Sequence[str],
+        earlier: Sequence[Declaration],
     ) -> None:
-        written = declarations(one.model, offered, spec_words(one.model, one.source.text))
-        self.whole, self.lemmas = with_those_that_compile(one, [*dict.fromkeys(written.values())])
-        self.order = [*(lemma.name for lemma in self.lemmas), *optional]
+        old = {lemma.name for lemma in earlier}
+        written = declarations(one.model, offered, spec_words(one.model, one.source.text) | old)
+        every = [*dict.fromkeys((*written.values(), *earlier))]
+        self.whole, self.lemmas = with_those_that_compile(one, every)
+        compiled = [lemma.name for lemma in self.lemmas]
+        self.facts = {fact.name for fact in self.whole.model.facts}.intersection(compiled)
+        self.earlier = old.intersection(compiled) - self.facts
+        self.order = [*(name for name in compiled if name not in self.facts), *optional]
         names = {*self.order}
         self._names = {c: d.name for c, d in written.items() if d.name in names}
-        self.offers = _Offers(self._names)
+        self.offers = _Offers(self._names, self.earlier)
 
     def select(
         self,
@@ -171,7 +189,8 @@ def _roots(model: Model, only: Sequence[str]) -> list[str]:
 class _Offers:
     """Which candidates are offered to an obligation. `names` are those of their declarations."""
 
-    def __init__(self, names: Mapping[Candidate, str]) -> None:
+    def __init__(self, names: Mapping[Candidate, str], earlier: Set[str]) -> None:
+        self._earlier = earlier
         self.of_kind: dict[Kind, set[str]] = {kind: set() for kind in Kind}
         self._before: dict[tuple[str, str], set[str]] = {}
         for candidate, name in names.items():
@@ -183,7 +202,7 @@ class _Offers:
 
     def groups(self, obligation: Obligation) -> Iterator[Set[str]]:
         """Yield the candidates for an obligation, the most reliable ones first."""
-        yield self.of_kind[Kind.FACT]
+        yield self.of_kind[Kind.FACT] | self._earlier
         yield self.of_kind[Kind.CARRIED] | self.preconditions(obligation)
         yield self.of_kind[Kind.CASES]
 

@@ -15,7 +15,8 @@ from accordant.pipeline.derived import if_proved, verify_derived
 from accordant.pipeline.extended_proof import verify_with
 from accordant.pipeline.last_run import recall, record
 from accordant.pipeline.linearizable import Tell
-from accordant.verdict import Report
+from accordant.prove.facts import prove_facts
+from accordant.verdict import FactProved, Report
 
 
 class _Proof(NamedTuple):
@@ -60,6 +61,23 @@ class Guesses:
     def last_run(self) -> Report | None:
         """Try the lemmas of the last run."""
         return self._accept(self._with_last_lemmas)
+
+    def earlier(self) -> tuple[Declaration, ...]:
+        """Return the last run's inferred lemmas as single candidates, with its facts that hold.
+
+        Lemmas about histories are of no use alone.
+        """
+        last = self._last
+        if not last.inferred or any(lemma.is_auxiliary for lemma in last.lemmas):
+            return ()
+        spec, lemmas = with_those_that_compile(self._one, [*last.lemmas])
+        facts = prove_facts(spec.model, self._options.cache)
+        false = {fact.name for fact in facts if not isinstance(fact.verdict, FactProved)}
+        return tuple(lemma for lemma in lemmas if lemma.name not in false)
+
+    def selection(self, lemmas: Sequence[Declaration]) -> Report | None:
+        """Try some lemmas of the last run together with derived ones."""
+        return self._accept(self._inferred(lemmas))
 
     def first_try(self) -> Report | None:
         """Try the provenance lemmas of a small spec."""

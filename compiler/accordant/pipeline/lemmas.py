@@ -182,7 +182,10 @@ def _verify_with_found(
     searching = max(options.search_seconds, seconds if options.endless else 0)
     seconds = min(seconds, usable)
     unproved = [result for result in report.properties if result.status == "unknown"]
-    if unproved and report.status not in ("refuted", "vacuous") and seconds >= LEAST_SECONDS:
+    is_open = bool(unproved) and report.status not in ("refuted", "vacuous")
+    if is_open and infers and not options.quick and seconds < LEAST_SECONDS:
+        inferred = structs.replace(inferred, reason="time ran out")
+    if is_open and seconds >= LEAST_SECONDS:
         names = [result.property.name for result in unproved if result.execution is not None]
         work = math.inf if searching >= options.timeout else searching
         until = Deadline(min(time_left(), usable + LEAST_SECONDS))  # for the search's last answers
@@ -251,15 +254,19 @@ def _without_long_search(
     """Return the report of the first cheap attempt that proves a spec, or else of the last one."""
     if report := guesses.before_written():
         return report
+    is_inferred = False
     if (report := stages.written()) is None:
         if report := guesses.last_run() or stages.refuted():
             return report
-        chosen = stages.select()
+        chosen = stages.select(guesses.earlier())
+        if chosen.suffice and chosen.earlier and (report := guesses.selection(chosen.lemmas)):
+            return report
         if not chosen.suffice and (report := guesses.first_try()):
             return report
         report = stages.report(chosen)
+        is_inferred = bool(chosen.earlier)
     if is_proved(report):
-        record(one, options.cache, stages.lemmas, inferred=False)
+        record(one, options.cache, stages.lemmas, inferred=is_inferred)
     return report
 
 
