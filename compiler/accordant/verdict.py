@@ -77,12 +77,14 @@ class Unknown(Struct, frozen=True):
 
     `options`: command-line arguments with which `verify` may get further. A check of instances
     says whether it ran `out_of_time`, and in which the claim `held` before it had to stop.
+    `smaller`: the arguments that settle for one of those instances.
     """
 
     reason: str
     options: tuple[str, ...] = ()
     out_of_time: bool = False
     held: Possible | None = None
+    smaller: tuple[str, ...] = ()
 
 
 Verdict: TypeAlias = Union[Proved, Refuted, Unknown]

@@ -25,6 +25,20 @@ role Node never crashes:
     on Ping: heard := true
 """
 EVENTUALLY = "eventually live: forall n: Node: n.asked leads to n.heard\n"
+WRONG_PROOF = """eventually live:
+    forall n: Node: n.asked leads to n.heard
+    proof:
+        always not n.asked
+"""
+CALLING = """protocol Calling
+service Db:
+    done: bool
+    operation finish(): done := true
+role Node never crashes:
+    every 100:
+        await Db.finish()
+eventually live: true leads to Db.done
+"""
 POSSIBLE = "possible live: forall n: Node: n.heard\n"
 ONLY_WITH_TWO = {
     "eventually": "eventually live: forall a, b: Node: a != b and a.asked leads to b.heard\n",
@@ -61,6 +75,7 @@ def test_a_timeout_lists_what_held_and_advises_it(tmp_path, monkeypatch, claim):
     assert found["reason"] == "out of time with 3 Node; until then it held in these instances"
     assert [one["sizes"] for one in found["instances"]] == ["1 Node", "2 Node"]
     assert found["next"].endswith("--only live --size Node=2")
+    assert "settles for less" in found["next_caveat"]
     assert run(*shlex.split(found["next"])[1:], "--jobs", "1").code == 0
 
 
@@ -93,6 +108,38 @@ def test_a_check_that_had_little_time_is_advised_the_default_limits(tmp_path, mo
     assert found["next"].endswith("echo.accord --only live")
 
 
+@pytest.mark.parametrize("claim", [EVENTUALLY, POSSIBLE], ids=["eventually", "possible"])
+def test_quick_advises_the_usual_run_and_blames_no_time_limit(tmp_path, monkeypatch, claim):
+    late_with(monkeypatch, 3)
+    _, found = verified(tmp_path, ECHO + claim, "--quick")
+    assert found["reason"].startswith("stopped by --quick with 3 Node; until then it held")
+    assert found["next"].endswith("echo.accord --only live")
+    assert "next_caveat" not in found
+
+
+def test_a_first_look_advises_the_usual_run(tmp_path, monkeypatch):
+    late_with(monkeypatch, 3)
+    wrong = "safety silent: forall n: Node: not n.asked\n"
+    _, found = verified(tmp_path, ECHO + wrong + EVENTUALLY)
+    assert found["reason"].startswith("stopped after a first look with 3 Node;")
+    assert found["next"].endswith("echo.accord --only live")
+
+
+def test_a_small_instance_is_not_advised_under_a_failed_proof(tmp_path, monkeypatch):
+    late_with(monkeypatch, 3)
+    _, found = verified(tmp_path, ECHO + WRONG_PROOF)
+    assert found["instances"]
+    assert found["proof"]["failure"]
+    assert found["next"] is None
+
+
+def test_the_advised_instance_names_only_declared_types(tmp_path, monkeypatch):
+    late_with(monkeypatch, 2)
+    _, found = verified(tmp_path, CALLING)
+    assert "delayed call" in found["reason"]
+    assert found["next"].endswith("--size Node=1")
+
+
 def test_an_instance_with_too_many_states_does_not_hide_the_smaller_ones(tmp_path):
     code, found = verified(tmp_path, ECHO + EVENTUALLY, "--liveness-states", "8")
     assert (code, found["status"]) == (3, "unknown")
@@ -108,4 +155,5 @@ def test_handoff_gets_an_answer_from_the_advised_instance():
     assert "reachable states with 1 Coordinator, 1 Region, 1 Shard" in late.out
     command = late.out.partition("next: accordant ")[2].splitlines()[0]
     assert "--size Region=" in command
+    assert f"{command}\n            that settles for less" in late.out
     assert run(*shlex.split(command), "--jobs", "1").code == 0

@@ -52,6 +52,8 @@ from accordant.verdict import (
     report_so_far,
 )
 
+_SETTLES = "that settles for less: a pass in this small instance says nothing about larger ones"
+
 
 def verification(
     report: Report, path: str, warnings: Iterable[Diagnostic] = ()
@@ -423,9 +425,18 @@ def _checked(
     if shown is not None and isinstance(verdict, Reachable) and verdict.endless is not None:
         lasso = lasso_of(model, verdict, verdict.endless)
         shown = structs.replace(shown, text=f"{shown.text}\n\n{lasso.text}")
+    caveat = None
     if isinstance(verdict, Unknown) and verdict.options:
-        only = () if "--only" in verdict.options else ("--only", claim.name)
-        command = common.command("verify", path, *only, *verdict.options)
+        options = verdict.options
+        # No instance makes up for a written proof that does not count.
+        needs_proof = isinstance(result, EventualityResult) and result.proof is not None
+        if verdict.smaller and (not needs_proof or result.status == "proved"):
+            options = verdict.smaller
+            caveat = _SETTLES
+        only = () if "--only" in options else ("--only", claim.name)
+        command = common.command("verify", path, *only, *options)
+        if verdict.smaller and caveat is None:
+            command = None
     if isinstance(result, PossibilityResult) and isinstance(stuck := result.with_loss, Reachable):
         text = f"{claim.name} can become unreachable if messages are lost"
         warning = doc.LossWarning(text, _execution(model, stuck), stuck.bound)
@@ -452,6 +463,7 @@ def _checked(
         searched=verdict.bound if isinstance(verdict, Reachable) else None,
         reason=reason,
         next=command,
+        next_caveat=caveat,
         assumes=list(_assumes(model, result)),
         warning=warning,
         provisos=claim.provisos if isinstance(claim, Eventuality) else "",

@@ -180,6 +180,7 @@ class ModelChecked(Record, frozen=True, kw_only=True):
 
     `next` is a command that may decide it. `provisos`: the clauses after an `eventually`'s name.
     `budget`: the bounds with which it holds, on the environment or on values: `up to 2 crashes`.
+    `next_caveat` is present if the `next` command checks less than this run tried to.
     """
 
     name: str
@@ -201,6 +202,7 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     provisos: str
     witness: Witness | None = None
     budget: str | None = None
+    next_caveat: str | None = None
 
     @property
     def within(self) -> str:

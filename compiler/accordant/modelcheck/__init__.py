@@ -5,3 +5,7 @@ LIVENESS_STATES = 500_000
 
 MORE_TIME = ("--search", "600", "--timeout", "3000")
 """The options that are suggested where a check of finite instances runs out of time."""
+
+LATE = "out of time"
+RAISE_LIMITS = "; raise --search and --timeout"
+"""How the reason of such a check begins, and how it may end."""

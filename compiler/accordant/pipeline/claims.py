@@ -34,10 +34,15 @@ from accordant.model.claims import assertions_of, has_claims, selects_all
 from accordant.model.claims import names_of as names_of
 from accordant.model.system import Eventuality, Model, Property
 from accordant.model.term import subterms
-from accordant.modelcheck import MORE_TIME
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
 from accordant.pipeline.linearizable import with_objects
+from accordant.pipeline.stopped_checks import (
+    AFTER_FIRST_LOOK,
+    BY_QUICK,
+    cut_short,
+    with_usual_limits,
+)
 from accordant.pipeline.time_limit import name_of, report_in_time
 from accordant.prove.advice import advised, lacks_hints
 from accordant.prove.assumed import assumptions, work_of
@@ -290,6 +295,11 @@ class _Verification:
             self._eventualities(most, safe, missing, postponed) if instances else ()
         )
         scenarios = self.scenarios if instances else ()
+        if self.options.quick:
+            scenarios = tuple(
+                structs.replace(one, verdict=cut_short(one.verdict, one.scenario.name, BY_QUICK))
+                for one in scenarios
+            )
         for result in scenarios:
             self.on_verdict(result)
         proved_ones = {result.property.name for result in properties if result.status == "proved"}
@@ -822,11 +832,14 @@ class _Verification:
 
         result = check(work, dict(self.options.sizes))
         match result.verdict:
-            case Unknown(options=options, out_of_time=True) as late if (
-                options[-len(MORE_TIME) :] == MORE_TIME and min(work, seconds) < _HURRIED
-            ):
-                alone = ("--only", name_of(result), *options[: -len(MORE_TIME)])
-                return structs.replace(result, verdict=structs.replace(late, options=alone))
+            case Unknown(out_of_time=True) as late:
+                if self.options.quick:
+                    late = cut_short(late, name_of(result), BY_QUICK)
+                elif work < _POSSIBLE_SHARE * self.options.search_seconds:
+                    late = cut_short(late, name_of(result), AFTER_FIRST_LOOK)
+                elif min(work, seconds) < _HURRIED:
+                    late = with_usual_limits(late, name_of(result))
+                return structs.replace(result, verdict=late)
             case Unknown(reason=reason, options=("--size", larger), out_of_time=False):
                 with suppress(UsageError):  # they are beyond what the option allows
                     sizes = instance_sizes(larger, self.model, liveness=True)

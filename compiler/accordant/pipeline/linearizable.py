@@ -20,6 +20,7 @@ from accordant.deadline import Deadline, OutOfTime, budget, limited, time_left
 from accordant.model.system import Linearizability, Model
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
+from accordant.pipeline.stopped_checks import BY_QUICK, cut_short
 from accordant.prove.options import Progress, VerifyOptions
 from accordant.verdict import (
     LinearizabilityResult,
@@ -68,6 +69,8 @@ def with_objects(
                 deadline.remaining,
                 partial(decide_scenario, model, claim, scenario, options.search_seconds),
             )
+        if result is not None and options.quick:
+            result = replace(result, verdict=cut_short(result.verdict, scenario.name, BY_QUICK))
         shown.append(result or ScenarioResult(scenario, Unknown("out of time")))
 
     def result_of(claim: Linearizability) -> LinearizabilityResult:
@@ -152,6 +155,8 @@ def _result(
         suspect if isinstance(suspect, Reachable) else None,
         dict(options.sizes),
     )
+    if options.quick:
+        verdict = cut_short(verdict, claim.name, BY_QUICK)
     return LinearizabilityResult(claim, verdict, marks)
 
 

@@ -27,7 +27,7 @@ from accordant.model.slicing import relevant
 from accordant.model.sorts import ListSort, RoleSort
 from accordant.model.system import GivenStep, Linearizability, Model, Property, Scenario
 from accordant.model.term import symbols_of
-from accordant.modelcheck import MORE_TIME
+from accordant.modelcheck import LATE, MORE_TIME, RAISE_LIMITS
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.enumeration import operation_scopes
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
@@ -91,7 +91,7 @@ def decide(
     try:
         verdict = limited(None, survey.verdict)
     except OutOfTime:
-        return Unknown(f"out of time with {survey.stage}; raise --search and --timeout", MORE_TIME)
+        return Unknown(f"{LATE} with {survey.stage}{RAISE_LIMITS}", MORE_TIME)
     except MemoryError:
         return Unknown(f"out of memory with {survey.stage}; lower --liveness-states")
     if cache is not None and isinstance(verdict, Possible):

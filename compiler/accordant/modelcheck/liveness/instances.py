@@ -28,7 +28,7 @@ from accordant.model.layout import leaves
 from accordant.model.sorts import ListSort, OpaqueSort, OrderedSort, RoleSort, SetSort
 from accordant.model.system import Eventuality, Model
 from accordant.model.term import INT, Sort, Symbol
-from accordant.modelcheck import MORE_TIME
+from accordant.modelcheck import LATE, MORE_TIME, RAISE_LIMITS
 from accordant.modelcheck.enumeration import LIVENESS_CAPACITY, small_instances
 from accordant.modelcheck.initial_states import are_all, starts
 from accordant.modelcheck.liveness import left_out
@@ -184,7 +184,7 @@ class Survey:
                 larger = larger.resized(sort.name, larger.size(sort.name) + 1)
         for name, size in largest.sizes:
             larger = larger.resized(name, size + 1) if name in BUDGETS else larger
-        option = size_option(self.model, Scope(larger.sizes), self.sizes)
+        option = self._size_option(Scope(larger.sizes))
         return Unknown(reason, option * (larger != largest))
 
     def _more_states(self) -> tuple[str, ...]:
@@ -264,12 +264,10 @@ class Survey:
             stage = "in the search with ever new values"
             return self._with_new_values(self.claim, passed)
         except OutOfTime:
-            reason = f"out of time {stage}"
-            options = self._smaller(current)
-            if options is None:
-                reason += "; raise --search and --timeout"
-                options = (*self._given(), *MORE_TIME)
-            return Unknown(reason, options, out_of_time=True, held=self.held())
+            smaller = self._smaller(current)
+            reason = f"{LATE} {stage}" if smaller else f"{LATE} {stage}{RAISE_LIMITS}"
+            options = (*self._given(), *MORE_TIME)
+            return Unknown(reason, options, out_of_time=True, held=self.held(), smaller=smaller)
         except MemoryError:
             return Unknown(f"out of memory {stage}; lower --liveness-states", held=self.held())
 
@@ -288,7 +286,7 @@ class Survey:
         verdict = concluded(found, (*self.reductions(), *lacking))
         return verdict if isinstance(verdict, Possible) else None
 
-    def _smaller(self, unfinished: Scope | None) -> tuple[str, ...] | None:
+    def _smaller(self, unfinished: Scope | None) -> tuple[str, ...]:
         """Return the option for an instance that was decided quickly, if it is not the only one.
 
         It is the last such instance. If time ran out after all instances, it is the first.
@@ -297,12 +295,17 @@ class Survey:
         if unfinished is not None:
             quick = [s for s in reversed(quick) if self.nodes(s) != self.nodes(unfinished)]
         elif len(set(map(self.nodes, self.explored))) < 2:
-            return None
+            return ()
         if not quick:
-            return None
+            return ()
         counted = {sort.name for sort in self._counted()}
         sizes = tuple((name, size) for name, size in quick[0].sizes if name in counted)
-        return size_option(self.model, Scope(sizes, quick[0].parameters), self.sizes)
+        return self._size_option(Scope(sizes, quick[0].parameters))
+
+    def _size_option(self, scope: Scope) -> tuple[str, ...]:
+        """Return the option for an instance. All have the same `Call`, which no spec declares."""
+        sizes = tuple(pair for pair in scope.sizes if Sort(pair[0]) != self.model.call_sort)
+        return size_option(self.model, Scope(sizes, scope.parameters), self.sizes)
 
     def is_ever_pending(self, scope: Scope) -> bool:
         """Whether the premise may hold in an instance: without the goal, unless that must last."""

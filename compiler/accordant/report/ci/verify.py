@@ -298,7 +298,7 @@ def _liveness(document: Verification, rule: str, one: ModelChecked) -> Outcome:
         details = "\n".join((*map(seen, one.instances), *map(skipped, one.skipped), *one.assumes))
     else:
         message = f"{name} is not decided: {one.reason}"
-        advice = () if one.next is None else (f"next: {one.next}",)
+        advice = filter(None, (one.next and f"next: {one.next}", one.next_caveat))
         details = "\n".join((*map(seen, one.instances), *advice))
     result = _RESULTS["unknown" if one.status == "holds" and one.proof else one.status]
     return Outcome(document.file, rule, name, result, message, one.place, details, steps)

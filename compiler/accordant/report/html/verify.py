@@ -181,7 +181,7 @@ def _claims(data: Verification, executions: _Executions) -> Iterator[Claim]:
                     if proof and proof.failure
                 ),
                 *([f"warning: {goal.warning.text}"] if goal.warning else []),
-                *_given(goal.reason, goal.next and f"next: {goal.next}"),
+                *_given(goal.reason, goal.next and f"next: {goal.next}", goal.next_caveat),
             ),
             lines=lines_of(goal.place),
             execution=executions.index(goal.name),

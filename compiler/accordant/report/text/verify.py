@@ -276,6 +276,8 @@ def _model_checked(document: Verification, one: ModelChecked, details: bool) -> 
         yield f"  warning: {one.warning.text}"
     if one.next is not None:
         yield f"  next: {one.next}"
+    if one.next_caveat is not None:
+        yield f"        {one.next_caveat}"
 
 
 def _scenario(one: Scenario) -> Iterator[str]:

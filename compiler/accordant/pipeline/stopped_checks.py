@@ -1,0 +1,37 @@
+"""What is said and advised of a check of finite instances that has stopped without a verdict."""
+
+from __future__ import annotations
+
+from typing import Final, TypeVar
+
+from msgspec.structs import replace
+
+from accordant.deadline import time_left
+from accordant.modelcheck import LATE, MORE_TIME, RAISE_LIMITS
+from accordant.verdict import Unknown
+
+BY_QUICK: Final = "stopped by --quick"
+AFTER_FIRST_LOOK: Final = "stopped after a first look"
+
+_Verdict = TypeVar("_Verdict")
+
+
+def cut_short(verdict: _Verdict, name: str, cause: str) -> _Verdict | Unknown:
+    """Return the verdict on a claim that was given less than the usual work, for some `cause`.
+
+    If that work did not suffice, the next run is the usual one. A smaller instance is not advised:
+    it has held already, and the usual run may find a bug in a larger one.
+    """
+    if not (isinstance(verdict, Unknown) and verdict.reason.startswith(LATE)):
+        return verdict
+    reason = verdict.reason
+    if time_left() > 0:
+        reason = cause + reason.removeprefix(LATE).removesuffix(RAISE_LIMITS)
+    return replace(with_usual_limits(verdict, name), reason=reason, smaller=())
+
+
+def with_usual_limits(late: Unknown, name: str) -> Unknown:
+    """Return a verdict that advises checking the claim alone, in place of raising the limits."""
+    if late.options[-len(MORE_TIME) :] != MORE_TIME:
+        return late
+    return replace(late, options=("--only", name, *late.options[: -len(MORE_TIME)]))
