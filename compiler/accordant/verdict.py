@@ -335,6 +335,11 @@ class LivenessProof(Struct, frozen=True):
     abstracted: bool = False
     additions: Additions = Additions()
 
+    @property
+    def fails(self) -> bool:
+        """Whether it was checked, and does not prove its claim."""
+        return not (self.obligations or self.waits_for)
+
 
 class EventualityResult(Struct, frozen=True):
     """The verdict on an `eventually`: that of model checking, and of its `proof` if it has one.

@@ -84,6 +84,7 @@ _Found = dict[int, Verdict]
 _Checked = TypeVar("_Checked", PossibilityResult, EventualityResult)
 
 _PROVING = "proving the obligations"
+_VACUITY = "checking for vacuity"
 
 _TRIAL = 10.0
 """The work of trying larger sizes before they are advised."""
@@ -344,7 +345,7 @@ class _Verification:
         unwanted = not proved and (covered is not None or not self.options.search)
         if unwanted or not self.options.vacuity:
             return ()
-        self.progress(1, 1, "checking for vacuity")
+        self.progress(1, 1, _VACUITY)
         findings = remembered(self.model, self.options.cache) if proved else None
         if covered is not None:  # only models without errors are remembered
             return self._vacuity(proved, covered) if findings is None else ()
@@ -366,6 +367,7 @@ class _Verification:
         """
         cache, notes, of = self.options.cache, self.options.search, self.abstraction or self
         shown = self._shown() if covered is None else frozenset[str]()
+        self.progress(1, 1, _VACUITY)  # again, after the scenarios
         own: tuple[Finding, ...] = ()
         if of is not self:
             usable = {*names_of(self.model)} if covered is None else covered
@@ -801,7 +803,6 @@ class _Verification:
         for eventuality in self.model.eventualities:
             if wanted and eventuality.name not in wanted:
                 continue
-            self.progress(0, 1, f"checking liveness of {eventuality.name}")
             usable = safe and proved.issuperset(eventuality.uses)
             blamed = missing or [name for name in eventuality.uses if name not in proved]
             proof = self._liveness_proof(eventuality, usable, blamed) if eventuality.proof else None
@@ -811,6 +812,10 @@ class _Verification:
                 waiting = Unknown(reason, ("--only", eventuality.name))
                 result = structs.replace(result, verdict=waiting)
             elif result.status != "proved" or self.options.sizes:
+                if proof is not None and proof.fails:
+                    unfinished = Unknown("its model check has not ended")
+                    self.options.on_early(EventualityResult(eventuality, unfinished, proof))
+                self.progress(0, 1, f"checking liveness of {eventuality.name}")
                 checked = self._checked(partial(decide, self.model, eventuality), *most)
                 result = structs.replace(checked, proof=proof)
                 confirmed(self.model, result.verdict)
@@ -863,8 +868,16 @@ class _Verification:
             more = f" and {len(others)} more are" if others else " is"
             return LivenessProof(reason=f"`{first}`{more} not proved", waits_for=names)
 
+        phase = f"checking the proof of {claim.name}"
+        self.progress(0, 1, phase)
+
+        def solved(work: Obligations, effort: Effort) -> list[Answer]:
+            answers = self._solve(work, effort)
+            self.progress(0, 1, phase)
+            return answers
+
         limit = partial(allowance, self.options.search_seconds)
-        tools = Tools(self._solve, limit, self.options.cache, self.options.seed)
+        tools = Tools(solved, limit, self.options.cache, self.options.seed)
         if (other := self.abstraction) is None:
             return prove(self.model, claim, self.axioms, tools)
         found = prove(self.model, claim, other.axioms, tools, other.model)

@@ -7,7 +7,7 @@ import time
 from msgspec.structs import replace
 
 from accordant.cache import Cache
-from accordant.deadline import OutOfTime, limited
+from accordant.deadline import OutOfTime, enter_phase, limited
 from accordant.frontend import Compiled
 from accordant.model.system import TimedOut
 from accordant.pipeline.time_limit import out_of_time
@@ -20,6 +20,7 @@ def with_delays(report: Report, one: Compiled, cache: Cache | None) -> Report:
         return report
     from accordant.pipeline.delay_conflicts import contradictions
 
+    enter_phase(1, 1, "checking the delays against the assumptions")
     start = time.monotonic()
     try:
         found = limited(None, lambda: contradictions(one, cache))

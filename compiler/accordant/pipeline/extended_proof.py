@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import structs
 
-from accordant.deadline import time_left
+from accordant.deadline import enter_phase, time_left
 from accordant.describe.failure import lacks_fact
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled
@@ -85,6 +85,7 @@ def missing_facts_of(
         return ()
     from accordant.inference.quorum_facts import further_facts, missing_facts
 
+    enter_phase(0, 1, "looking for missing facts about quorums")
     usual = [found.declaration for found in missing_facts(one.model, options.cache)]
     only = tuple({result.obligation.name: None for result in lacking})
     chosen = replace(options, only=only, search=False, instances=False, vacuity=False)

@@ -23,8 +23,8 @@ from accordant.pipeline.claims import VerifyOptions
 from accordant.pipeline.delays import with_delays
 from accordant.pipeline.lemmas import verify_with_found
 from accordant.pipeline.sizes import checked_sizes
-from accordant.pipeline.time_limit import first_phase, out_of_time
-from accordant.verdict import ObligationResult, Possible, Report, Result
+from accordant.pipeline.time_limit import FailedProofs, first_phase, out_of_time
+from accordant.verdict import EventualityResult, ObligationResult, Possible, Report, Result
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
@@ -55,7 +55,16 @@ def prove(
     only = selected(one.model, settings.only)
     options = options_of(settings, pool, only, search)
     sizes = checked_sizes(one.model, settings)
-    options = dataclasses.replace(options, sizes=sizes, on_step=on_step, on_early=reached)
+    failed = FailedProofs()
+
+    def early(result: Result) -> None:
+        failed.note(result)
+        reached(result)
+
+    def tell(result: Result) -> None:
+        on_verdict(failed.restored(result) if isinstance(result, EventualityResult) else result)
+
+    options = dataclasses.replace(options, sizes=sizes, on_step=on_step, on_early=early)
     last_in_time = first_phase()
 
     def show(done: int, total: int, text: str) -> None:
@@ -67,15 +76,14 @@ def prove(
     with interruptible(give_up=None):
         with budget(settings.timeout) as deadline, reporting(show) as advance:
             seconds = infer_seconds(settings)
-            report = verify_with_found(
-                one, options, advance, seconds, on_verdict, call.warn, reached
-            )
+            report = verify_with_found(one, options, advance, seconds, tell, call.warn, reached)
+            eventualities = tuple(map(failed.restored, report.eventualities))
+            report = replace(report, eventualities=eventualities)
             if report.status == "not inductive":
                 from accordant.pipeline.failing_step import with_likely_step
 
                 report = with_likely_step(report, options, advance)
             if not options.only or report.rests_on:
-                call.advance(1, 1, "checking the delays against the assumptions")
                 report = with_delays(report, one, options.cache)
         late = report.status == "unknown" and deadline.remaining <= 0
         if late and all(finding.kind != "out_of_time" for finding in report.findings):
@@ -87,7 +95,9 @@ def prove(
         if settings.quick:
             can_infer = settings.infer and not partial_
             report = replace(report, not_tried=tuple(_not_tried(report, settings, can_infer)))
-        return _with_more(report, settings, partial(call.advance, 0, 1))
+        report = _with_more(report, settings, partial(call.advance, 0, 1))
+        call.advance(1, 1, "writing the report")
+        return report
 
 
 def _not_tried(report: Report, settings: VerifySettings, can_infer: bool) -> Iterator[str]:

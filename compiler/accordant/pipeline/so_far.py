@@ -20,6 +20,7 @@ from accordant.pipeline.proof import prove
 from accordant.pipeline.time_limit import name_of
 from accordant.report.text.verify import is_held_back
 from accordant.verdict import (
+    EventualityResult,
     FactResult,
     ObligationResult,
     PropertyResult,
@@ -109,12 +110,12 @@ class Stream:
         self._call.preview(partial(self._so_far, decided, self._step) if has_news else None)
 
     def _decided(self) -> list[Result]:
-        """Return the verdicts that further work does not change."""
+        """Return the verdicts that further work does not change, and those with a failed proof."""
         objects = {claim.name for claim in self._one.model.linearizabilities}
         decided: dict[tuple[str, str], Result] = {}
         for result in self._reached:
             is_marks = isinstance(result, PropertyResult) and name_of(result) in objects
-            if not is_marks and (isinstance(result, FactResult) or result.status != "unknown"):
+            if not is_marks and _says_something(result):
                 decided[_key(result)] = result
         for result in self._known:
             if not isinstance(result, PropertyResult) or result.status != "unknown":
@@ -137,6 +138,13 @@ class Stream:
         if is_refuted or is_proved or failed.obligation.name in names:
             return document
         return replace(document, provisional=provisional_step(model, failed))
+
+
+def _says_something(result: Result) -> bool:
+    """Whether a verdict that waits for its turn is worth showing meanwhile."""
+    if isinstance(result, EventualityResult) and result.proof and result.proof.fails:
+        return True
+    return isinstance(result, FactResult) or result.status != "unknown"
 
 
 def _key(result: Result) -> tuple[str, str]:

@@ -15,6 +15,7 @@ from accordant.verdict import (
     FactResult,
     Finding,
     LinearizabilityResult,
+    LivenessProof,
     PossibilityResult,
     PropertyResult,
     Report,
@@ -56,6 +57,22 @@ def report_in_time(
             keep(result)
         report = out_of_time(report_so_far(model, known), phase)
         return replace(report, selected=only, seconds=time.monotonic() - start)
+
+
+class FailedProofs:
+    """The liveness proofs that have failed, for verdicts that the time limit then cuts short."""
+
+    def __init__(self) -> None:
+        self._proofs: dict[str, LivenessProof] = {}
+
+    def note(self, result: Result) -> None:
+        """Keep the proof of an early verdict, if it has failed."""
+        if isinstance(result, EventualityResult) and result.proof and result.proof.fails:
+            self._proofs[name_of(result)] = result.proof
+
+    def restored(self, result: EventualityResult) -> EventualityResult:
+        """Return a verdict with its failed proof, if it has lost that."""
+        return replace(result, proof=result.proof or self._proofs.get(name_of(result)))
 
 
 def first_phase() -> str:

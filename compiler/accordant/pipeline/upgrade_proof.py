@@ -325,6 +325,7 @@ class _Proof:
     def _proved(self, how: str) -> Attempt:
         model = self._composed.model
         if not self._vacuous and any(a.origin == "assumption" for a in model.axioms):
+            self._progress(0, 1, "checking for vacuity")
             every = Evidence(looked="nothing")
             for finding in findings(model, Search(model), every, 20.0):
                 if finding.severity == "error" or finding.undecided:

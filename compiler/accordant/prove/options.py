@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from accordant.model.system import Model, Property
     from accordant.modelcheck.evaluated import EvaluatedSearch
     from accordant.prove.advice import Advisor
-    from accordant.verdict import ObligationResult, PropertyResult, ScenarioResult
+    from accordant.verdict import ObligationResult, Result, ScenarioResult
 
 Progress: TypeAlias = Callable[[int, int, str], None]
 """Called with how much is done, of how much, and a description of the current work."""
@@ -46,7 +46,8 @@ class VerifyOptions:
     `on_failure` is called when an obligation has turned out to be false.
     `on_step` gets a counterexample to induction while the search for a proof continues, and later
     ones that satisfy more lemmas. `quick`: neither inference nor a long search follows.
-    `on_early` gets verdicts ahead of their turn: known violations, and proofs before any search.
+    `on_early` gets verdicts ahead of their turn: known violations, proofs before any search, and
+    a liveness proof that has failed, before its claim is model checked.
     `executions`: known violations of the claims. `scenarios`: the verdicts of a first look.
     `stops_at_bugs`: a shallow bug is looked for first, and ends the work on the other claims.
     `begun`: the search that has looked for them, which later ones of the same model continue.
@@ -73,7 +74,7 @@ class VerifyOptions:
     likely: tuple[Property, ...] = ()
     on_failure: Callable[[ObligationResult], None] | None = None
     on_step: Callable[[Model, ObligationResult], None] | None = None
-    on_early: Callable[[PropertyResult], None] = lambda result: None
+    on_early: Callable[[Result], None] = lambda result: None
     quick: bool = False
     stops_at_bugs: bool = True
     executions: tuple[Reachable, ...] = ()

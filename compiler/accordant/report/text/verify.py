@@ -140,8 +140,25 @@ def provisional_lines(document: Verification) -> list[str]:
     left = (outline_of(name) or name for name in document.not_decided or ())
     names["not yet"] = [*dict.fromkeys(left)]
     blocks = [Block(label, own, 2, ",") for label, own in names.items()]
-    parts = ["So far:", *blocks, *provisional_parts(document, _PROVISIONAL), ""]
-    return fitted(parts, WIDTH, _PROVISIONAL_HEIGHT)
+    step = provisional_parts(document, _PROVISIONAL) or [*_failed_proof(document)]
+    return fitted(["So far:", *blocks, *step, ""], WIDTH, _PROVISIONAL_HEIGHT)
+
+
+def _failed_proof(document: Verification) -> Iterator[Block | str]:
+    """Yield why the first liveness proof fails, with a block for each part of its state."""
+    for one in document.eventualities:
+        proof = one.proof
+        if proof and proof.failure and not proof.waits_for and one.status != "refuted":
+            yield from ("", *wrap(f"The proof of {one.name} fails: {proof.failure}", WIDTH))
+            parts: dict[str, list[str]] = {}
+            label = ""
+            for line in (proof.counterexample or "").splitlines():
+                if line.startswith(" "):
+                    parts.setdefault(label, []).append(line.strip())
+                else:
+                    label = line
+            yield from (Block(label, items, _PROVISIONAL_HEIGHT) for label, items in parts.items())
+            return
 
 
 def is_held_back(document: Verification, details: bool) -> bool:
