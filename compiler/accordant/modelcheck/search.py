@@ -48,6 +48,9 @@ from accordant.verdict import NotReached, Reachable
 if TYPE_CHECKING:
     from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 
+_BRIEF_WALKS, _BRIEF_WIDTH = 0.15, 0.4
+"""The work of the first searches for each action. Width-based search finds most that walks miss."""
+
 _FIRST = 1.0
 """The work of a turn on the evaluator. Most of what it can find is found in the first."""
 
@@ -349,8 +352,13 @@ class Search:
         deadline = allowance(self.options.seconds if work is None else work)
         missing = {action.name for action in self.model.actions if not action.skips} - known
         seen = set(known)
+        seen |= self.walks.actions(frozenset(missing), min(deadline.work_left / 4, _BRIEF_WALKS))
+        if missing - seen:
+            width = EvaluatedSearch(_marked(self.model, missing - seen), (), self.options.seed)
+            work = min(deadline.work_left / 4, _BRIEF_WIDTH)
+            seen.update(found.name for found in width.violations(sorted(missing - seen), work))
         walking = _FIRST if has_computed_values(self.model) else deadline.work_left
-        seen |= self.walks.actions(frozenset(missing), min(deadline.work_left / 4, walking))
+        seen |= self.walks.actions(frozenset(missing - seen), min(deadline.work_left / 4, walking))
         if missing - seen and has_ticks(self.sweep.model):
             seen |= self._taken_in_time(
                 missing - seen, deadline.after_work(deadline.work_left * 3 / 4)
@@ -361,17 +369,21 @@ class Search:
 
     def _taken_in_time(self, names: Collection[str], deadline: Deadline) -> set[str]:
         """Return the actions that executions with zones take; they may need many exact ticks."""
-        model = self.sweep.model
-        actions = (
-            replace(a, assertions=(Assertion(a.name, FALSE),) * (a.name in names))
-            for a in model.actions
-        )
-        marked = replace(model, actions=tuple(actions), properties=())
+        marked = _marked(self.sweep.model, names)
         sweep = Sweep(marked, tuple(sweep_scopes(self.model, self.scopes)))
         try:
             return {name for name in sorted(names) if sweep.violation(name, deadline.work_left)}
         finally:
             sweep.close()
+
+
+def _marked(model: Model, names: Collection[str]) -> Model:
+    """Return a model whose only claims are that each of some actions is never taken."""
+    actions = (
+        replace(a, assertions=(Assertion(a.name, FALSE),) if a.name in names else ())
+        for a in model.actions
+    )
+    return replace(model, actions=tuple(actions), properties=())
 
 
 def _no_longer(found: Reachable | None, met: Reachable) -> Reachable:
