@@ -21,6 +21,7 @@ INTERRUPTED: Final = 130
 
 _GRACE: Final = 1.0
 _LOOK: Final = 0.2
+_AGAIN: Final = 0.05
 _SHOW_CURSOR: Final = "\r\x1b[K\x1b[?25h"
 
 
@@ -29,6 +30,31 @@ def end_now(message: str, code: int) -> None:
     sys.stderr.write(f"{_SHOW_CURSOR if sys.stderr.isatty() else ''}{message}\n")
     sys.stderr.flush()
     os._exit(code)
+
+
+@contextmanager
+def whole_process() -> Iterator[None]:
+    """Keep interrupts from printing a traceback, in a process that ends after the body.
+
+    One that a destructor swallows is sent again. After the body, one ends the process at once,
+    since nothing would catch it in the interpreter's own clean-up.
+    """
+    report = sys.unraisablehook
+
+    def send_again(unraisable: sys.UnraisableHookArgs) -> None:
+        if not isinstance(unraisable.exc_value, KeyboardInterrupt):
+            report(unraisable)
+            return
+        later = threading.Timer(_AGAIN, os.kill, (os.getpid(), signal.SIGINT))
+        later.daemon = True
+        later.start()
+
+    sys.unraisablehook = send_again
+    try:
+        yield
+    finally:
+        if signal.getsignal(signal.SIGINT) is signal.default_int_handler:
+            signal.signal(signal.SIGINT, lambda *_: end_now("interrupted", INTERRUPTED))
 
 
 _last_words: list[Callable[[], None]] = []

@@ -183,6 +183,40 @@ def test_an_interrupt_ends_the_workers_too(proofs: Path, command: str, to_all: b
     assert [worker for worker in workers if Path(f"/proc/{worker}").exists()] == []
 
 
+INTERRUPTED_PROGRAM = """
+import atexit, signal, sys, time, weakref
+from accordant.command import main
+
+class Thing: pass
+
+def interrupt(*_):
+    signal.raise_signal(signal.SIGINT)
+
+def in_a_destructor(_):
+    reference = weakref.ref(Thing(), interrupt)
+    time.sleep(20)
+
+def at_exit(_):
+    atexit.register(interrupt)
+    return 0
+
+main._run = globals()[sys.argv[1]]
+sys.exit(main.main())
+"""
+
+
+@pytest.mark.parametrize("moment", ["in_a_destructor", "at_exit"])
+def test_an_interrupt_that_python_would_ignore_prints_no_traceback(moment):
+    result = subprocess.run(
+        [sys.executable, "-c", INTERRUPTED_PROGRAM, moment],
+        capture_output=True,
+        text=True,
+        check=False,
+        preexec_fn=hear_interrupts,
+    )
+    assert (result.returncode, result.stderr) == (130, "interrupted\n")
+
+
 def test_an_answer_from_the_cache_loads_no_solver(proofs: Path) -> None:
     run_process(proofs, "verify", "once.accord")
     script = (

@@ -16,13 +16,13 @@ import io
 import os
 import sys
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from typing import TYPE_CHECKING
 
 from accordant_common import hangups
 from accordant_common.errors import without_passwords
 
-from accordant.interrupts import INTERRUPTED, end_now
+from accordant.interrupts import INTERRUPTED, end_now, whole_process
 
 if TYPE_CHECKING:
     from accordant.diagnostics import SpecError
@@ -40,17 +40,18 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run one command; return its exit code."""
     if arguments is None and sys.argv[1:2] == ["node"]:
         hangups.defer()  # before the imports, which take a while
-    from accordant.api.calls import rare_collections
-    from accordant.deadline import last_resort
-
     # Python has no stream where the caller has closed one; these stay open to the end.
     sys.stdout = sys.stdout or open(os.devnull, "w")  # noqa: SIM115  open until exit
     sys.stderr = sys.stderr or open(os.devnull, "w")  # noqa: SIM115  open until exit
     try:
         # With arguments we run inside another program, whose process is not ours to end.
-        with rare_collections(), last_resort(_give_up if arguments is None else None):
-            code = _run(arguments)
-        sys.stdout.flush()
+        with whole_process() if arguments is None else nullcontext():
+            from accordant.api.calls import rare_collections
+            from accordant.deadline import last_resort
+
+            with rare_collections(), last_resort(_give_up if arguments is None else None):
+                code = _run(arguments)
+            sys.stdout.flush()
         return code
     except BrokenPipeError:
         # Whoever read the output has gone; there is nobody left to report to.
