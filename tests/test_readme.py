@@ -37,7 +37,7 @@ ITEM = re.compile(
     re.DOTALL,
 )
 TIMES = re.compile(
-    r"\(?\d[\d,.]* (s\b|per second per process|inferred invariants\b)\)?"
+    r"\(?(?:cached; took )?\d[\d,.]* (s\b|per second per process|inferred invariants\b)\)?"
     r"|no execution has fewer steps|no single step can be removed"
 )
 """What depends on the speed of the machine."""

@@ -57,3 +57,10 @@ def test_progress_names_only_what_is_running(tmp_path):
     phases = {text.partition(":")[0] for text in messages if " states with " in text}
     assert phases == {"checking liveness of live"}
     assert not any("delays" in text for text in messages)
+
+
+def test_a_refuted_claim_is_quoted_without_its_proof(tmp_path):
+    path = tmp_path / "echo.accord"
+    path.write_text(ECHO.replace("heard := true", "heard := false") + WRONG_PROOF)
+    (claim,) = accordant.verify(path, jobs=1, cache=False).data["eventualities"]
+    assert "eventually live: forall n: Node: n.asked leads to n.heard" in claim["witness"].values()

@@ -328,6 +328,14 @@ def test_the_second_run_is_answered_from_the_cache(
     assert "(cached)" not in counts("--no-cache")
 
 
+def test_a_stored_report_says_that_its_time_is_an_earlier_one(work, monkeypatch):
+    monkeypatch.setenv("ACCORDANT_CACHE", str(work / "cache"))
+    first = run("verify", "once.accord").out
+    assert "cached" not in first
+    verdict, _, seconds = first.rpartition("(")
+    assert run("verify", "once.accord").out == f"{verdict}(cached; took {seconds}"
+
+
 @pytest.mark.parametrize("place", ["file", "file/below", "read-only"])
 def test_a_cache_that_cannot_be_written_changes_no_verdict(
     work: Path, monkeypatch: pytest.MonkeyPatch, place: str

@@ -110,6 +110,8 @@ def witness(model: Model, found: Reachable) -> Witness | None:
     words = {*re.findall(r"\w+", " ".join((*instance.values(), *values)))}
     nodes = (naming(r.sort, n) for r in model.roles if r.sort for n in state.carriers[r.sort])
     text = claim_text({}, found.name, span)
+    if endless is not None and claim.proof:  # its proof is no part of what is claimed
+        text = re.split(rf" proof ?: {claim.proof[0].kind}\b", text)[0]
     return Witness(
         text, common.place(span), instance, values, [node for node in nodes if node in words]
     )

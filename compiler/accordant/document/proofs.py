@@ -508,7 +508,8 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
     limit the `restricted_roles`. `cycles` take it out of the decidable fragment, and are listed if
     the solver gave up. `rests_on` is the same as `depends_on_assumptions`. A run that was
     interrupted lists the claims that are `not_decided`, and may have a `provisional` step. A quick
-    run lists the work that was `not_tried`, if that could change the report.
+    run lists the work that was `not_tried`, if that could change the report. A report that is
+    `cached` repeats that of an earlier run, with its `seconds`.
     """
 
     selected: list[str]
@@ -544,6 +545,7 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
     restricted_roles: dict[str, list[int]] = {}
     provisional: ProvisionalStep | None = None
     not_tried: list[str] = []
+    cached: bool = False
 
     @property
     def liveness(self) -> list[ModelChecked]:

@@ -121,7 +121,7 @@ def _verify(
     call.report(document, extras)
     if _is_settled(report) and (upgrade is None or upgrade.is_settled) and not document.not_tried:
         cached = [replace(o, by="cache") if o.by == "solver" else o for o in document.obligations]
-        keep(replace(document, obligations=cached), extras)
+        keep(replace(document, obligations=cached, cached=True), extras)
     _save(settings, one, report, upgrade, call)
     return document
 

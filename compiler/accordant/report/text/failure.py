@@ -243,7 +243,8 @@ def _with_joined_outlines(nodes: Sequence[Node]) -> Iterator[Node]:
 
 
 def _open(node: Node) -> str:
-    return f"{node.name} (in {len(node.open)} steps)" if len(node.open) > 1 else node.name
+    count = len(node.open)
+    return f"{node.name} (for {count} different actions)" if count > 1 else node.name
 
 
 def _checked(failure: Failure) -> Iterator[str]:

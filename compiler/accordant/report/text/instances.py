@@ -114,6 +114,11 @@ def left_out(document: Verification) -> str:
     return f"; --quick left out {listed(document.not_tried)}" if document.not_tried else ""
 
 
+def duration(document: Verification, seconds: float) -> str:
+    """Return how long a verdict took, and whether that was in an earlier run."""
+    return f"(cached; took {seconds:.1f} s)" if document.cached else f"({seconds:.1f} s)"
+
+
 def linearizability_text(one: Linearizability) -> str:
     """Return the verdict, and how it was reached."""
     if one.status == "proved" and one.marks is not None:

@@ -8,7 +8,7 @@ from typing import Final
 from accordant.document.proofs import Upgrade, UpgradeMode, UpgradeStep, Verification
 from accordant.report.text.counterexample import HINT, short_lines
 from accordant.report.text.instances import STOP as STOP
-from accordant.report.text.instances import event_text, left_out, limits, under
+from accordant.report.text.instances import duration, event_text, left_out, limits, under
 
 TITLES: Final = {"stop": "full stop", "rolling": "rolling upgrade", "rollback": "rolling back"}
 """What reports call the modes."""
@@ -50,7 +50,8 @@ def _lines(data: Verification, upgrade: Upgrade, details: bool) -> Iterator[str]
             yield from (f"  {line}" for line in upgrade.modes[mode].details)
     yield ""
     yield from _advice(data, upgrade)
-    yield f"{data.status}: {conclusion(data, upgrade)}{left_out(data)} ({data.seconds:.1f} s)"
+    took = duration(data, data.seconds)
+    yield f"{data.status}: {conclusion(data, upgrade)}{left_out(data)} {took}"
 
 
 def _assumptions(data: Verification, upgrade: Upgrade) -> list[str]:

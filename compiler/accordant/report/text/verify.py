@@ -34,6 +34,7 @@ from accordant.report.text.failure import (
 )
 from accordant.report.text.instances import (
     MONOTONE,
+    duration,
     execution_lines,
     left_out,
     limits,
@@ -523,7 +524,7 @@ def _conclusion(document: Verification) -> str:
     if document.upgrade is not None:
         status, seconds = document.upgrade.versions[-1].status, document.upgrade.spec_seconds
     verdict = _verdict(document, status) + limits(document, status)
-    return f"{verdict}{left_out(document)} ({seconds:.1f} s)"
+    return f"{verdict}{left_out(document)} {duration(document, seconds)}"
 
 
 def _verdict(document: Verification, status: str) -> str:
