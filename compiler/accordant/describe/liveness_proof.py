@@ -25,6 +25,12 @@ _CLAIMS = {
 }
 """For each kind of step: what a failure in one state means, and what one in an action does."""
 
+_ANSWER_ADVICE = (
+    "If that can happen, the spec has a bug or this step of the proof is wrong. "
+    "If not, add a proof step, such as `always`, on the state before the call, "
+    "or an `invariant` after the `await`"
+)
+
 
 def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> doc.LivenessProof:
     """Return how many obligations are proved, or why the proof does not count."""
@@ -90,12 +96,14 @@ def _of_an_answer(model: Model, added: Addition, handler: str, *, refuted: bool)
     """Return what the failure of an added step means. It fails in a `handler`, or else at first."""
     actions = {action.name: action for action in model.actions}
     code = title(model, actions[added.answers[0]])
-    answer = f"the answer that is under way after {handler}"
     if not handler:
-        answer = "an answer that is already under way"
+        when = "if its call has already run"
+    elif refuted:
+        when = "if that runs after the step that is shown"
+    else:
+        when = f"if that runs after {handler}"
     verb = "can be broken by" if refuted else "is not proved for"
-    advice = "an `invariant` after that `await` can say what the call has established"
-    return f"{verb} {code}, with {answer}; {advice}"
+    return f"{verb} {code}, {when}. {_ANSWER_ADVICE}"
 
 
 def _has_copy(model: Model, step: ProofStep, found: Counterexample) -> bool:

@@ -85,6 +85,11 @@ class Search:
         formulas = tuple(lemma.formula for lemma in self._needed)
         return Additions(tuple(self._added), formulas, "".join(one.text for one in self._needed))
 
+    @property
+    def likely(self) -> tuple[Term, ...]:
+        """The derived lemmas that no attempt has dropped. Only those that it needed are proved."""
+        return tuple(lemma.formula for lemma in self._lemmas)
+
     def _guess(self, unproved: Sequence[Obligation]) -> None:
         """Add the remedies for all failures of the written proof at once, which saves attempts."""
         claim = self._claim

@@ -34,6 +34,7 @@ from accordant.verdict import (
 
 _ADDITIONS_SHARE = 0.5  # of the time that is left, for choosing additions
 _COUNTEREXAMPLE_WORK = 10.0
+_LIKELY_WORK = 3.0  # for another counterexample, which satisfies the derived lemmas
 _WALK_WORK = 3.0  # for a random execution in which the goal is due, before the other engines
 
 
@@ -94,16 +95,15 @@ def _with_additions(
 
     cache = tools.cache or RunCache(None)
     deadline = Deadline(_ADDITIONS_SHARE * time_left())
-    added = Search(model, claim, facts, cache, tools.seed, deadline).run(
-        written.unproved, derive=derive
-    )
+    search = Search(model, claim, facts, cache, tools.seed, deadline)
+    added = search.run(written.unproved, derive=derive)
     if added == Additions():
-        return written.result
+        return written.result_with(search.likely)
     longer = _Check(model, claim, added, facts, tools, unproved)
     # A written step that fails with more hypotheses has failed without them too.
     if longer.fails_at_an_addition and written.result.obligations:
         return written.result
-    return longer.result
+    return longer.result_with(search.likely)
 
 
 class _Check:
@@ -165,6 +165,20 @@ class _Check:
         used = frozenset[str]().union(*(result.uses for result in results))
         places = tuple(dict.fromkeys(assumptions(self._problem, used)))
         return LivenessProof(tuple(results), places, additions=self._added)
+
+    def result_with(self, likely: Sequence[Term]) -> LivenessProof:
+        """Return the `result`, if possible with a counterexample in which some lemmas hold too.
+
+        They need no proof: they only choose among the states that refute the same obligation.
+        """
+        failed = self.result.failed
+        if failed is None or not isinstance(failed.verdict, Refuted) or not likely:
+            return self.result
+        lemmas = (Property("invariant", f"likely {n}", one) for n, one in enumerate(likely))
+        problem = replace(self._problem, properties=(*self._problem.properties, *lemmas))
+        limit = self._tools.limit().after_work(_LIKELY_WORK)
+        found = _counterexample(problem, self._facts, failed.obligation, limit)
+        return replace(self.result, failed=replace(failed, verdict=found or failed.verdict))
 
 
 def _reporting_order(claim: Eventuality, longer: Extended) -> dict[str, int]:

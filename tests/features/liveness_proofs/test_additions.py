@@ -171,6 +171,21 @@ def test_additions_do_not_prove_a_false_claim(name, tmp_path):
 
 
 @pytest.mark.ci
+def test_a_failed_added_step_has_advice_for_both_causes(tmp_path):
+    _, failure = proof_of(verified(tmp_path, FALSE["takes_nothing"], search=1))
+    assert "the spec has a bug" in failure
+    assert "on the state before the call" in failure
+
+
+@pytest.mark.ci
+def test_a_failing_state_satisfies_the_derived_lemmas(tmp_path):
+    text = edited(SWEEP, "Node.every.item is some k and k in Db.open", "true")
+    (claim,) = verified(tmp_path, text, search=1).data["eventualities"]
+    state = claim["proof"]["counterexample"]
+    assert "(item = some i0) awaits Db.drop" in state
+
+
+@pytest.mark.ci
 def test_a_certificate_cannot_assume_its_additions(tmp_path):
     certificate = tmp_path / "proof.json"
     verified(tmp_path, HANDLERS, certificate=certificate)

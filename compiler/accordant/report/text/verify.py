@@ -286,7 +286,8 @@ def _model_checked(document: Verification, one: ModelChecked, details: bool) -> 
             count = plural(one.proof.obligations, "obligation")
             words = f"proved ({count})" if details else "proved"
         elif one.proof is not None and one.status != "refuted":
-            remarks.append(f"its proof {one.proof.outcome}: {one.proof.failure}")
+            failure = f"its proof {one.proof.outcome}: {one.proof.failure}"
+            remarks += failure.replace(". ", ".\n").splitlines()
             remarks += (f"  {line}" for line in (one.proof.counterexample or "").splitlines())
     yield f"{name:<42} {words}"
     yield from (f"  {line}" for line in (*remarks, *claim_lines(document, one, details)))
