@@ -179,7 +179,7 @@ def test_a_failed_added_step_has_advice_for_both_causes(tmp_path):
 
 @pytest.mark.ci
 def test_a_failing_state_satisfies_the_derived_lemmas(tmp_path):
-    text = edited(SWEEP, "Node.every.item is some k and k in Db.open", "true")
+    text = edited(SWEEP, " when stable", "")
     (claim,) = verified(tmp_path, text, search=1).data["eventualities"]
     state = claim["proof"]["counterexample"]
     assert "(item = some i0) awaits Db.drop" in state
