@@ -18,7 +18,7 @@ from accordant.pipeline.declarations import extended
 from accordant.verdict import Explored, NotReached, Refuted, Skipped, Unknown
 from msgspec.structs import replace
 
-from tests.command.running import ONCE, run, text_report
+from tests.command.running import LOCKSTEP, ONCE, run, text_report
 from tests.inference.specimens import REGISTRATION
 
 pytestmark = pytest.mark.usefixtures("without_derived_lemmas")
@@ -267,3 +267,11 @@ def test_after_one_counterexample_the_others_have_limited_time(monkeypatch, seco
     assert sum(isinstance(r.verdict, Refuted) for r in report.obligations) == refuted
     assert {result.status for result in report.properties} == {"unknown"}
     assert text_report(report, "spec.accord").count("does not preserve") == 1
+
+
+def test_the_number_of_open_actions_does_not_read_like_an_execution():
+    text = LOCKSTEP.replace("request Go", "request Go\nrequest Again", 1).replace(
+        "safety", "    on request Again:\n        a += 1\n        b += 2\nsafety"
+    )
+    out = run("verify", spec(text), "--no-infer", "--search", "1", "--jobs", "1").out
+    assert "  open        in_step (for 2 different actions)\n" in out

@@ -178,7 +178,8 @@ def test_the_time_limit_gives_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_a_cached_result_depends_on_the_old_version() -> None:
     first = check(specs.ELECTION, specs.ELECTION, mode="rolling")
     again = check(specs.ELECTION, specs.ELECTION, mode="rolling")
-    assert (again.text, again.junit()) == (first.text, first.junit())
+    assert again.text.replace("(cached; took ", "(") == first.text != again.text
+    assert again.junit() == first.junit()
     assert check(specs.FORGETFUL, specs.ELECTION, mode="rolling").status == "refuted"
 
 

@@ -243,7 +243,7 @@ def _with_joined_outlines(nodes: Sequence[Node]) -> Iterator[Node]:
 
 
 def _open(node: Node) -> str:
-    count = len(node.open)
+    count = len(set(node.open))
     return f"{node.name} (for {count} different actions)" if count > 1 else node.name
 
 
