@@ -299,7 +299,10 @@ def _calls(model: Model, claim: Eventuality) -> Iterator[str]:
             "try `simulate --call-time MS`"
         )
     elif model.calls:
-        yield "assumes answers: an awaited call ends, and one repeated for ever gets answers"
+        yield (
+            "assumes answers: an awaited call ends, and one repeated for ever gets answers "
+            "if its arguments stay the same"
+        )
 
 
 def _stable_network(model: Model, claim: Eventuality, proved: bool) -> Iterator[str]:

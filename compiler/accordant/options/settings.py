@@ -127,8 +127,9 @@ class VerifySettings(ProofSettings):
     )
     quick: bool = option(
         FLAG,
-        "answer in seconds: prove with written, derived and cached lemmas, search only briefly, "
-        "and say what was not tried",
+        "give the first answer: prove with written, derived and cached lemmas, search only "
+        "briefly, and say what was not tried; this can miss a bug, and a written proof takes as "
+        "long as it needs",
         False,
     )
     search: float | None = option(
