@@ -3,8 +3,9 @@
     python -m benchmarks.edits [--verbose] [NAME ...]
 
 Each spec is verified with an empty cache, and then after each of ten edits, which build on each
-other. The useful answer is the proof, or the counterexample, or else the first failing step, for
-which `verify --quick` is timed. Times are the CPU time of the whole command with `--jobs 1`.
+other. The useful answer is the proof, or the counterexample, at the end of the command. If
+neither is expected, it is the first failing step, when a terminal would show it. Times are CPU time
+with `--jobs 1`.
 """
 
 from __future__ import annotations
@@ -25,6 +26,18 @@ from tempfile import TemporaryDirectory
 _FOLDER = Path(__file__).parent
 _ROOT = _FOLDER.parents[1]
 _CHECKS = 5
+
+_UNTIL_A_STEP = """
+import os, sys
+import accordant
+
+def watch(event):
+    if event.provisional is not None and "Provisional" in event.provisional():
+        print("not inductive", flush=True)
+        os._exit(0)
+
+print(accordant.verify(sys.argv[1], jobs=1, quick=True, progress=watch).status)
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,9 +61,9 @@ class Workspace:
         """The file that is edited."""
         return self.folder / "spec.accord"
 
-    def run(self, command: str, *options: str) -> tuple[float, str]:
-        """Return the CPU seconds and the output of a command on the spec."""
-        line = [sys.executable, "-m", "accordant", command, str(self.spec), *options]
+    def run(self, *arguments: str) -> tuple[float, str]:
+        """Return the CPU seconds and the output of Python, with the spec as last argument."""
+        line = [sys.executable, *arguments, str(self.spec)]
         environment = {**os.environ, "ACCORDANT_CACHE": str(self.folder / "cache")}
         before = _children_seconds()
         done = subprocess.run(line, env=environment, capture_output=True, text=True, check=False)
@@ -58,9 +71,11 @@ class Workspace:
 
     def verify(self, answer: str) -> float:
         """Return the CPU seconds until `verify` gives an answer, which must be the expected one."""
-        quick = ["--quick"] if answer == "not inductive" else []
-        seconds, output = self.run("verify", "--jobs=1", "--json", *quick)
-        status = json.loads(output)[0]["status"] if output.startswith("[") else output
+        if answer == "not inductive":
+            seconds, output = self.run("-c", _UNTIL_A_STEP)
+        else:
+            seconds, output = self.run("-m", "accordant", "verify", "--jobs=1", "--json")
+        status = json.loads(output)[0]["status"] if output.startswith("[") else output.strip()
         if status != answer:
             raise SystemExit(f"expected `{answer}`, but got: {status}")
         return seconds
@@ -83,7 +98,7 @@ def replay(text: str, edits: list[Edit]) -> Iterator[tuple[str, float]]:
     with TemporaryDirectory() as folder:
         space = Workspace(Path(folder))
         space.spec.write_text(text, "utf-8")
-        unit = median(space.run("check")[0] for _ in range(_CHECKS))
+        unit = median(space.run("-m", "accordant", "check")[0] for _ in range(_CHECKS))
         yield f"cold; `check` takes {unit:.2f} s", space.verify("proved") / unit
         for edit in edits:
             space.apply(edit)

@@ -36,7 +36,7 @@ _LONGEST_TEXT: Final = 4096
 _INSTRUCTIONS: Final = (
     "Accordant finds bugs in distributed protocols, and proves them correct. Call `guide` first. "
     "Write a spec as an .accord file in {folder}, then `check`, `explore` and `verify` it, with "
-    "`compact` set to true. After each edit, `verify` with `quick` set to true answers in seconds. "
+    "`compact` set to true. After each edit, `verify` with `quick` set to true answers soonest. "
     "If a proof stays open, use `infer` and `try_lemmas`. "
     "When you report a result, include its `reach`: only the status "
     "`proved` is a proof. Reports advise options of the command line: give `--timeout 480` as the "
