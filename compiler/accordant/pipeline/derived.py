@@ -157,9 +157,10 @@ def if_proved(
     def watch(result: Result) -> None:
         if isinstance(result, PropertyResult) and result.status != "proved":
             raise _Failed
-        is_guess = isinstance(result, FactResult) and result.name in guessed
-        if is_guess and not isinstance(result.verdict, FactProved):
-            raise _Failed
+        match result:
+            case FactResult(name=name, verdict=verdict) if name in guessed:
+                if not isinstance(verdict, FactProved):
+                    raise _Failed
         reached(result)
 
     with suppress(_Failed):

@@ -133,7 +133,7 @@ def provisional_lines(document: Verification) -> list[str]:
     """Return what is known of a spec so far, to be shown while the work on it continues."""
     names: dict[str, list[str]] = {}
     for one in _summarised(document):
-        label = "undecided" if one.status == "unknown" else one.status
+        label: str = "undecided" if one.status == "unknown" else one.status
         if isinstance(one, Scenario) and one.status == "does not happen":
             label = "impossible"
         limit = " (in small instances)" if one.status == "holds" else ""
