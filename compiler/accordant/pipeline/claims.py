@@ -406,7 +406,7 @@ class _Verification:
     def _answers_with(self, abstract: Model) -> tuple[list[Answer], list[ObligationResult]]:
         """Return the answers for the abstraction if they are all proofs, and else the model's."""
         seconds = _ABSTRACT_SHARE * self.left
-        options = replace(self.options, timeout=seconds, likely=(), on_failure=None)
+        options = replace(self.options, timeout=seconds, likely=(), on_failure=None, on_step=None)
         other = _Abstraction(abstract, options, self.progress, self.on_verdict, {})
         other.concrete = self
         answers, results = other._answers()
@@ -584,11 +584,18 @@ class _Verification:
                 return
             refuted = self._counterexample(answer, work)
             if refuted is not None:
+                self._show_step(found, ObligationResult(answer.obligation, refuted, answer.seconds))
                 found[i] = refuted
                 self.patience = self._limit(self.patience, self.after_failure, 0.5)
                 self._note(answer.task, refuted, answer.seconds)
             elif among is None:
                 return
+
+    def _show_step(self, found: _Found, result: ObligationResult) -> None:
+        """Report the first counterexample to induction, ahead of the searches for executions."""
+        is_first = not any(isinstance(verdict, Refuted) for verdict in found.values())
+        if is_first and self.options.on_step is not None:
+            self.options.on_step(self.model, result)
 
     def _try(self, answers: list[Answer], found: _Found, effort: Effort, among: list[int]) -> None:
         """Have the solver continue with what is not settled; update `answers` in place."""

@@ -26,7 +26,6 @@ from accordant.verdict import (
     Inferred,
     ObligationResult,
     PropertyResult,
-    Refuted,
     Report,
     Result,
 )
@@ -136,9 +135,6 @@ class Stages:
         is_whole = not options.only and all(r.status == "proved" for r in report.properties)
         if is_whole and not chosen.earlier:
             keep(self._one.model, chosen.lemmas, self._lasting, _KIND)
-        failing = [result for result in report.obligations if isinstance(result.verdict, Refuted)]
-        if failing and options.on_step is not None and report.status != "refuted":
-            options.on_step(report.model, failing[0])
         return report
 
 
