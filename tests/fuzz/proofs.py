@@ -48,14 +48,14 @@ def hasty(seed: int, refuted: Collection[Key] = ()) -> Iterator[None]:
     random, prove, run = Random(seed), Prover.prove, Engines.run
     first, tried = 0, Counter[bool]()
 
-    def briefly(prover: Prover, task: Task, effort: Effort, *rest: Any) -> Finding:
+    def briefly(prover: Prover, task: Task, effort: Effort, *rest: Any, **named: Any) -> Finding:
         nonlocal first
         first = 0
         if key_of(task.obligation) in refuted:
             first, effort = random.choice((0, random.randrange(12))), "short"
         tried.clear()
         try:
-            return prove(prover, task, effort, *rest)
+            return prove(prover, task, effort, *rest, **named)
         finally:
             tried.clear()
 
