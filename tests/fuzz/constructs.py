@@ -136,10 +136,10 @@ def texts_of(seed: int) -> list[str]:
 class _OnlyZones(CompiledGraph):
     """C is slow to start, so it is used only for what the Python engine cannot search."""
 
-    def __init__(self, layout, labels, renewals) -> None:
+    def __init__(self, layout, labels, renewals, most) -> None:
         if layout.zones is None:
             raise NoCompiler("slow to start")
-        super().__init__(layout, labels, renewals)
+        super().__init__(layout, labels, renewals, most)
 
 
 def examine(seed: int) -> Outcome:
