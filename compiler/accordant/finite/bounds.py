@@ -43,6 +43,7 @@ from accordant.model.term import (
     exists,
     free_among,
     free_variables,
+    is_nonlinear,
     negation,
     subterms,
 )
@@ -79,6 +80,8 @@ def contributes(body: Term) -> Term:
             return disjunction(map(conjunction, cases))
         case Arithmetic(operator="+" | "-") | Operation(operator="+"):
             return disjunction(map(contributes, children(body)))
+        case Arithmetic(left=left, right=right) if is_nonlinear(body):
+            return conjunction((contributes(left), contributes(right)))
         case Arithmetic(left=left) | Operation(operator="length" | "slice", arguments=(left, *_)):
             return contributes(left)
     if body == ZERO or is_empty(body):

@@ -50,6 +50,7 @@ from accordant.model.term import (
     conjuncts,
     free_among,
     free_variables,
+    is_nonlinear,
     subterms,
     symbols_of,
 )
@@ -283,7 +284,7 @@ def _constants(term: Term, parameters: Mapping[str, int]) -> Iterator[int]:
         if (value := _constant(part, parameters)) is not None:
             if abs(value) > 1 or type(part) is not Number:
                 yield value
-        elif type(part) is Arithmetic and part.operator not in "+-":
+        elif type(part) is Arithmetic and part.operator not in "+-" and not is_nonlinear(part):
             stack.append(part.left)
         else:
             stack += children(part)

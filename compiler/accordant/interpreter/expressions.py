@@ -44,6 +44,7 @@ from accordant.interpreter.values import (
 from accordant.syntax import tree
 
 _ORDERINGS: Final = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+_MOST_BITS: Final = 10_000
 
 # --- literals --------------------------------------------------------------------------
 
@@ -320,6 +321,8 @@ def _binary(node: tree.BinaryExpression, scope: Scope, expected: Type) -> Code:
             left = left._replace(type=join(left.type, right) or replace(left.type, parts=(right,)))
         return sum_of(word, left, node.right, scope)
     if word == "*":
+        if not _is_literal(node.left, scope) and not _is_literal(node.right, scope):
+            return _product(node, replace(scope, clocks=None))
         return combined(INT, operator.mul, *scope.alike([node.left, node.right], INT))
     scope = replace(scope, clocks=None) if scope.clocks is not None else scope
     if word in ("//", "%"):
@@ -338,6 +341,17 @@ def _binary(node: tree.BinaryExpression, scope: Scope, expected: Type) -> Code:
         return scope.defined(combined(BOOL, equal, *sides))
     rules = {"in": _membership, "includes": _includes, "before": events.before}
     return scope.defined(rules.get(word, _ordering)(node, scope))
+
+
+def _product(node: tree.BinaryExpression, scope: Scope) -> Code:
+    """Return a product of two variables. Repeated squaring would soon fill the memory."""
+
+    def multiply(left: Value, right: Value) -> Value:
+        if type(left) is int and type(right) is int and (left * right).bit_length() > _MOST_BITS:
+            raise Undecided(f"a product of more than {_MOST_BITS} bits")
+        return left * right
+
+    return combined(INT, multiply, scope.value(node.left, INT), scope.value(node.right, INT))
 
 
 def sum_of(word: str, left: Code, node: tree.Expression, scope: Scope) -> Code:

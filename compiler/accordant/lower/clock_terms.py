@@ -122,7 +122,7 @@ def _clocks_in(expression: checked.Expression) -> Iterator[checked.Now | checked
         case checked.Call(value=value):
             yield from _clocks_in(value)
         case (
-            checked.Arithmetic(operator="+" | "-" | "*", left=one, right=other)
+            checked.Arithmetic(operator="+" | "-" | "*", left=one, right=other, nonlinear=False)
             | checked.Extremum(left=one, right=other)
             | checked.Conditional(then=one, otherwise=other)
         ):

@@ -230,7 +230,7 @@ Operator: TypeAlias = Literal["+", "-", "*", "//", "%"]
 
 @final
 class Arithmetic(_Node, frozen=True):
-    """Linear arithmetic: the right operand of `*`, `//` and `%` is a `Number`.
+    """Integer arithmetic. The right operand of `//` and `%` is a `Number`, as is a literal factor.
 
     A divisor is positive, so Python's floor division and SMT-LIB's `div` and `mod` agree.
     """
@@ -522,6 +522,11 @@ def arithmetic(operator: Operator, left: Term, right: Term) -> Term:
     if (operator, right) in (("+", ZERO), ("-", ZERO), ("*", ONE), ("//", ONE)):
         return left
     return Arithmetic(operator, left, right)
+
+
+def is_nonlinear(term: Term) -> bool:
+    """Whether a term is a product without a literal factor."""
+    return type(term) is Arithmetic and term.operator == "*" and type(term.right) is not Number
 
 
 def at_most(left: Term, right: Term) -> Term:

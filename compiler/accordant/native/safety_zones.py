@@ -76,7 +76,7 @@ class _Safety(Translation):
     def _comparison(self, place: Place, same: bool, form: Form) -> Term:
         computed = (t for _, t in form if isinstance(t, Arithmetic) and self._clock(t) is None)
         if any(self._classes.is_timed(place, term) for term in computed):
-            raise Unsupported("a reading is divided")
+            raise Unsupported("a reading is divided, or multiplied by a variable")
         return super()._comparison(place, same, form)
 
     def _key(self, place: Place, same: bool, form: Form, first: int) -> tuple[str, list[Var]]:

@@ -47,6 +47,7 @@ from accordant.model.term import (
     forall,
     free_variables,
     implication,
+    is_nonlinear,
     negation,
     subterms,
 )
@@ -71,7 +72,7 @@ def size_test(model: Model, atom: Term) -> tuple[Var, Term, Condition] | None:
                 return system.Number(value)
             case Apply(symbol=symbol) if symbol.kind == "parameter":
                 return system.Quantity("parameter", symbol.declared)
-            case Arithmetic(operator="+" | "-" | "*" | "//" as operator):
+            case Arithmetic(operator="+" | "-" | "*" | "//" as operator) if not is_nonlinear(term):
                 left, right = linear(term.left), linear(term.right)
                 return left and right and system.Arithmetic(operator, left, right)
             case Sum(variables=(node,), body=body) if node.sort in roles:

@@ -11,7 +11,8 @@ With a cycle a proof may still be found, and mostly is. But where the solver giv
 is the place to look: `alternation_cycles` names the functions and quantifiers that close it.
 
 The integers are a sort of the graph too. Arithmetic on a quantified integer makes new terms, so it
-is a cycle by itself; and so are sums, lists and maps, since the lemmas about them are not complete.
+is a cycle by itself; and so are sums, lists, maps and products of variables, since what the solver
+knows about them is not complete.
 """
 
 from __future__ import annotations
@@ -49,6 +50,7 @@ from accordant.model.term import (
     Var,
     free_among,
     free_variables,
+    is_nonlinear,
     subterms,
 )
 from accordant.prove.obligations import Obligations
@@ -60,7 +62,7 @@ class Edge:
 
     source: Sort
     target: Sort
-    kind: str  # "function", "alternation", "arithmetic", "sum" or "collection"
+    kind: str  # "function", "alternation", "arithmetic", "product", "sum" or "collection"
     cause: str
     span: Span | None = field(default=None, compare=False)
 
@@ -71,6 +73,8 @@ class Edge:
             return f"{self.cause} has a sum or size, of which the solver knows only some laws"
         if self.kind == "collection":
             return f"{self.cause} has a list or nested map, of which the solver knows some laws"
+        if self.kind == "product":
+            return f"{self.cause} has a product of variables, of which the solver knows some laws"
         if self.kind == "arithmetic":
             return f"{self.cause} has arithmetic on a quantified integer"
         return f"{self.cause} has an exists over {self.target} under a forall over {self.source}"
@@ -131,11 +135,15 @@ def _integer_loops(work: Obligations) -> Iterator[Edge]:
 def _integer_kinds(formula: Term) -> set[str]:
     integers = {variable for variable in bound_variables(formula) if variable.sort == INT}
     kinds = {Sum: "sum", Operation: "collection", Join: "collection"}
-    return {
-        kinds.get(type(term), "arithmetic")
-        for term in subterms(formula)
-        if type(term) in kinds or (isinstance(term, Arithmetic) and free_among(integers, term))
-    }
+    found = set[str]()
+    for term in subterms(formula):
+        if type(term) in kinds:
+            found.add(kinds[type(term)])
+        elif is_nonlinear(term):
+            found.add("product")
+        elif isinstance(term, Arithmetic) and free_among(integers, term):
+            found.add("arithmetic")
+    return found
 
 
 def spans_of(model: Model) -> dict[str, Span | None]:

@@ -19,8 +19,8 @@ from random import Random
 from typing import Final, Literal, assert_never
 
 from accordant.deadline import Deadline
-from accordant.model.term import INT
-from accordant.prove.attempts import SHORT, TABLES, Attempt
+from accordant.model.term import INT, is_nonlinear, subterms
+from accordant.prove.attempts import LONG, SHORT, TABLES, Attempt
 from accordant.prove.engines import LONGEST, Counts, Engines
 from accordant.prove.obligations import Task, has_integers, opened
 from accordant.prove.parts import Parts
@@ -34,6 +34,11 @@ from accordant.prove.without_maps import FirstOrder
 
 _GUESSES: Final[tuple[Effort, ...]] = ("alone", "brief")
 """Efforts that are expected to fail often, and are not repeated with the whole theory."""
+
+_PRODUCTS: Final = (
+    "it does not follow from what the solver knows of a product of two variables: its sign, the "
+    "factors 0 and 1, and that equal factors give equal products"
+)
 
 
 class Prover:
@@ -145,11 +150,14 @@ class Prover:
         reason, total = "the solver gave up", False  # total: all functions are so in that state
         too_few = 0  # the depth of lemmas about sums with which the solver has found a state
         made = set[object]()
+        stuck_on_product = False
         for attempt, hypotheses in self._attempts(task, rows, usable, cores):
             left = min(deadline.remaining, LONGEST)
             if left <= 0:
                 return Finding("late", frozenset(), "out of time", 0.0)
             model_based = attempt.is_model_based
+            if stuck_on_product and attempt.efforts == LONG:
+                continue  # these differ in budget, and the solver did not stop for lack of it
             if status == "sat" and not (attempt.opened if total else attempt.total or model_based):
                 continue  # a state was found with no less assumed
             if attempt.sums <= too_few and not (
@@ -186,6 +194,10 @@ class Prover:
                     break
             elif status != "sat" and outcome.status == "unknown":
                 reason = f"the solver gave up ({outcome.why})"
+                if "theory arithmetic" in outcome.why and _has_product(task, hypotheses):
+                    stuck_on_product = True
+        if stuck_on_product and status != "sat":
+            reason = _PRODUCTS
         return Finding(status, frozenset(), reason, 0.0)
 
     def _applies(self, row: Attempt, task: Task, usable: Hypotheses, hinted: bool) -> bool:
@@ -255,6 +267,11 @@ def _promoted(
     """Permute some of the rows within their positions, so that the `first` ones lead."""
     moved = iter(sorted(filter(among, rows), key=lambda row: not first(row)))
     return [next(moved) if among(row) else row for row in rows]
+
+
+def _has_product(task: Task, hypotheses: Hypotheses) -> bool:
+    formulas = (*task.formulas, *(hypothesis.formula for hypothesis in hypotheses))
+    return any(is_nonlinear(part) for formula in formulas for part in subterms(formula))
 
 
 def _action(task: Task) -> str:

@@ -814,13 +814,18 @@ class IntName(Placed, frozen=True):
 
 
 class Arithmetic(Placed, frozen=True):
-    """Linear arithmetic: one factor is constant, and a divisor is a positive literal."""
+    """Integer arithmetic; a divisor is a positive literal.
+
+    A product is `nonlinear` if neither factor is written as a constant. That stays so when a call
+    puts a constant in the place of a parameter.
+    """
 
     operator: Literal["+", "-", "*", "//", "%"]
     left: Expression
     right: Expression
     span: Span
     type: IntType = INT
+    nonlinear: bool = False
 
 
 class Extremum(Placed, frozen=True):

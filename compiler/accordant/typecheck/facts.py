@@ -48,6 +48,8 @@ def _is_term(node: checked.Expression) -> bool:
     """Whether an expression is a member, a set of members or a number that regions can express."""
     kinds = checked.Local | checked.Changed | checked.SetValue | checked.Every | checked.Size
     numbers = checked.IntValue | checked.IntName | checked.Arithmetic
+    if isinstance(node, checked.Arithmetic) and node.nonlinear:
+        return False
     return isinstance(node, kinds | numbers) and all(map(_is_term, walk.parts(node)))
 
 

@@ -1,4 +1,4 @@
-"""Integer expressions: linear arithmetic, so that every proof obligation stays decidable in it."""
+"""Integer expressions. They are linear, and so decidable, apart from products of two variables."""
 
 from __future__ import annotations
 
@@ -46,20 +46,13 @@ def product(place: Context, node: tree.BinaryExpression) -> checked.Expression:
         return failure(node.span)
     known = constant(right)
     if node.operator == "*" and known is None and constant(left) is None:
-        return place.error(
-            Code.NOT_LINEAR,
-            "one operand of a product must be a constant",
-            node.span,
-            "proofs need linear arithmetic: multiply by a literal, or keep the product in a "
-            "variable and add to it",
-        )
+        return checked.Arithmetic("*", left, right, node.span, nonlinear=True)
     if node.operator != "*" and (known is None or known <= 0):
         return place.error(
             Code.NOT_LINEAR,
             "the divisor must be a positive constant",
             node.span,
-            "proofs need linear arithmetic: divide by a literal; to wrap around at a variable "
-            "bound, compare with it in an `if`",
+            "divide by a literal; to wrap around at a variable bound, compare with it in an `if`",
         )
     return checked.Arithmetic(cast("_Operator", node.operator), left, right, node.span)
 

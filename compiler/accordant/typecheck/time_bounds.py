@@ -63,7 +63,7 @@ def ages_in(expression: checked.Expression) -> Iterator[checked.Age]:
             yield expression
         case (
             checked.Compare(operator="<" | "<=" | ">" | ">=", left=left, right=right)
-            | checked.Arithmetic(operator="+" | "-" | "*", left=left, right=right)
+            | checked.Arithmetic(operator="+" | "-" | "*", left=left, right=right, nonlinear=False)
         ):
             yield from ages_in(left)
             yield from ages_in(right)

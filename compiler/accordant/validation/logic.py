@@ -47,6 +47,7 @@ class Term:
     - `var`, `literal`, `apply`: `data` is the name, the value or the `Symbol`.
     - `not`, `and`, `or`, `ite`, `=`, `<=`.
     - `linear`: `data` is a factor for each argument, and a constant. `div`, `mod`: the divisor.
+    - `*`: the product of two terms that are no literals.
     - `exists`(body) and `sum`(condition, summand).
     - `choice`(condition, extra): one column of a row that satisfies both, if any row satisfies
       the condition.
@@ -322,6 +323,15 @@ def minus(left: Term, right: Term) -> Term:
     return linear(((1, left), (-1, right)))
 
 
+def times(left: Term, right: Term) -> Term:
+    """Return the product."""
+    if left.op == "literal":
+        return linear(((left.data, right),))
+    if right.op == "literal":
+        return linear(((right.data, left),))
+    return _term("*", INT, tuple(sorted((left, right), key=_age)))
+
+
 def divide(op: str, term: Term, divisor: int) -> Term:
     """Return `div` or `mod` by a positive number, where Python and SMT-LIB agree."""
     if term.op == "literal":
@@ -569,6 +579,8 @@ def rebuild(term: Term, args: Row) -> Term:
             return at_most(*args)
         case "linear":
             return linear(zip(term.data[0], args, strict=True), term.data[1])
+        case "*":
+            return times(*args)
         case "div" | "mod":
             return divide(term.op, args[0], term.data)
     return _term(term.op, term.sort, args, term.data)

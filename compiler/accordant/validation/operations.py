@@ -139,13 +139,11 @@ def _arithmetic(operator: ast.operator, left: Term, right: Term) -> Term:
             return logic.plus(left, right)
         case ast.Sub():
             return logic.minus(left, right)
-        case ast.Mult() if left.op == "literal":
-            return logic.linear(((left.data, right),))
-        case ast.Mult() if right.op == "literal":
-            return logic.linear(((right.data, left),))
+        case ast.Mult():
+            return logic.times(left, right)
         case ast.FloorDiv() | ast.Mod() if right.op == "literal" and right.data > 0:
             return logic.divide("mod" if isinstance(operator, ast.Mod) else "div", left, right.data)
-    raise Unsupported("arithmetic that is not linear")
+    raise Unsupported("arithmetic other than `+`, `-`, `*` and division by a positive number")
 
 
 def compare(machine: Machine, operator: ast.cmpop, left: Value, right: Value) -> Term:

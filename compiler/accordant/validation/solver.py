@@ -35,7 +35,7 @@ _GENERATIONS: Final = 2
 """Axioms mention further sums. Those of later generations are not compared with each other."""
 _PAIRS: Final = 400
 """How many pairs of sums or handles are compared at most."""
-_OPERATORS: Final = ("not", "and", "or", "ite", "=", "<=")
+_OPERATORS: Final = ("not", "and", "or", "ite", "=", "<=", "*")
 
 
 @dataclass(frozen=True, slots=True)

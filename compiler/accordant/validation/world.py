@@ -150,11 +150,11 @@ class World:
 
 
 def calculate(operator: str, left: Term, right: Term) -> Term:
-    """Return the result of the model's linear arithmetic."""
+    """Return the result of the model's arithmetic."""
     if operator in ("+", "-"):
         return logic.plus(left, right) if operator == "+" else logic.minus(left, right)
     if operator == "*":
-        return logic.linear(((right.data, left) if right.op == "literal" else (left.data, right),))
+        return logic.times(left, right)
     return logic.divide("div" if operator == "//" else "mod", left, right.data)
 
 

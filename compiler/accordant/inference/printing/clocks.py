@@ -9,7 +9,7 @@ from accordant.inference.printing.values import Inexpressible, Values, some
 from accordant.model.clocks import ClockLayout, is_clock, rounded
 from accordant.model.layout import Product
 from accordant.model.system import Model, TimerLayout
-from accordant.model.term import Apply, Arithmetic, AtMost, Ite, Number, Symbol, Term
+from accordant.model.term import Apply, Arithmetic, AtMost, Ite, Number, Symbol, Term, is_nonlinear
 
 
 def written_sides(layout: ClockLayout | None, atom: AtMost) -> tuple[Term, Term]:
@@ -36,7 +36,8 @@ def _clocks(term: Term) -> Iterator[Term]:
     if is_clock(term) or rounded(term):
         yield term
     elif isinstance(term, Arithmetic) and term.operator in ("+", "-", "*"):
-        yield from (*_clocks(term.left), *_clocks(term.right))
+        if not is_nonlinear(term):
+            yield from (*_clocks(term.left), *_clocks(term.right))
     elif isinstance(term, Ite):
         yield from (*_clocks(term.then), *_clocks(term.otherwise))
 

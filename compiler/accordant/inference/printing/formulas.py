@@ -94,6 +94,7 @@ from accordant.model.term import (
     Var,
     conjuncts,
     free_variables,
+    is_nonlinear,
     negation,
 )
 
@@ -527,7 +528,11 @@ class FormulaPrinter:
             right = f"({right})"
         if isinstance(term.left, Arithmetic) and not (additive or rounded(term.left)):
             left = f"({left})"
-        return f"{right} * {left}" if term.operator == "*" else f"{left} {term.operator} {right}"
+        if term.operator == "*" and isinstance(term.right, Number):
+            return f"{right} * {left}"
+        if is_nonlinear(term) and isinstance(term.right, Arithmetic):
+            right = f"({self._value(term.right, names)})"
+        return f"{left} {term.operator} {right}"
 
     def _sum(self, term: Sum, names: Names) -> str:
         """Return a sum as `total R`, `size(s)` or `sum(e for … where c)`."""
