@@ -52,6 +52,7 @@ class Code(Enum):
     CANNOT_INFER_TYPE = "E209"
     BAD_PATTERN = "E210"
     BAD_MATCH = "E211"
+    UNTESTED_OPTION = "E212"
     # Meaning.
     FOREIGN_VARIABLE = "E301"
     QUANTIFIER_IN_CODE = "E302"

@@ -35,6 +35,7 @@ from accordant.interpreter.values import (
     Undefined,
     Value,
     default,
+    is_option,
     join,
     member,
     option_of,
@@ -169,6 +170,7 @@ def _field(node: tree.FieldExpression, scope: Scope, expected: Type) -> Code:
     subject = scope.value(node.subject)
     if subject.type.kind in ("any", "int"):  # `zero.next`
         subject = scope.value(node.subject, expected)
+    subject = content_of(subject, node.subject)
     type_, run = subject.type, subject.run
     if type_.kind == "role":
         if node.subject.span.text != "self":
@@ -189,6 +191,20 @@ def _field(node: tree.FieldExpression, scope: Scope, expected: Type) -> Code:
         return owners[run(frame) % len(owners)]
 
     return Code(Type("role", scope.spec.declared[type_.name].owner.text), owner)
+
+
+def content_of(code: Code, written: tree.Expression) -> Code:
+    """Return the value that an option holds; any other value is returned as it is."""
+    if not is_option(code.type):
+        return code
+
+    def run(frame: Frame) -> Value:
+        option = code.run(frame)
+        if option[0] == 0:
+            raise Undefined(written.span)
+        return option[1]
+
+    return Code(code.type.parts[1].parts[0], run)
 
 
 def key_of(node: tree.IndexExpression, scope: Scope, container: Type) -> Code:

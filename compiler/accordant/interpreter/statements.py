@@ -34,6 +34,7 @@ from accordant.interpreter.values import (
     Undecided,
     Undefined,
     Value,
+    is_option,
 )
 from accordant.syntax import tree
 
@@ -193,6 +194,10 @@ def _writer(target: tree.Expression, scope: Scope) -> _Write:
     if whole.type.kind == "role":
         return _variable(target, scope)[1]
     write = _writer(target.subject, scope)
+    if isinstance(target, tree.FieldExpression) and is_option(whole.type):
+        record = expressions.content_of(whole, target.subject)
+        field = record.type.labels.index(target.field.text)
+        return lambda f, value: write(f, (1, _with(record.run(f), field, value)))
     if isinstance(target, tree.FieldExpression):
         index = whole.type.labels.index(target.field.text)
         return lambda f, value: write(f, _with(whole.run(f), index, value))

@@ -73,6 +73,11 @@ def option_of(content: Type) -> Type:
     return Type("union", "", (Type("tuple", "none"), Type("tuple", "some", (content,), ("",))))
 
 
+def is_option(type_: Type) -> bool:
+    """Whether a type is an option."""
+    return type_.kind == "union" and not type_.name and type_.case("some") == 1
+
+
 def set_of(element: Type) -> Type:
     """Return `set element`."""
     return Type("set", "", (element,))

@@ -8,6 +8,7 @@ from accordant.typecheck import checked, clocks, lists, operations
 from accordant.typecheck.context import Context
 from accordant.typecheck.declarations import is_role, is_service
 from accordant.typecheck.error_type import ERROR, broken, failure
+from accordant.typecheck.mentions import nodes
 from accordant.typecheck.mode import Mode
 from accordant.typecheck.python_hints import SIZE_WORDS
 from accordant.typecheck.suggestions import listing, suggest
@@ -15,6 +16,7 @@ from accordant.typecheck.tasks.names import task_names
 from accordant.typecheck.types import (
     ListType,
     MapType,
+    OptionType,
     OrderedType,
     RecordType,
     RoleType,
@@ -61,6 +63,10 @@ def field_of(place: Context, node: tree.FieldExpression, hint: Type | None) -> c
     """Return `e.name`; `hint` is the type that would fit here."""
     counted = hint if node.field.text in NEIGHBOURS else None
     subject = operations.object_named(place, node.subject) or place.infer(node.subject, counted)
+    if isinstance(subject.type, OptionType) and isinstance(subject.type.content, RecordType):
+        if subject not in place.scope.known.present:
+            _report_untested(place, node.subject)
+        subject = checked.Content(subject.type.content, subject, subject.span)
     type_ = subject.type
     name = node.field.text
     if broken(type_) and not isinstance(type_, RecordType):
@@ -131,6 +137,21 @@ def field_of(place: Context, node: tree.FieldExpression, hint: Type | None) -> c
                 node.field.span,
                 "match it first: `if … is some x:`" if str(type_).startswith("option") else None,
             )
+
+
+def _report_untested(place: Context, option: tree.Expression) -> None:
+    """Report the use of a field of an option that is not known to have a value."""
+    text = " ".join(option.span.text.split())
+    if place.mode is Mode.FORMULA:
+        help_ = f"test it first: `{text} is some and …`, or `{text} is some implies …`"
+    elif any(isinstance(part, tree.AskExpression) for part in nodes(option)):
+        help_ = f"name its value: `if {text} is some x:`"
+    else:
+        help_ = (
+            f"test it first: `if {text} is some:`. Test it again after an `await`, or an "
+            "assignment that may change it"
+        )
+    place.error(Code.UNTESTED_OPTION, f"`{text}` may be `none` here", option.span, help_)
 
 
 def unknown_field(

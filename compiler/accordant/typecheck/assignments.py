@@ -9,7 +9,15 @@ from accordant.typecheck.assignment_targets import Place, place_of
 from accordant.typecheck.error_type import ERROR, broken
 from accordant.typecheck.expressions import Expressions
 from accordant.typecheck.sets import change_of
-from accordant.typecheck.types import IntType, ListType, MapType, OrderedType, RecordType, SetType
+from accordant.typecheck.types import (
+    IntType,
+    ListType,
+    MapType,
+    OptionType,
+    OrderedType,
+    RecordType,
+    SetType,
+)
 
 
 def desugared(code: Expressions, node: tree.Statement) -> tree.Statement:
@@ -77,6 +85,9 @@ def assign(code: Expressions, node: tree.Assign) -> checked.Statement | None:
                 code.error(Code.NOT_ASSIGNABLE, message, node.target.span, "assign the whole value")
             return None
         value, target = _with_part(target, value)
+        if isinstance(target, checked.Content) and isinstance(target.subject.type, OptionType):
+            value = checked.SomeValue(target.subject.type, value, target.span)
+            target = target.subject
     return checked.Assign(place.variable, place.keys, "set", value, node.span)
 
 
@@ -86,7 +97,10 @@ def _whole(code: Expressions, target: tree.Expression) -> tuple[tree.Expression,
     while isinstance(target, tree.FieldExpression | tree.IndexExpression):
         kind = RecordType if isinstance(target, tree.FieldExpression) else ListType
         target, depth = target.subject, depth + 1
-        if isinstance(code.as_formula().glance(target).type, kind):
+        type_ = code.as_formula().glance(target).type
+        if kind is RecordType and isinstance(type_, OptionType):
+            type_ = type_.content
+        if isinstance(type_, kind):
             found = target, depth
     return found
 

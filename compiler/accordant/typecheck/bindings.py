@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
 from accordant.typecheck import checked
+from accordant.typecheck.narrowing import Known
 from accordant.typecheck.types import Type
 from accordant.typecheck.uses import Uses
 
@@ -19,6 +20,7 @@ class Scope:
     """The local names known at a place, innermost frame last.
 
     `outer` looks up a name that a local must not hide, and returns its location and what it is.
+    `known` says which options have a value here.
     """
 
     def __init__(
@@ -32,18 +34,35 @@ class Scope:
         self.forgiven: set[str] = set()
         # Names that patterns inside expressions have bound, and that are out of scope again.
         self.matched: dict[str, checked.Binding] = {}
+        self.known = Known()
         self._kept: set[int] = set()
         self._aliases: dict[int, checked.Expression] = {}
 
     @contextmanager
     def nested(self) -> Iterator[None]:
-        """Open a frame: names bound within are forgotten at its end."""
+        """Open a frame: names bound within are forgotten at its end, and so is what was learnt."""
         self._frames.append({})
+        known = self.known
         try:
             yield
         finally:
+            self.known = known
             frame = self._frames.pop()
             self.matched |= {name: b for name, b in frame.items() if b.number in self._aliases}
+
+    @contextmanager
+    def knowing(self, known: Known) -> Iterator[None]:
+        """Check something of which other things are known."""
+        outer = self.known
+        self.known = known
+        try:
+            yield
+        finally:
+            self.known = outer
+
+    def learn(self, condition: checked.Expression, truth: bool = True) -> None:
+        """Note that a condition has a value in the rest of the present frame."""
+        self.known = self.known.given(condition, truth)
 
     def find(self, name: str) -> checked.Binding | None:
         """Return the local called `name`."""

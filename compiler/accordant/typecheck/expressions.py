@@ -193,7 +193,9 @@ class Expressions(Context):
                 second = operators.joint(self, first, node) or self.condition(right)
                 return checked.Logical("and", first, second, node.span)
             case tree.IsExpression(subject=subject, pattern=tree.SomePattern() as pattern):
-                return all_of(self.unwrapped(operators.option(self, subject), pattern, node.span))
+                found = all_of(self.unwrapped(operators.option(self, subject), pattern, node.span))
+                self.scope.learn(found)
+                return found
             case tree.BinaryExpression(
                 operator="=",
                 left=left,
@@ -217,9 +219,11 @@ class Expressions(Context):
                 second = operators.joint(self, first, node) or self.matching(right)
                 return checked.Logical("and", first, second, node.span)
             case tree.IsExpression():
-                return operators.test(self, node)
+                found = operators.test(self, node)
             case _:
-                return self.check(node, BOOL)
+                found = self.check(node, BOOL)
+        self.scope.learn(found)
+        return found
 
     def matched(self, value: checked.Expression, pattern: tree.Pattern) -> list[checked.Expression]:
         """Return the conditions under which a value matches; names become aliases of its parts."""
@@ -470,12 +474,15 @@ class Expressions(Context):
     ) -> checked.Expression:
         inner, otherwise = self.asking(False), None
         if self.needs_context(node.then) and not self.needs_context(node.otherwise):
-            otherwise = inner.infer(node.otherwise, hint)
+            with self.scope.nested():
+                self.scope.learn(self.glance(node.condition), False)
+                otherwise = inner.infer(node.otherwise, hint)
         with self.scope.nested():
             condition = self.matching(node.condition)
             then = inner.infer(node.then, hint if otherwise is None else otherwise.type)
         if otherwise is None:
-            otherwise = inner.infer(node.otherwise, then.type)
+            with self.scope.knowing(self.scope.known.given(condition, False)):
+                otherwise = inner.infer(node.otherwise, then.type)
         if not agree(then.type, otherwise.type):
             return self.mismatch(node.otherwise, otherwise, then.type)
         return checked.Conditional(then.type, condition, then, otherwise, node.span)

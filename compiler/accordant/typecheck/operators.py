@@ -60,9 +60,13 @@ def operation(
                 left = place.matching(node.left)
                 right = joint(place, left, node) or place.check(node.right, BOOL)
             return checked.Logical(operator, left, right, node.span)
-        case tree.BinaryExpression(operator="or" | "iff" as operator):
+        case tree.BinaryExpression(operator="or"):
+            left = place.check(node.left, BOOL)
+            with place.scope.knowing(place.scope.known.given(left, False)):
+                return checked.Logical("or", left, place.check(node.right, BOOL), node.span)
+        case tree.BinaryExpression(operator="iff"):
             return checked.Logical(
-                operator,
+                "iff",
                 place.check(node.left, BOOL),
                 place.check(node.right, BOOL),
                 node.span,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import assert_never
 
@@ -17,6 +18,7 @@ from accordant.typecheck import (
     clears,
     exhaustive,
     formulas,
+    narrowing,
     operations,
     outlines,
     picks,
@@ -26,6 +28,7 @@ from accordant.typecheck.channels import statements
 from accordant.typecheck.declarations import is_service
 from accordant.typecheck.error_type import ERROR, broken, failure
 from accordant.typecheck.expressions import Expressions
+from accordant.typecheck.loop_records import with_named_records
 from accordant.typecheck.mentions import nodes
 from accordant.typecheck.suggestions import suggest
 from accordant.typecheck.symbols import Symbols
@@ -66,9 +69,13 @@ class Statements:
         lets = scope.settle()  # of the patterns that guard this block
         found: list[checked.Statement] = [*lets]
         with scope.nested():
+            self._follow(lets, scope.known)
             for node in body:
+                before = scope.known
                 statement, bound = self.statement(node), scope.settle()
-                found += bound if statement is None else (statement, *bound)
+                new = bound if statement is None else (statement, *bound)
+                self._follow(new, before)
+                found += new
                 lets += bound
         if lets:
             parts = (e for s in walk.all_statements(tuple(found)) for e in walk.own_expressions(s))
@@ -78,6 +85,12 @@ class Statements:
             unused = {id(let) for let in lets if used.isdisjoint(walk.bindings(let.pattern))}
             found = [statement for statement in found if id(statement) not in unused]
         return tuple(found)
+
+    def _follow(self, body: Iterable[checked.Statement], known: narrowing.Known) -> None:
+        """Note what is known after some statements, given what was `known` before them."""
+        for statement in body:
+            known = narrowing.after(statement, known) or known
+        self.code.scope.known = known
 
     def statement(self, node: tree.Statement) -> checked.Statement | None:
         """Return a statement, or None where a mistake leaves nothing of it."""
@@ -135,7 +148,9 @@ class Statements:
             case tree.Require(condition=condition):
                 return checked.Require(self.code.asking(True).condition(condition), node.span)
             case tree.Assert(outline=True):
-                return outlines.outline(self.code, node)
+                # It must hold during later awaits, when the tests of the code no longer do.
+                with self.code.scope.knowing(self.code.scope.known.in_any_state()):
+                    return outlines.outline(self.code, node)
             case tree.Assert():
                 return self._assert(node)
             case tree.Assume(condition=condition):
@@ -194,6 +209,7 @@ class Statements:
             with self.code.scope.nested():
                 condition = place.condition(branch.condition)
                 branches.append(checked.Branch(condition, inner.block(branch.body), branch.span))
+            self.code.scope.learn(condition, False)  # `block` resets it after this statement
         return checked.If(tuple(branches), inner.block(node.otherwise or ()), node.span)
 
     def _match(self, node: tree.Match) -> checked.Statement | None:
@@ -264,6 +280,7 @@ class Statements:
                 element = formulas.element_of(self.code, domain, node.domain, "`for` iterates over")
                 pattern = self.code.pattern(node.pattern, element)
             body = replace(self, parallel=True).block(node.body)
+            body = with_named_records(body, self.code.scope)
             return checked.For(pattern, domain, body, node.span)
 
     def _assert(self, node: tree.Assert) -> checked.Statement:

@@ -16,7 +16,8 @@ from accordant.typecheck.types import MapType, SetType, components
 def old(place: Context, argument: tree.Expression, span: Span) -> checked.Expression:
     """Return an expression that reads the state before a step."""
     if place.symbols.earlier is not None:
-        return place.symbols.earlier(place.scope, place.mode, argument)
+        with place.scope.knowing(place.scope.known.in_any_state()):
+            return place.symbols.earlier(place.scope, place.mode, argument)
     if not place.steps:
         return place.error(
             Code.BAD_TEMPORAL,
@@ -37,7 +38,8 @@ def old(place: Context, argument: tree.Expression, span: Span) -> checked.Expres
                 "move the pattern inside, or bind the name with a quantifier: "
                 f"`forall {name.text}: T: e = some {name.text} implies …`",
             )
-    return _earlier(place.infer(argument))
+    with place.scope.knowing(place.scope.known.in_earlier_state()):
+        return _earlier(place.infer(argument))
 
 
 def _earlier(node: checked.Expression) -> checked.Expression:

@@ -75,6 +75,7 @@ class Sequential(Statements):
                 return control.Jump((), node.span, word=word)
             case tree.While():
                 with self.code.scope.nested():
+                    self._forget_state()
                     condition = self.code.condition(node.condition)
                     return self._loop(condition, (), node.body, node.span)
             case tree.Try():
@@ -90,6 +91,10 @@ class Sequential(Statements):
     def _fail(self, message: str, span: Span, help_: str | None, *labels: Label) -> control.Broken:
         self.code.error(Code.BAD_TASK, message, span, help_, labels)
         return control.Broken((), span)
+
+    def _forget_state(self) -> None:
+        """Go on at a place that may follow an `await`."""
+        self.code.scope.known = self.code.scope.known.in_any_state()
 
     def _return(self, node: tree.Return) -> checked.Statement:
         if node.value is None and self.result is not None:
@@ -242,7 +247,9 @@ class Sequential(Statements):
         if not _awaits(node.body):
             help_ = "only a call can have an unknown outcome: remove the `try`"
             self._fail("nothing in this `try` awaits", node.span, help_)
-        body, otherwise = self.block(node.body), self.block(node.otherwise)
+        body = self.block(node.body)
+        self._forget_state()
+        otherwise = self.block(node.otherwise)
         outer = (s for s in body if _exits(node.otherwise) and not isinstance(s, checked.For))
         patterns = [getattr(one, "pattern", None) for one in outer]
         kept = [b for p in patterns if p for b in walk.bindings(p)]
@@ -321,6 +328,7 @@ class Sequential(Statements):
                 position = hidden("position", checked.IntValue(0, span))
                 first.append(checked.Let(code.pattern(index, INT), position, span))
                 let(first, position, checked.Arithmetic("+", position, one, span))
+            self._forget_state()
             loop = self._loop(more, tuple(first), node.body, node.span)
         return (
             control.Broken((), span) if broken(type_) else control.Block((), span, (*before, loop))

@@ -1,0 +1,269 @@
+"""Which options are known to have a value at a place, so that their fields can be used.
+
+The checker reads `o.f` as a field of the option's `Content` only if `o` is known here. `Content`
+has no proof obligation, so this analysis has to be sound: it learns from tests and assignments, and
+forgets whatever a statement may change.
+
+It follows the body of a parallel loop once. That is enough, since `loops` refuses an iteration that
+reads what another one writes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
+from functools import reduce
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from accordant.typecheck import checked, terms, undefined, walk
+from accordant.typecheck.checked import Expression, Statement
+from accordant.typecheck.tasks import control
+from accordant.typecheck.types import OptionType
+
+_EVENTS: Final = (
+    *(checked.InState, checked.InPhase, checked.Sent, checked.Recalled, checked.Pending),
+    *(checked.Ahead, checked.PendingSum, checked.Deadline, checked.Age, checked.Armed),
+    *(checked.Operation, checked.CallDefinition),
+)
+"""What reads a state other than variables and clocks. Any statement is taken to change it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Known:
+    """`present` are options with a value. Each of `copies` is a local and an option equal to it."""
+
+    present: frozenset[Expression] = frozenset()
+    copies: frozenset[tuple[checked.Local, Expression]] = frozenset()
+
+    def adding(self, options: Iterable[Expression]) -> Known:
+        """Return what is known if some options have a value."""
+        new = {option for option in options if not _may_vary(option)}
+        while more := {one for pair in self.copies if new.intersection(pair) for one in pair} - new:
+            new |= more
+        return Known(self.present | new, self.copies) if new else self
+
+    def given(self, condition: Expression, truth: bool = True) -> Known:
+        """Return what is known if a condition has a value."""
+        return self.adding(_shown(condition, truth))
+
+    def without(self, changes: Callable[[Expression], bool]) -> Known:
+        """Forget what has a part that changes."""
+
+        def stays(node: Expression) -> bool:
+            return not any(map(changes, walk.everything(node)))
+
+        copies = frozenset(pair for pair in self.copies if all(map(stays, pair)))
+        return Known(frozenset(filter(stays, self.present)), copies)
+
+    def in_any_state(self) -> Known:
+        """Return what is known of locals and constants, and so also after an `await`."""
+        return self.without(_reads_state)
+
+    def in_earlier_state(self) -> Known:
+        """Return what is known inside `old(…)`: what tests have shown of `old` values."""
+
+        def unmarked(part: Any) -> object:
+            return replace(part, old=False) if isinstance(part, checked.Observed) else part
+
+        def is_current(part: Expression) -> bool:
+            if isinstance(part, checked.Observed):
+                return not part.old
+            return isinstance(part, _EVENTS)
+
+        earlier = (walk.rewritten(one, unmarked) for one in self.without(is_current).present)
+        return self.in_any_state().adding(earlier)
+
+    def common(self, other: Known) -> Known:
+        """Return what is known where two paths meet."""
+        return Known(self.present & other.present, self.copies & other.copies)
+
+
+def after(statement: Statement, before: Known) -> Known | None:
+    """Return what is known after a statement; None if no path reaches its end."""
+    found = _after(statement, before)
+    return None if found is None else found.without(lambda part: isinstance(part, _EVENTS))
+
+
+def _after(statement: Statement, known: Known) -> Known | None:
+    match statement:
+        case (
+            control.Jump() | checked.Assert(condition=checked.BoolValue(value=False), outline=False)
+        ):
+            return None
+        case (
+            checked.Require(condition=condition)
+            | checked.Assert(condition=condition, outline=False)
+        ):
+            return known.given(condition)
+        case checked.PickFrom(condition=condition):
+            return known if condition is None else known.given(condition)
+        case checked.Let(pattern=checked.BindPattern(binding=binding), value=value):
+            return _named(checked.Local(binding, statement.span), value, known)
+        case checked.Assign():
+            return _assigned(statement, known)
+        case checked.Clear(variable=variable):
+            return known.without(lambda part: _reads(part, variable))
+        case checked.If():
+            return _branched(statement, known)
+        case checked.For(body=body):
+            return _met((known, _block(body, known)))
+        case checked.Perform(body=body):
+            # Another call binds the same names to other values.
+            parts = checked.walk(body)
+            own = {part.binding for part in parts if isinstance(part, checked.BindPattern)}
+            own.update(statement.procedure.parameters)
+            end = _block(body, known)
+            return end and end.without(lambda p: isinstance(p, checked.Local) and p.binding in own)
+        case control.Block(body=body):
+            return _block(body, known)
+        case control.Try(body=body, otherwise=otherwise):
+            return _met((_block(body, known), _block(otherwise, known.in_any_state())))
+        case control.Fresh() | checked.Linearize():
+            return known.without(_reads_proof_state)
+        case checked.Control():
+            return known.in_any_state()
+        case _:
+            return known
+
+
+def _block(body: Iterable[Statement], known: Known) -> Known | None:
+    for statement in body:
+        following = after(statement, known)
+        if following is None:
+            return None
+        known = following
+    return known
+
+
+def _met(ends: Iterable[Known | None]) -> Known | None:
+    reached = [end for end in ends if end is not None]
+    return reduce(Known.common, reached) if reached else None
+
+
+def _branched(statement: checked.If, known: Known) -> Known | None:
+    ends = []
+    for branch in statement.branches:
+        ends.append(_block(branch.body, known.given(branch.condition)))
+        known = known.given(branch.condition, False)
+    return _met((*ends, _block(statement.otherwise, known)))
+
+
+def _shown(condition: Expression, truth: bool) -> set[Expression]:
+    """Return the options that have a value if a condition has the value `truth`.
+
+    In a formula, a condition is also false if an operand is undefined. That may be the option
+    itself, whose fields are then undefined too, but no other operand.
+    """
+    match condition:
+        case checked.IsSome(subject=subject) | checked.Match(subject=subject) if truth:
+            return {subject}
+        case checked.Not(operand=operand):
+            return _shown(operand, not truth)
+        case checked.Logical(operator="and" | "or" | "implies" as operator):
+            left = _shown(condition.left, truth != (operator == "implies"))
+            right = _shown(condition.right, truth)
+            return left | right if truth == (operator == "and") else left & right
+        case checked.Compare(operator="=" | "!=" as operator, left=one, right=other):
+            literal = checked.SomeValue if truth == (operator == "=") else checked.NoneValue
+            return {
+                option
+                for option, value in ((one, other), (other, one))
+                if isinstance(value, literal) and (truth or not undefined.is_possible(value))
+            }
+        case checked.Call() | checked.CallDefinition() if not truth and any(
+            map(undefined.is_possible, condition.arguments)
+        ):
+            return set()
+        case checked.Call(value=value):
+            return _shown(value, truth)
+        case checked.CallDefinition() if not condition.definition.history:
+            return _shown(walk.expanded(condition), truth)
+        case _:
+            return set()
+
+
+def _named(local: checked.Local, value: Expression, known: Known) -> Known:
+    """Return what is known after `let local = value`."""
+    if _may_vary(value):
+        return known
+    options = [part for part, own in _parts(local, value) if _has_value(own, known)]
+    for option in known.present:
+        if value in _wholes(option):
+            options.append(walk.rewritten(option, lambda part: local if part == value else part))
+    if isinstance(value.type, OptionType):
+        known = Known(known.present, known.copies | {(local, value)})
+    return known.adding(options)
+
+
+def _assigned(statement: checked.Assign, known: Known) -> Known:
+    """Return what is known after an assignment. Any two keys may be equal."""
+    variable, keys = statement.variable, statement.keys
+    rest = known.without(lambda part: _reads(part, variable))
+    if statement.operator != "set":
+        return rest
+    node = None if variable.role is None else checked.SelfNode(variable.role, statement.span)
+    target = terms.looked_up(checked.Read(node, variable, statement.span), keys)
+    pairs = list(_parts(target, statement.value))
+    filled = [part for part, value in pairs if _has_value(value, known)]
+    unchanged = {part for part, value in pairs if part == value}
+
+    def is_kept(option: Expression) -> bool:
+        """Whether the assignment gives this part of its target a value, or leaves it as it is."""
+        *_, entry = _wholes(option)
+        whole, own = walk.lookups(entry)
+        if not _reads(whole, variable) or len(own) != len(keys):
+            return False
+        same = walk.rewritten(option, lambda part: target if part == entry else part)
+        return same in filled or not unchanged.isdisjoint(_wholes(same))
+
+    def has_same_keys(option: Expression) -> bool:
+        return sum(_reads(part, variable) for part in walk.everything(option)) == 1
+
+    return rest.adding(filter(has_same_keys, (*filled, *filter(is_kept, known.present))))
+
+
+def _parts(place: Expression, value: Expression) -> Iterator[tuple[Expression, Expression]]:
+    """Yield a place and those of its parts that a value spells out, each with its value."""
+    yield place, value
+    if isinstance(value, checked.SomeValue) and place.type == value.type:
+        yield from _parts(checked.Content(value.content.type, place, place.span), value.content)
+    elif isinstance(value, checked.RecordValue) and place.type == value.type:
+        for part, own in zip(terms.parts_of(place), value.parts, strict=False):
+            yield from _parts(part, own)
+
+
+def _wholes(node: Expression) -> Iterator[Expression]:
+    """Yield an expression, and the records and options of which it is a part, from the inside."""
+    yield node
+    if isinstance(node, checked.FieldOf | checked.Content):
+        yield from _wholes(node.subject)
+
+
+def _has_value(option: Expression, known: Known) -> bool:
+    return isinstance(option, checked.SomeValue) or option in known.present
+
+
+def _may_vary(node: Expression) -> bool:
+    """Whether an expression can have two values in one state."""
+    return any(isinstance(part, checked.AskValue | checked.Best) for part in walk.everything(node))
+
+
+def _reads(node: Expression, variable: checked.Variable) -> bool:
+    if not isinstance(node, checked.Read):
+        return False
+    return (node.variable.role, node.variable.name) == (variable.role, variable.name)
+
+
+def _reads_state(node: Expression) -> bool:
+    if isinstance(node, checked.Read):
+        return node.variable.kind != "const"
+    return isinstance(node, (checked.Now, *_EVENTS))
+
+
+def _reads_proof_state(node: Expression) -> bool:
+    """Whether a node reads a ghost, or a variable that is not its node's, such as an object's."""
+    if not isinstance(node, checked.Read):
+        return False
+    return node.variable.kind == "ghost" or not isinstance(node.node, checked.SelfNode | None)
