@@ -231,6 +231,8 @@ class Expressions:
                 return Code(f"{{{self.generator(node)}}}")
             case checked.Every():
                 return Code(f"frozenset({self.domain(node.type.element)})")
+            case checked.Keys():
+                return self.keys_of(node)
             case checked.Best():
                 return self.best(node)
             case checked.Extremum():
@@ -444,6 +446,16 @@ class Expressions:
             keys = self.source(each, ordered=True)
             return Code(f"_map(dict.fromkeys({keys}, {self.fixed(node.element).text}), {absent})")
         return Code(f"_map({{{self.generator(node)}}}, {absent})")
+
+    def keys_of(self, node: checked.Keys) -> Code:
+        """Return the keys that have a value. A variable is not copied, and may store `None`."""
+        root, given = lookups(node.map)
+        if isinstance(root, checked.Read) and _is_stored(root):
+            keys = [self.text(key) for key in given]
+            entries = self.read(root.variable, keys, self.variable(root))
+        else:
+            entries = self.code(node.map).atom
+        return Code(f"{{_key for _key, _entry in {entries}.items() if _entry is not None}}")
 
     def absent(self, type_: Type) -> str | None:
         """Return the value of the entries that a map value does not have."""

@@ -69,6 +69,8 @@ def elements(node: tree.Expression, scope: Scope, element: Type = ANY) -> Code:
 
         return Code(Type("list", "", (bounds[0].type,)), run)
     code = scope.value(node, set_of(element))
+    if code.type.kind == "map":  # one to options stands for the keys that have a value
+        return combined(set_of(code.type.parts[0]), lambda map_: frozenset(map_.entries), code)
     if code.type.kind == "role":  # a node stands for the set of itself
         return combined(set_of(code.type), lambda one: frozenset([one]), code)
     return code if code.type.parts else code._replace(type=set_of(element))

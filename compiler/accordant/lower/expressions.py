@@ -167,6 +167,8 @@ class Scope(Context):
                 return self.shared(values.choose(condition, then, otherwise), "chosen")
             case checked.Every():
                 return SetValue(self.shapes.of(expression.type.element), lambda _: TRUE)
+            case checked.Keys():
+                return self._keys(expression)
             case checked.SetOf():
                 return self._set_of(expression)
             case checked.Best():
@@ -481,6 +483,18 @@ class Scope(Context):
         node = self.names.fresh("m", member.arguments[0])
         inside = implication(Apply(member, (node, chosen)), value.contains((node,)))
         return exists((chosen,), conjunction((valid, forall((node,), inside))))
+
+    def _keys(self, expression: checked.Keys) -> SetValue:
+        table = self.value(expression.map)
+        assert isinstance(table, MapValue)
+        entry_at = table.at
+
+        def contains(row: Columns) -> Term:
+            entry = entry_at(row)
+            assert isinstance(entry, OptionValue)
+            return values.is_present(entry, self.names)
+
+        return SetValue(table.key, contains)
 
     def _set_of(self, expression: checked.SetOf) -> SetValue:
         self.visit(expression.ranges, expression.condition, expression.element)

@@ -351,6 +351,8 @@ class _Inference:
                 self._same(use.parts[0], *node.elements)
             case checked.SetOf:
                 self._same(use.parts[0], node.element)
+            case checked.Keys:
+                self._unify(use.parts[0], node.map.type.parts[0])
             case checked.MapOf:
                 self._flow(use.parts, (node.each.binding, node.element))
             case checked.Comprehension if len(node.bindings) == 1:

@@ -25,6 +25,7 @@ from accordant.typecheck import (
     integers,
     links,
     lists,
+    maps,
     temporal,
     time_bounds,
     undefined,
@@ -148,7 +149,7 @@ def _size(place: Context, node: _Call, hint: Type | None) -> _Result:
         Code.NOT_A_SET,
         f"only a set or list has a size, and this is of type {set_.type}",
         argument.span,
-        "a map has an entry for every key: keep the keys that are in use in a set"
+        maps.NO_KEYS
         if isinstance(set_.type, MapType)
         else "a history has no multiplicity: write `size(pending M(…))` for the copies in flight, "
         "or `size({x: T where sent M(x)})` for distinct values"
@@ -351,7 +352,7 @@ _TABLE: Final = (
     Builtin(
         "set",
         ("set(s: list T): set T", "set(): set T"),
-        "The set of the elements of a list, or the empty set.",
+        "The set of the elements of a list or of the keys of a map to options, or the empty set.",
         "set([1, 2, 2]) = {1, 2}",
         _set,
         lambda place, call, hint: generators.set_of(place, call.generator, call.span, hint),

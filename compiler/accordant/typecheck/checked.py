@@ -885,6 +885,14 @@ class Every(Placed, frozen=True):
     span: Span
 
 
+class Keys(Placed, frozen=True):
+    """A map to options where a set is needed: the keys whose entries have a value."""
+
+    type: SetType
+    map: Expression
+    span: Span
+
+
 class Best(Placed, frozen=True):
     """`max(s)` or `min(s)`: an element of `set` with the greatest or least `key`; only in code.
 
@@ -1115,6 +1123,7 @@ Expression: TypeAlias = Union[
     Sum,
     SetOf,
     Every,
+    Keys,
     Best,
     Conditional,
     Survives,

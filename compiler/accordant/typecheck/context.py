@@ -14,7 +14,7 @@ from typing import Self, assert_never
 
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
-from accordant.typecheck import checked, keyword_arguments, walk
+from accordant.typecheck import checked, keyword_arguments, terms, walk
 from accordant.typecheck.bindings import Scope
 from accordant.typecheck.error_type import ERROR, agree, broken, failure
 from accordant.typecheck.mode import Mode
@@ -213,8 +213,8 @@ class Context(ABC):
         return [known if i == first else self.infer(n, known.type) for i, n in enumerate(nodes)]
 
     def as_set(self, node: tree.Expression) -> checked.Expression:
-        """Infer an expression where a set is needed: the name of a single role is one too."""
-        found = self.infer(node)
+        """Infer an expression where a set is needed: a single role or a map to options is one."""
+        found = terms.keys_if_map(self.infer(node))
         if isinstance(found, checked.SingleNode):
             return checked.Every(SetType(found.type), found.span)
         return found

@@ -13,7 +13,7 @@ from typing import Literal
 
 from accordant.diagnostics import Code, Diagnostics, Span
 from accordant.syntax import tree
-from accordant.typecheck import bounds, checked, generators, undefined, walk
+from accordant.typecheck import bounds, checked, generators, terms, undefined, walk
 from accordant.typecheck.context import Context
 from accordant.typecheck.error_type import ERROR, agree, broken, failure
 from accordant.typecheck.mode import Mode
@@ -77,6 +77,7 @@ def _of_set(
     else:
         is_list = hint is not None and isinstance(written, tree.ListExpression | tree.ListBuilder)
         set_ = place.infer(written, ListType(hint) if hint is not None and is_list else wanted)
+        set_ = terms.keys_if_map(set_)
     if not isinstance(set_.type, SetType | ListType):
         if broken(set_.type):
             return failure(span)
@@ -87,6 +88,8 @@ def _of_set(
     if isinstance(function, tree.Lambda):
         with place.scope.nested():
             each = checked.Range(*place.element(function.pattern, type_), None)
+            names = each.parts or checked.BindPattern(each.binding)
+            place.scope.known = place.scope.known.taking(names, set_)
             key = place.infer(function.body)
         ordered = _is_ordered(place, kind, key)
     elif function is None:

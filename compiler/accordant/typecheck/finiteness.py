@@ -413,7 +413,7 @@ class Analysis:
             case checked.Conditional(condition=condition):
                 then = self._nonzero(node.then, self._given(condition, True, free))
                 return then | self._nonzero(node.otherwise, self._given(condition, False, free))
-            case checked.Size(set=inner):
+            case checked.Size(set=inner) | checked.Keys(map=inner):
                 return self._nonzero(inner, free)
             case checked.Sum() | checked.SetOf():
                 return _outside(free, _own(node.ranges), self._unbounded(node, free))

@@ -6,7 +6,7 @@ from typing import Literal, cast
 
 from accordant.diagnostics import Code, Label
 from accordant.syntax import tree
-from accordant.typecheck import checked, lists, undefined, walk
+from accordant.typecheck import checked, lists, maps, undefined, walk
 from accordant.typecheck.context import Context, all_of
 from accordant.typecheck.error_type import ERROR, broken, failure
 from accordant.typecheck.events import copies
@@ -151,7 +151,9 @@ def bind_each(
         return found
     domain = place.as_set(binder.domain)
     type_ = element_of(place, domain, binder.domain, what)
-    return checked.Range(*place.element(binder.pattern, type_), domain)
+    binding, parts = place.element(binder.pattern, type_)
+    place.scope.known = place.scope.known.taking(parts or checked.BindPattern(binding), domain)
+    return checked.Range(binding, parts, domain)
 
 
 def element_of(
@@ -168,9 +170,7 @@ def element_of(
             Code.NOT_A_SET,
             f"{what} a set or list, and this is of type {set_.type}",
             node.span,
-            "a map has an entry for every key: iterate over a role, or keep its keys in a set"
-            if isinstance(set_.type, MapType)
-            else None,
+            maps.NO_KEYS if isinstance(set_.type, MapType) else None,
         )
     return ERROR
 

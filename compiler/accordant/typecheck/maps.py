@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from accordant.diagnostics import Code, Label, Span
 from accordant.syntax import tree
 from accordant.typecheck import checked, lists
@@ -9,6 +11,12 @@ from accordant.typecheck.context import Context
 from accordant.typecheck.error_type import broken
 from accordant.typecheck.integers import constant
 from accordant.typecheck.types import MapType, Type, has_default
+
+NO_KEYS: Final = (
+    "a map has an entry for every key. Make its values options, and it stands for the keys that "
+    "have a value"
+)
+"""The advice for another map where a set is needed."""
 
 
 def literal(place: Context, node: tree.MapExpression, hint: Type | None) -> checked.Expression:

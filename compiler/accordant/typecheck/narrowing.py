@@ -17,10 +17,11 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from accordant.diagnostics import Span
 from accordant.typecheck import checked, terms, undefined, walk
 from accordant.typecheck.checked import Expression, Statement
 from accordant.typecheck.tasks import control
-from accordant.typecheck.types import OptionType
+from accordant.typecheck.types import OptionType, TupleType
 
 _EVENTS: Final = (
     *(checked.InState, checked.InPhase, checked.Sent, checked.Recalled, checked.Pending),
@@ -47,6 +48,12 @@ class Known:
     def given(self, condition: Expression, truth: bool = True) -> Known:
         """Return what is known if a condition has a value."""
         return self.adding(_shown(condition, truth))
+
+    def taking(self, pattern: checked.Pattern, domain: Expression) -> Known:
+        """Return what is known if a pattern is bound to an element of a collection."""
+        if isinstance(domain, checked.Keys) and (key := _value_of(pattern, domain.span)):
+            return self.adding([terms.looked_up(domain.map, [key])])
+        return self
 
     def without(self, changes: Callable[[Expression], bool]) -> Known:
         """Forget what has a part that changes."""
@@ -97,7 +104,8 @@ def _after(statement: Statement, known: Known) -> Known | None:
             | checked.Assert(condition=condition, outline=False)
         ):
             return known.given(condition)
-        case checked.PickFrom(condition=condition):
+        case checked.PickFrom(binding=binding, condition=condition):
+            known = known.taking(statement.parts or checked.BindPattern(binding), statement.domain)
             return known if condition is None else known.given(condition)
         case checked.Let(pattern=checked.BindPattern(binding=binding), value=value):
             return _named(checked.Local(binding, statement.span), value, known)
@@ -239,6 +247,20 @@ def _wholes(node: Expression) -> Iterator[Expression]:
     yield node
     if isinstance(node, checked.FieldOf | checked.Content):
         yield from _wholes(node.subject)
+
+
+def _value_of(pattern: checked.Pattern, span: Span) -> Expression | None:
+    """Return the value that a pattern has matched; None unless it names all parts."""
+    if isinstance(pattern, checked.IgnorePattern):
+        return None
+    if isinstance(pattern, checked.BindPattern):
+        return checked.Local(pattern.binding, span)
+    parts = tuple(value for part in pattern.parts if (value := _value_of(part, span)))
+    if len(parts) < len(pattern.parts):
+        return None
+    if isinstance(pattern.type, TupleType):
+        return checked.TupleValue(pattern.type, parts, span)
+    return checked.RecordValue(pattern.type, parts, span)
 
 
 def _has_value(option: Expression, known: Known) -> bool:

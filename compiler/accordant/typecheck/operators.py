@@ -213,6 +213,9 @@ def _member(place: Context, node: tree.BinaryExpression) -> checked.Expression:
         value = place.infer(node.left)
         return checked.Member(value, place.check(node.right, kind(value.type)), node.span)
     set_ = place.as_set(node.right)
+    if isinstance(set_, checked.Keys):
+        key = place.check(node.left, set_.type.element)
+        return checked.IsSome(terms.looked_up(set_.map, [key]), node.span)
     match set_.type:
         case SetType(element=element) | ListType(element=element):
             pass
@@ -226,10 +229,7 @@ def _member(place: Context, node: tree.BinaryExpression) -> checked.Expression:
                 Code.NOT_A_SET,
                 f"`in` needs a set or list on its right, and this is of type {set_.type}",
                 node.right.span,
-                "a map has an entry for every key: make its values options, and test "
-                f"`{node.right.span.text}[{node.left.span.text}] is some`"
-                if isinstance(set_.type, MapType)
-                else None,
+                maps.NO_KEYS if isinstance(set_.type, MapType) else None,
             )
     return checked.Member(place.check(node.left, element), set_, node.span)
 

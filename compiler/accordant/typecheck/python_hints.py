@@ -30,7 +30,10 @@ FUNCTIONS: Final = {
 }
 
 _COPY: Final = "write `{s}`: values are immutable, so they need no copy"
-_KEYS: Final = "a map has an entry for every key: iterate over a set of keys, and read `{s}[k]`"
+_KEYS: Final = (
+    "write `for k in {s}` and read `{s}[k]`. That needs a map to options, since any other has an "
+    "entry for every key"
+)
 
 # By the method's name and number of arguments; `{s}` is the subject.
 _METHODS: Final[dict[type, dict[tuple[str, int], str]]] = {

@@ -279,6 +279,7 @@ class Statements:
                 domain = self.code.as_set(node.domain)
                 element = formulas.element_of(self.code, domain, node.domain, "`for` iterates over")
                 pattern = self.code.pattern(node.pattern, element)
+                self.code.scope.known = self.code.scope.known.taking(pattern, domain)
             body = replace(self, parallel=True).block(node.body)
             body = with_named_records(body, self.code.scope)
             return checked.For(pattern, domain, body, node.span)

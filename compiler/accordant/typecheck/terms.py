@@ -75,6 +75,13 @@ def looked_up(value: Expression, keys: Iterable[Expression]) -> Expression:
     return value
 
 
+def keys_if_map(value: Expression) -> Expression:
+    """Return the keys with a value of a map to options, and any other expression as it is."""
+    if isinstance(value.type, types.MapType) and isinstance(value.type.value, types.OptionType):
+        return checked.Keys(types.SetType(value.type.key), value, value.span)
+    return value
+
+
 def entries(type_: types.Type) -> tuple[list[types.Type], types.Type]:
     """Return the key types of a map of maps, and the type of its innermost entries."""
     keys = []

@@ -322,7 +322,9 @@ class Sequential(Statements):
             first.append(control.Take((state,), span, binding=element.binding))
             following = checked.Changed(whole, state, "remove", element, span)
         with code.scope.nested():
-            first.append(checked.Let(code.pattern(pattern, type_), element, span))
+            names = code.pattern(pattern, type_)
+            code.scope.known = code.scope.known.taking(names, domain)
+            first.append(checked.Let(names, element, span))
             let(first, state, following)
             if index is not None:
                 position = hidden("position", checked.IntValue(0, span))

@@ -1,0 +1,72 @@
+"""A map to options stands for the set of its keys that have a value."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.features.data.tools import code_of, error_of, validation, verified
+
+STORE = """protocol Store
+{declaration}
+record Row(n: int, done: bool)
+request Add(id: Id)
+request Remove(id: Id)
+request Finish
+request Take
+output Open(count: int, all: int)
+output Taken(id: Id, n: int)
+role Node single:
+    durable rows: map Id to option Row
+    on request Add(id) when id not in rows: rows[id] := some Row(2, false)
+    on request Remove(id): rows[id] := none
+    on request Finish:
+        output Open(sum(rows[id].n for id in rows where not rows[id].done), size(rows))
+        for id in rows: rows[id].done := true
+    on request Take:
+        pick id in rows where rows[id].done
+        output Taken(id, rows[id].n)
+safety twos: forall id in Node.rows: Node.rows[id].n = 2
+safety taken: forall id: Id, n: int: output Taken(id, n) implies n = 2
+safety few: not output Open(2, 2)
+"""
+
+KEYS = {
+    "opaque": STORE.format(declaration="opaque Id"),
+    "int": STORE.format(declaration="").replace("Id", "int"),
+    "union": STORE.format(declaration="union Id: Guest, Member(admin: bool)"),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", KEYS)
+def test_loops_sums_and_picks_see_the_keys_with_a_value(kind, tmp_path):
+    result = verified(KEYS[kind], tmp_path)
+    statuses = [result.claim(name).status for name in ("twos", "taken", "few")]
+    assert statuses == ["proved", "proved", "refuted"]
+
+
+def test_the_code_is_validated_and_a_wrong_set_of_keys_is_not():
+    text = KEYS["opaque"]
+    assert validation(text) == "validated"
+    wrong = code_of(text).replace("_entry is not None", "_entry is None")
+    assert validation(text, wrong) != "validated"
+
+
+def test_inner_maps_and_maps_in_messages_have_keys():
+    text = """protocol Nested
+opaque Id
+record Row(n: int)
+request Merge(id: Id, given: map (Id, bool) to option Row)
+output Out(n: int, ids: set Id)
+role Node single:
+    rows: map Id to map Id to option Row
+    on request Merge(id, given):
+        output Out(sum(given[k, b].n for (k, b) in given), set(rows[id]))
+        rows[id][id] := given[id, true]
+"""
+    assert validation(text) == "validated"
+
+
+def test_another_map_has_no_set_of_keys():
+    text = "protocol P\nrole N:\n    m: map int to int\nsafety s: forall n: N, k in n.m: k > 0\n"
+    assert "Make its values options" in error_of(text)
