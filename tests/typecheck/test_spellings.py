@@ -125,14 +125,14 @@ def test_two_spellings_mean_the_same(short: str, long: str) -> None:
             "let previous = n\nfor x in xs:\n    n += x\n    s += previous",
         ),
         (
-            "for x in xs: jobs[x % 2].id += x",
+            "for x in xs: jobs[x % 2].id := x",
             "`for k in {KEY for x in s}:`",
             "for k in {x % 2 for x in xs}: jobs[k].id += sum(x for x in xs where x % 2 = k)",
         ),
         (
-            "for x in xs: g[x % 2] += x",
+            "for x in xs: g[xs[0]] += x",
             "`for k in {KEY for x in s}:`",
-            "for k in {x % 2 for x in xs}: g[k] += sum(x for x in xs where x % 2 = k)",
+            "for k in {xs[0] for x in xs}: g[k] += sum(x for x in xs where xs[0] = k)",
         ),
         (
             "match o:\n    case Failure(true): pass\n    case Success(0): pass",

@@ -7,6 +7,7 @@ A read that remains is checked by `loops`, as is the assignment.
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import Any
 
 from msgspec.structs import replace
@@ -18,21 +19,23 @@ from accordant.typecheck.suggestions import snake_case
 from accordant.typecheck.types import RecordType
 
 
-def with_named_records(body: Block, scope: Scope) -> Block:
-    """Return the body of a loop with names for the records that it assigns and then reads."""
+def with_named_records(body: Block, summed: Collection[checked.Variable], scope: Scope) -> Block:
+    """Return loops with names for the records that they assign and then read, unless `summed`."""
     found: list[checked.Statement] = []
     rest = body
     while rest:
         statement, rest = rest[0], rest[1:]
-        if isinstance(statement, checked.Assign):
+        if isinstance(statement, checked.Assign) and statement.variable not in summed:
             own, rest = _named(statement, rest, scope)
             found += own
+        elif isinstance(statement, checked.For):
+            found.append(replace(statement, body=with_named_records(statement.body, summed, scope)))
         elif isinstance(statement, checked.If):
             branches = tuple(
-                replace(branch, body=with_named_records(branch.body, scope))
+                replace(branch, body=with_named_records(branch.body, summed, scope))
                 for branch in statement.branches
             )
-            otherwise = with_named_records(statement.otherwise, scope)
+            otherwise = with_named_records(statement.otherwise, summed, scope)
             found.append(replace(statement, branches=branches, otherwise=otherwise))
         else:
             found.append(statement)
@@ -44,10 +47,9 @@ def _named(statement: checked.Assign, rest: Block, scope: Scope) -> tuple[Block,
     value, variable, span = statement.value, statement.variable, statement.span
     record = value.content if isinstance(value, checked.SomeValue) else value
     is_record = statement.operator == "set" and isinstance(record.type, RecordType)
-    if variable.role is None or statement.ghost or not is_record:
+    if statement.ghost or not is_record:
         return (statement,), rest
-    whole = checked.Read(checked.SelfNode(variable.role, span), variable, span)
-    entry = terms.looked_up(whole, statement.keys)
+    entry = terms.target_of(statement)
     if entry not in checked.walk(rest):
         return (statement,), rest
     name = checked.Local(

@@ -19,7 +19,8 @@ from msgspec.structs import replace
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.typecheck import checked, loop_sums, walk
 from accordant.typecheck.bindings import Scope
-from accordant.typecheck.types import INT, ListType, RecordType, TupleType
+from accordant.typecheck.loop_records import with_named_records
+from accordant.typecheck.types import INT, ListType, OptionType, RecordType, TupleType
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,44 +78,43 @@ def resolve_loops(body: loop_sums.Block, scope: Scope, diagnostics: Diagnostics)
             )
             otherwise = resolve_loops(statement.otherwise, scope, diagnostics)
             found.append(replace(statement, branches=branches, otherwise=otherwise))
-        elif isinstance(statement, checked.For) and (summed := _summed(statement)):
-            check_loops(loop_sums.replaced((statement,), summed, _only_reading), diagnostics)
-            valid = not diagnostics.has_errors
-            found += loop_sums.extracted(statement, summed, scope) if valid else (statement,)
+        elif isinstance(statement, checked.For) and _has_conflicts((statement,)):
+            found += _resolved(statement, scope, diagnostics)
         else:
             check_loops((statement,), diagnostics)
             found.append(statement)
     return tuple(found)
 
 
-def _summed(loop: checked.For) -> list[checked.Variable]:
-    """Return the variables that a loop only adds to or subtracts from, if it fails as it stands."""
+def _has_conflicts(body: loop_sums.Block) -> bool:
     conflicts = Diagnostics()
-    check_loops((loop,), conflicts)
-    if not conflicts.items:
-        return []
-    added: list[checked.Variable] = []
-    others: list[checked.Variable] = []
-    for statement in walk.all_statements(loop.body):
-        read = walk.own_expressions(statement)
-        if isinstance(statement, checked.Perform):  # its code is shared with other callers
-            inner = walk.all_statements(statement.body)
-            others += [one.variable for one in inner if isinstance(one, checked.Assign)]
-        elif isinstance(statement, checked.Assign):
-            change = loop_sums.change(statement)
-            # The keys of a ghost may be formulas, which code can't iterate over.
-            if change is None or (statement.ghost and statement.keys):
-                others.append(statement.variable)
-            else:
-                added.append(statement.variable)
-                read = (*statement.keys, change.right)
-        parts = (part for expression in read for part in walk.everything(expression))
-        others += [part.variable for part in parts if isinstance(part, checked.Read)]
-    return [variable for variable in added if variable not in others]
+    check_loops(body, conflicts)
+    return bool(conflicts.items)
 
 
-def _only_reading(statement: checked.Assign) -> loop_sums.Block:
-    """Return a statement that reads what an addition does, other than its target."""
+def _resolved(loop: checked.For, scope: Scope, diagnostics: Diagnostics) -> loop_sums.Block:
+    """Return the statements for a loop that fails as it stands.
+
+    A sum costs more than an assignment, so fields, ghost maps and calls become sums only if needed.
+    """
+    possible = loop_sums.only_added_to(loop)
+    for summed in ([one for one in possible if loop_sums.is_plain(one, loop)], possible):
+        named = replace(loop, body=with_named_records(loop.body, summed, scope))
+        rest = loop_sums.replaced((named,), summed, _only_reading)
+        if not _has_conflicts(rest):
+            break
+    check_loops(rest, diagnostics)
+    if diagnostics.has_errors or not summed:
+        return (named,)
+    return loop_sums.extracted(named, summed, scope)
+
+
+def _only_reading(statement: loop_sums.Adding) -> loop_sums.Block:
+    """Return statements that read what an addition does, other than its target."""
+    if isinstance(statement, checked.Perform):
+        inner = walk.all_statements(statement.body)
+        summed = [one.variable for one in inner if isinstance(one, checked.Assign)]
+        return loop_sums.replaced(statement.body, summed, _only_reading)
     change = loop_sums.change(statement)
     assert change is not None
     parts = (*statement.keys, change.right)
@@ -127,18 +127,21 @@ def _instead_of(statement: checked.Assign) -> str:
     name, type_ = statement.variable.name, statement.value.type
     if isinstance(type_, ListType):
         return "build the list once, with `[e for x in xs where c]`"
-    if type_ == INT and loop_sums.change(statement) is None:
+    adds = loop_sums.change(statement) is not None
+    if type_ == INT and not adds:
         return "add to it with `+=`, or assign it once, outside the loop"
-    if statement.keys and (isinstance(type_, RecordType) or (type_ == INT and statement.ghost)):
+    content = type_.content if isinstance(type_, OptionType) else type_
+    is_record = isinstance(content, RecordType) and not adds
+    if statement.keys and (is_record or (type_ == INT and statement.ghost)):
         return (
             "loop over the set of keys, `for k in {KEY for x in s}:`, and change each entry once, "
             "for example by `sum(e for x in s where KEY = k)`"
         )
-    if type_ == INT:
+    if adds:
         return (
-            f"`+=` and `-=` add up if the loop uses `{name}` in no other way and not in a "
-            f"procedure; `let previous = {name}` ahead of the loop gives each iteration the old "
-            "value, not a running total"
+            f"`+=` and `-=` add up if the loop uses `{name}` in no other way, and in no procedure "
+            f"that does more than add; `let previous = {name}` ahead of the loop gives each "
+            "iteration the old value, not a running total"
         )
     return "assign the entry of a map whose key contains the loop variables, or add to a set"
 

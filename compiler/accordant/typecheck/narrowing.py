@@ -211,8 +211,7 @@ def _assigned(statement: checked.Assign, known: Known) -> Known:
     rest = known.without(lambda part: _reads(part, variable))
     if statement.operator != "set":
         return rest
-    node = None if variable.role is None else checked.SelfNode(variable.role, statement.span)
-    target = terms.looked_up(checked.Read(node, variable, statement.span), keys)
+    target = terms.target_of(statement)
     pairs = list(_parts(target, statement.value))
     filled = [part for part, value in pairs if _has_value(value, known)]
     unchanged = {part for part, value in pairs if part == value}

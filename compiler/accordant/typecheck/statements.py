@@ -28,7 +28,6 @@ from accordant.typecheck.channels import statements
 from accordant.typecheck.declarations import is_service
 from accordant.typecheck.error_type import ERROR, broken, failure
 from accordant.typecheck.expressions import Expressions
-from accordant.typecheck.loop_records import with_named_records
 from accordant.typecheck.mentions import nodes
 from accordant.typecheck.suggestions import suggest
 from accordant.typecheck.symbols import Symbols
@@ -281,7 +280,6 @@ class Statements:
                 pattern = self.code.pattern(node.pattern, element)
                 self.code.scope.known = self.code.scope.known.taking(pattern, domain)
             body = replace(self, parallel=True).block(node.body)
-            body = with_named_records(body, self.code.scope)
             return checked.For(pattern, domain, body, node.span)
 
     def _assert(self, node: tree.Assert) -> checked.Statement:

@@ -75,6 +75,13 @@ def looked_up(value: Expression, keys: Iterable[Expression]) -> Expression:
     return value
 
 
+def target_of(statement: checked.Assign) -> Expression:
+    """Return a read of what a statement assigns."""
+    variable, span = statement.variable, statement.span
+    node = None if variable.role is None else checked.SelfNode(variable.role, span)
+    return looked_up(checked.Read(node, variable, span), statement.keys)
+
+
 def keys_if_map(value: Expression) -> Expression:
     """Return the keys with a value of a map to options, and any other expression as it is."""
     if isinstance(value.type, types.MapType) and isinstance(value.type.value, types.OptionType):

@@ -15,7 +15,7 @@ def verified(text, tmp_path, **options):
     """Return the result of `verify`, which the proof checker and the interpreter have confirmed."""
     spec = tmp_path / "spec.accord"
     spec.write_text(text)
-    return accordant.verify(spec, jobs=1, check=True, **options)
+    return accordant.verify(spec, jobs=1, check=True, timeout=120, **options)
 
 
 def code_of(text):
@@ -25,7 +25,7 @@ def code_of(text):
 def validation(text, code=None):
     """Return the status of the translation validation of a spec's module, or of other code."""
     spec = compile_text(text)
-    return validate(code or code_of(text), spec.protocol, spec.model, seconds=600).status
+    return validate(code or code_of(text), spec.protocol, spec.model, seconds=120).status
 
 
 def error_of(text):
