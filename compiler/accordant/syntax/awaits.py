@@ -7,10 +7,19 @@ and the checker reports it: what is read before it could change while the task w
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Final
 
 from msgspec.structs import replace
 
 from accordant.syntax import tree
+
+_SIMPLE: Final = (tree.NameExpression, tree.IntLiteral, tree.BoolLiteral, tree.NoneLiteral)
+_ANSWER: Final = "answer "
+
+
+def is_answer(name: tree.Name) -> bool:
+    """Whether a name stands for an `await` that was moved before its statement."""
+    return name.text.startswith(_ANSWER)
 
 
 def with_plain_awaits(statement: tree.Statement) -> Iterator[tree.Statement]:
@@ -20,7 +29,7 @@ def with_plain_awaits(statement: tree.Statement) -> Iterator[tree.Statement]:
     def plain(node: tree.Expression) -> tree.Expression:
         match node:
             case tree.AwaitExpression(span=span):
-                name = tree.Name(f"answer {span.line} {span.column}", span)
+                name = tree.Name(f"{_ANSWER}{span.line} {span.column}", span)
                 lets.append(tree.Let(tree.NamePattern(name, span), node, span))
                 return tree.NameExpression(name, span)
             case tree.UnaryExpression(operand=operand):
@@ -32,7 +41,20 @@ def with_plain_awaits(statement: tree.Statement) -> Iterator[tree.Statement]:
             case _:
                 return node
 
+    def with_plain_argument(message: tree.Message) -> tree.Message:
+        """Treat the first argument that is no name or literal. The checker tests the names."""
+        arguments = list(message.arguments)
+        for index, argument in enumerate(arguments):
+            if not isinstance(argument, _SIMPLE):
+                arguments[index] = plain(argument)
+                break
+        return replace(message, arguments=tuple(arguments))
+
     match statement:
+        case tree.OutputStatement(output=output):
+            statement = replace(statement, output=with_plain_argument(output))
+        case tree.Send() | tree.Reply() | tree.Broadcast():
+            statement = replace(statement, message=with_plain_argument(statement.message))
         case tree.If(branches=written, otherwise=otherwise, span=span):
             branches: tuple[tree.Branch, ...] = ()
             for branch in reversed(written):

@@ -66,7 +66,7 @@ class Known:
 
     def in_any_state(self) -> Known:
         """Return what is known of locals and constants, and so also after an `await`."""
-        return self.without(_reads_state)
+        return self.without(reads_state)
 
     def in_earlier_state(self) -> Known:
         """Return what is known inside `old(…)`: what tests have shown of `old` values."""
@@ -277,7 +277,8 @@ def _reads(node: Expression, variable: checked.Variable) -> bool:
     return (node.variable.role, node.variable.name) == (variable.role, variable.name)
 
 
-def _reads_state(node: Expression) -> bool:
+def reads_state(node: Expression) -> bool:
+    """Whether a node itself reads something that can change during an `await`."""
     if isinstance(node, checked.Read):
         return node.variable.kind != "const"
     return isinstance(node, (checked.Now, *_EVENTS))

@@ -10,7 +10,7 @@ from typing import assert_never
 from msgspec import structs
 
 from accordant.diagnostics import Code, Label, Span
-from accordant.syntax import tree
+from accordant.syntax import awaits, tree
 from accordant.typecheck import (
     assignments,
     calls,
@@ -28,7 +28,7 @@ from accordant.typecheck.channels import statements
 from accordant.typecheck.declarations import is_service
 from accordant.typecheck.error_type import ERROR, broken, failure
 from accordant.typecheck.expressions import Expressions
-from accordant.typecheck.mentions import nodes
+from accordant.typecheck.mentions import names, nodes
 from accordant.typecheck.suggestions import suggest
 from accordant.typecheck.symbols import Symbols
 from accordant.typecheck.tasks import control
@@ -303,6 +303,7 @@ class Statements:
     def _arguments(
         self, message: tree.Message, fields: tuple[checked.Field, ...], declared: Span
     ) -> tuple[checked.Expression, ...]:
+        self._report_reads_before_await(message.arguments)
         return self.code.arguments(
             message.name.text,
             tuple((f.name, f.type) for f in fields),
@@ -310,6 +311,17 @@ class Statements:
             message.span,
             declared,
         )
+
+    def _report_reads_before_await(self, arguments: tuple[tree.Expression, ...]) -> None:
+        """Report a variable among the arguments to the left of an `await`."""
+        for index, argument in enumerate(arguments):
+            if not any(map(awaits.is_answer, names(argument))):
+                continue
+            for earlier in arguments[:index]:
+                if narrowing.reads_state(self.code.glance(earlier)):
+                    message = f"`{earlier.span.text}` may change during the `await` after it"
+                    help_ = "write the `await` in a `let` before this statement"
+                    self.code.error(Code.BAD_TASK, message, earlier.span, help_)
 
     def _send(self, node: tree.Send) -> checked.Statement | None:
         receiver = self.code.infer(node.receiver)
