@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import singledispatch
-from itertools import count, islice
+from itertools import count, islice, takewhile
 from math import floor
 from typing import TypeAlias
 
@@ -367,10 +367,19 @@ def _for(node: tree.For, scope: Scope) -> Effect:
             if domain.type.kind == "set":
                 frame.activation.loops = (*outer, (this, number))
             match_(element, frame.names)
-            body(frame)
+            _pass(body, frame)
         frame.activation.loops = outer
 
     return run, {}
+
+
+def _pass(body: Run, frame: Frame) -> None:
+    """Run the body of a loop once, where it does not await."""
+    try:
+        body(frame)
+    except Exit as exit_:
+        if exit_.word != "continue":
+            raise
 
 
 @effect.register
@@ -499,6 +508,62 @@ def _while(node: tree.While, scope: Scope) -> Effect:
     return _loop(test.run, block(node.body, scope.binding(test.binds))), {}
 
 
+def _skips(body: Sequence[tree.Statement], scope: Scope) -> Run | None:
+    """Return the test whether a pass ends before it can await or leave; None if none does."""
+    if not body or (isinstance(body[0], tree.Jump) and body[0].word == "continue"):
+        return lambda frame: True
+    first, rest = body[0], body[1:]
+    if isinstance(first, tree.If | tree.Match) and _is_sequential(first):
+        return _skips_by_cases(first, rest, scope)
+    if _is_sequential(first):
+        return None
+    run, names = effect(first, scope)
+    following = _skips(rest, scope.binding(names))
+    if following is None or not isinstance(first, tree.Let):
+        return following
+
+    def test(frame: Frame) -> Value:
+        run(frame)
+        return following(frame)
+
+    return test
+
+
+def _skips_by_cases(
+    node: tree.If | tree.Match, rest: Sequence[tree.Statement], scope: Scope
+) -> Run | None:
+    always = tree.BoolLiteral(True, node.span)
+    cases: list[tuple[tree.Expression, Sequence[tree.Statement]]] = []
+    if isinstance(node, tree.If):
+        cases += ((branch.condition, branch.body) for branch in node.branches)
+        cases.append((always, node.otherwise or ()))
+    else:
+        for case in node.cases:
+            fits = tree.IsExpression(node.subject, case.pattern, case.span)
+            both = tree.BinaryExpression("and", fits, case.guard or always, case.span, case.span)
+            cases.append((both, case.body))
+    tests: list[tuple[Run, Run | None]] = []
+    for written, body in cases:
+        condition = _scope_for(written, scope).condition(written)
+        tests.append((condition.run, _skips((*body, *rest), scope.binding(condition.binds))))
+    if all(skips is None for _, skips in tests):
+        return None
+
+    def test(frame: Frame) -> Value:
+        skips = next(skips for holds, skips in tests if holds(frame))
+        return skips is not None and skips(frame)
+
+    return test
+
+
+def _is_sequential(node: tree.Statement) -> bool:
+    """Whether a statement can await, make a fresh value, or leave the pass that it is in."""
+    kinds = [tree.AwaitExpression, tree.FreshExpression, tree.Return]
+    if not isinstance(node, tree.For):  # a `continue` in a loop is its own
+        kinds.append(tree.Jump)
+    return any(any(walk((node,), kind)) for kind in kinds)
+
+
 def _each(node: tree.For, scope: Scope) -> Effect:
     """Return a `for` that awaits. How far it is, formulas can read like locals."""
     domain, names = elements(node.domain, scope), dict[str, Type]()
@@ -513,7 +578,32 @@ def _each(node: tree.For, scope: Scope) -> Effect:
         names |= {following: element, stop: element} if counts else {remaining: domain.type}
     left = f"what is left of {id(node)}"
 
+    inner = scope.binding(names)
+    body = block(node.body, inner)
+    skips = _skips(node.body, inner)
+
+    def skip_ahead(frame: Frame) -> None:
+        """Run the passes that do not await: all of a set, and the leading ones of a list."""
+        assert frame.activation is not None
+        assert skips is not None
+        items = frame.names[left]
+        skipped = [item for item in items if match_(item, frame.names) and skips(frame)]
+        if domain.type.kind == "list":
+            skipped = list(takewhile(skipped.__contains__, items))
+            frame.names[left] = items[len(skipped) :]
+        else:
+            frame.names[left] = items.difference(skipped)
+        outer, this = frame.activation.loops, object()
+        for number, item in enumerate(skipped):
+            if domain.type.kind == "set":
+                frame.activation.loops = (*outer, (this, number))
+            match_(item, frame.names)
+            _pass(body, frame)
+        frame.activation.loops = outer
+
     def advance(frame: Frame) -> bool:
+        if skips is not None:
+            skip_ahead(frame)
         if not (items := frame.names[left]):
             return False
         if domain.type.kind == "list":
@@ -529,7 +619,7 @@ def _each(node: tree.For, scope: Scope) -> Effect:
             frame.names |= {following: item + 1, stop: items[-1] + 1}
         return match_(item, frame.names)
 
-    loop = _loop(advance, block(node.body, scope.binding(names)))
+    loop = _loop(advance, body)
 
     def run(frame: Frame) -> None:
         frame.names[left] = domain.run(frame)

@@ -210,44 +210,43 @@ def _assignments(
         elif isinstance(statement, checked.Perform):
             yield from _assignments(statement.body, path, names, scope)
         elif isinstance(statement, checked.Let):
-            _bind(statement.pattern, walk.substituted(statement.value, names), names)
+            bind(statement.pattern, walk.substituted(statement.value, names), names)
         elif isinstance(statement, checked.For):
             pattern, domain = statement.pattern, walk.substituted(statement.domain, names)
             if isinstance(pattern, checked.BindPattern):
                 each = pattern.binding
             else:
                 each = scope.anonymous("element", pattern.type, statement.span)
-                _bind(pattern, checked.Local(each, statement.span), names)
+                bind(pattern, checked.Local(each, statement.span), names)
             inner = (*path, checked.Range(each, None, domain))
             yield from _assignments(statement.body, inner, names, scope)
         elif isinstance(statement, checked.If):
             rest = path
             for branch in statement.branches:
-                condition = _condition(branch.condition, names)
+                condition = without_binders(branch.condition, names)
                 yield from _assignments(branch.body, (*rest, condition), names, scope)
                 rest = (*rest, checked.Not(condition, condition.span))
             yield from _assignments(statement.otherwise, rest, names, scope)
 
 
-def _bind(pattern: checked.Pattern, value: checked.Expression, names: _Names) -> None:
+def bind(pattern: checked.Pattern, value: checked.Expression, names: _Names) -> None:
+    """Add to `names` the part of a value that each name of a pattern stands for."""
     if isinstance(pattern, checked.BindPattern):
         names[pattern.binding.number] = value
     elif isinstance(pattern, checked.TuplePattern):
         for index, (name, part) in enumerate(terms.fields_of(pattern.type)):
-            _bind(
-                pattern.parts[index], checked.FieldOf(part, value, name, index, value.span), names
-            )
+            bind(pattern.parts[index], checked.FieldOf(part, value, name, index, value.span), names)
 
 
-def _condition(condition: checked.Expression, names: _Names) -> checked.Expression:
+def without_binders(condition: checked.Expression, names: _Names) -> checked.Expression:
     """Return the condition of an `if` without binders; what these bind is added to `names`."""
     if isinstance(condition, checked.Logical) and condition.operator == "and":
-        left = _condition(condition.left, names)
-        return replace(condition, left=left, right=_condition(condition.right, names))
+        left = without_binders(condition.left, names)
+        return replace(condition, left=left, right=without_binders(condition.right, names))
     if isinstance(condition, checked.Match):
         option, pattern = walk.substituted(condition.subject, names), condition.pattern
         type_ = pattern.binding.type if isinstance(pattern, checked.BindPattern) else pattern.type
-        _bind(pattern, checked.Content(type_, option, condition.span), names)
+        bind(pattern, checked.Content(type_, option, condition.span), names)
         return checked.IsSome(option, condition.span)
     return walk.substituted(condition, names)
 

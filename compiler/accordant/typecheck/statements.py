@@ -22,6 +22,7 @@ from accordant.typecheck import (
     operations,
     outlines,
     picks,
+    skips,
     walk,
 )
 from accordant.typecheck.channels import statements
@@ -95,6 +96,8 @@ class Statements:
         """Return a statement, or None where a mistake leaves nothing of it."""
         node = assignments.desugared(self.code, node)
         match node:
+            case tree.Jump(word="continue") if self.parallel:
+                return control.Jump((), node.span, word="continue")
             case tree.Await() | tree.Return() | tree.Jump() | tree.While() | tree.Try():
                 return self._misplaced(node)
             case tree.Let(value=tree.AwaitExpression() as awaited):
@@ -168,7 +171,10 @@ class Statements:
             message = f"`{word}` is allowed only in a loop that awaits"
             help_ = "a `for` without `await` covers all elements at once: filter them with an `if`"
             help_ += ", or find one with `any` and `pick`"
-        elif word == "return":
+        if word == "continue":
+            message = "`continue` is allowed only in a loop"
+            help_ = "use `if` and `else`"
+        elif word == "return" and not self.parallel:
             help_ = "a plain handler has no early exit: use `if` and `else`, or " + help_
         self.code.error(Code.BAD_TASK, message, node.span, help_)
         return control.Broken((), node.span)
@@ -280,7 +286,21 @@ class Statements:
                 pattern = self.code.pattern(node.pattern, element)
                 self.code.scope.known = self.code.scope.known.taking(pattern, domain)
             body = replace(self, parallel=True).block(node.body)
-            return checked.For(pattern, domain, body, node.span)
+        if any(map(skips.is_continue, control.controls(body))):
+            skip = self.skip_of(body, node)
+            body = (control.Broken((), node.span),) if skip is None else skip.body
+        return checked.For(pattern, domain, body, node.span)
+
+    def skip_of(self, body: tuple[checked.Statement, ...], loop: tree.For) -> skips.Skip | None:
+        """Return the passes of a loop that do not await, if it has any and is not too large."""
+        try:
+            return skips.skip_of(body, loop.span)
+        except skips.TooLargeError:
+            message = f"the body of this loop expands to more than {skips.LARGEST:,} statements"
+            help_ = "what follows an `if` with a nested `continue` is copied into each branch: "
+            help_ += "join the conditions, as in `if a and b: continue`"
+            self.code.error(Code.TOO_LARGE, message, loop.span, help_)
+            return None
 
     def _assert(self, node: tree.Assert) -> checked.Statement:
         """Return an assertion: as code if it can be code, else as a formula."""

@@ -64,7 +64,12 @@ class Try(checked.Control, frozen=True, kw_only=True):
 
 
 class While(checked.Control, frozen=True, kw_only=True):
-    """A sequential loop; its one argument is the condition."""
+    """A sequential loop; its one argument is the condition.
+
+    If it `skips`, its body begins by running all passes that `skips.skip_of` finds.
+    """
+
+    skips: bool = False
 
 
 class Take(checked.Control, frozen=True, kw_only=True):

@@ -44,6 +44,8 @@ _OF_LOCALS: Final = (
 )
 """What has the same value whenever it is computed from the same locals."""
 
+_ON_SKIPPING_PATHS: Final = (control.Jump, control.Take)
+
 _DECISIONS: Final = (checked.Let, checked.Require, checked.Assume, checked.PickFrom)
 
 
@@ -61,7 +63,8 @@ class Path:
     """A way through a segment so far.
 
     `bound`: the step must be taken, whatever follows. `acted`: it has had an effect. `loops` are
-    those whose test it has passed, and `drawn` the types of its fresh values.
+    those whose test it has passed, and `drawn` the types of its fresh values. `skipping` is the
+    loop in whose pass it has met only what `skips.skip_of` follows.
     """
 
     locals: Locals
@@ -70,6 +73,7 @@ class Path:
     acted: bool = False
     loops: frozenset[int] = frozenset()
     drawn: tuple[OpaqueType, ...] = ()
+    skipping: control.While | None = None
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -163,14 +167,18 @@ class Segments:
                 todo, path = self._ended(path)
                 continue
             node, todo = todo[0], todo[1:]
+            if isinstance(node, checked.Control) and not isinstance(node, _ON_SKIPPING_PATHS):
+                path = replace(path, skipping=None)
             match node:
+                case Stop():
+                    return (*out, node)
                 case control.Call() | control.Sleep():
                     return (*out, *self._wait(node, _entered(path, node, todo)))
                 case control.While(arguments=(condition,)):
                     return (*out, *self._loop(node, condition, todo, path))
                 case control.Jump(word="return"):
                     values = renamed(node.arguments, path.locals)
-                    inline, todo, path = self._unwound(path, control.Inline)
+                    inline, todo, path = self._unwound(replace(path, skipping=None), control.Inline)
                     if inline is None:
                         return (*out, Stop(values, node.span))
                     for value in values:
@@ -179,6 +187,8 @@ class Segments:
                 case control.Jump(word=word):
                     loop, todo, path = self._unwound(path, control.While)
                     assert loop is not None
+                    if word == "break":
+                        path = replace(path, skipping=None)
                     todo = self._again(loop, todo, path) if word == "continue" else todo
                 case control.Inline():
                     values, path = renamed(node.arguments, path.locals), _entered(path, node, todo)
@@ -258,6 +268,7 @@ class Segments:
         self, node: control.While, condition: checked.Expression, rest: _Block, path: Path
     ) -> _Block:
         inside = _entered(replace(path, loops=path.loops | {id(node)}), node, rest)
+        inside = replace(inside, skipping=node if node.skips else None)
         taken = self._branch(condition, node.body, inside)
         if isinstance(condition, checked.BoolValue) and condition.value:
             return taken.body
@@ -267,11 +278,15 @@ class Segments:
         """Return what follows a pass of a loop."""
         if id(loop) not in path.loops:
             return (loop, *rest)
+        if path.skipping is loop:  # no step comes here, since such elements were skipped before
+            return (Stop((), loop.span),)
         self.symbols.diagnostics.error(
             Code.BAD_TASK,
             "a pass of this loop may not await, so a step might never end",
             loop.span,
-            "await a call or `sleep(0)` on every path that repeats the loop",
+            "await a call or `sleep(0)` on every path that repeats the loop. Only a `for` can "
+            "skip a pass, and only before any `try`, `fresh`, async procedure or inner loop that "
+            "awaits",
         )
         return rest
 

@@ -2,21 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import TypeAlias
 
-from accordant.diagnostics import Code, Label, Span
+from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
-from accordant.typecheck import checked, formulas, integers, lists, walk
+from accordant.typecheck import checked, formulas, integers, lists, terms, walk
 from accordant.typecheck.declarations import is_service, kind_of
 from accordant.typecheck.error_type import ERROR, broken
+from accordant.typecheck.loops import resolve_loops
 from accordant.typecheck.mentions import nodes
+from accordant.typecheck.skips import Skip
 from accordant.typecheck.statements import Statements
 from accordant.typecheck.suggestions import suggest_or_list
 from accordant.typecheck.symbols import Symbols
 from accordant.typecheck.tasks import control
-from accordant.typecheck.types import INT, ListType, OrderedType, RoleType, SetType, Type
+from accordant.typecheck.tasks.iteration import Cursor
+from accordant.typecheck.types import INT, RoleType, Type
 
 _Bind: TypeAlias = "Callable[[Type | None], checked.Pattern | None]"
 """Binds the names for a result of some type, or for none."""
@@ -51,6 +54,12 @@ def _exits(body: tuple[tree.Statement, ...]) -> bool:
             return False
 
 
+def _reads(tests: Iterable[checked.Expression]) -> Iterator[tuple[checked.Variable, Span]]:
+    for part in (part for test in tests for part in walk.everything(test)):
+        if isinstance(part, checked.Read):
+            yield part.variable, part.span
+
+
 @dataclass(frozen=True, slots=True)
 class Sequential(Statements):
     """`Statements`, with those of sequential code. `result` is what `return` must give."""
@@ -77,7 +86,8 @@ class Sequential(Statements):
                 with self.code.scope.nested():
                     self._forget_state()
                     condition = self.code.condition(node.condition)
-                    return self._loop(condition, (), node.body, node.span)
+                    body = replace(self, looping=True).block(node.body)
+                    return control.While((condition,), node.span, body)
             case tree.Try():
                 return self._try(node)
             case tree.For() if _awaits(node.body):
@@ -260,35 +270,9 @@ class Sequential(Statements):
 
     # --- loops ---
 
-    def _loop(
-        self,
-        condition: checked.Expression,
-        first: tuple[checked.Statement, ...],
-        body: tuple[tree.Statement, ...],
-        span: Span,
-    ) -> checked.Statement:
-        rest = replace(self, looping=True).block(body)
-        return control.While((condition,), span, (*first, *rest))
-
     def _each(self, node: tree.For) -> checked.Statement:
-        """Return a `for` that awaits as a `while` over what remains of its collection.
-
-        A `Let` of a binding that is in scope gives it its next value.
-        """
+        """Return a `for` that awaits as a `while` over what remains of its collection."""
         code, span, written = self.code, node.domain.span, node.domain
-        before, first = list[checked.Statement](), list[checked.Statement]()
-
-        def let(
-            block: list[checked.Statement], name: checked.Local, value: checked.Expression
-        ) -> None:
-            block.append(checked.Let(checked.BindPattern(name.binding), value, span))
-
-        def hidden(name: str, value: checked.Expression) -> checked.Local:
-            local = checked.Local(code.scope.anonymous(name, value.type, span), span)
-            let(before, local, value)
-            return local
-
-        one = checked.IntValue(1, span)
         pattern, index = node.pattern, None
         if isinstance(written, tree.CallExpression) and written.function.text == "enumerate":
             parts = pattern.parts if isinstance(pattern, tree.TuplePattern) else ()
@@ -300,38 +284,44 @@ class Sequential(Statements):
                 (index, pattern), written = parts, written.arguments[0]
         domain = lists.as_list(code, written, "`enumerate`") if index else code.as_set(written)
         type_ = formulas.element_of(code, domain, written, "`for` iterates over")
-        element: checked.Expression
-        following: checked.Expression
-        if isinstance(domain, checked.Interval):
-            element = state = hidden("next", domain.start)
-            stop = domain.stop if isinstance(domain.stop, checked.IntValue) else None
-            more = checked.Compare("<", state, stop or hidden("stop", domain.stop), span)
-            following = checked.Arithmetic("+", state, one, span)
-            if isinstance(type_, OrderedType):
-                following = checked.Neighbour(type_, state, "next", span)
-        elif isinstance(domain.type, ListType):
-            state, start = hidden("remaining", domain), checked.IntValue(0, span)
-            more = checked.Compare("<", start, checked.Length(state, span), span)
-            element = checked.Element(type_, state, start, span)
-            following = checked.Slice(domain.type, state, one, None, span)
-        else:
-            whole = SetType(type_)
-            state = hidden("remaining", domain)
-            more = checked.Compare("!=", state, checked.SetValue(whole, (), span), span)
-            element = checked.Local(code.scope.anonymous("element", type_, span), span)
-            first.append(control.Take((state,), span, binding=element.binding))
-            following = checked.Changed(whole, state, "remove", element, span)
+        cursor = Cursor(code.scope, domain, type_, span)
+        mark = len(code.diagnostics.items)
         with code.scope.nested():
             names = code.pattern(pattern, type_)
+            number = None if index is None else code.pattern(index, INT)
             code.scope.known = code.scope.known.taking(names, domain)
-            first.append(checked.Let(names, element, span))
-            let(first, state, following)
-            if index is not None:
-                position = hidden("position", checked.IntValue(0, span))
-                first.append(checked.Let(code.pattern(index, INT), position, span))
-                let(first, position, checked.Arithmetic("+", position, one, span))
             self._forget_state()
-            loop = self._loop(more, tuple(first), node.body, node.span)
-        return (
-            control.Broken((), span) if broken(type_) else control.Block((), span, (*before, loop))
+            first = cursor.advance(names, number)
+            body = replace(self, looping=True).block(node.body)
+        if broken(type_):
+            return control.Broken((), span)
+        skip = None if len(code.diagnostics.items) > mark else self.skip_of(body, node)
+        if skip is None:
+            loop = control.While((cursor.more,), node.span, (*first, *body))
+            return control.Block((), span, (*cursor.start, loop))
+        find, passes, moves = cursor.skipping(skip, names, number)
+        done = checked.Branch(
+            terms.negated(cursor.more), (control.Jump((), span, word="break"),), span
         )
+        steps = (find, *self._skipped(passes, skip), *moves, checked.If((done,), (), span))
+        always = checked.BoolValue(True, span)
+        loop = control.While((always,), node.span, (*steps, *first, *body), skips=True)
+        return control.Block((), span, (*cursor.start, loop))
+
+    def _skipped(self, passes: checked.For, skip: Skip) -> tuple[checked.Statement, ...]:
+        """Return the loop over the skipped elements, unless it does nothing or has errors."""
+        inner = list(walk.all_statements(passes.body))
+        help_ = "write `await sleep(0)` on this path, to take one element per step"
+        for variable, span in _reads(skip.tests):
+            for write in (s for s in inner if isinstance(s, checked.Assign)):
+                if write.variable == variable:
+                    message = f"`{variable.name}` decides whether a pass awaits"
+                    label = Label(write.span, "and a pass that does not await changes it here")
+                    return (self._fail(message, span, help_, label),)
+        conflicts = Diagnostics()
+        resolve_loops((passes,), self.code.scope, conflicts)
+        for conflict in conflicts.items:
+            advice = f"passes that do not await run in parallel: {help_}"
+            self.code.error(conflict.code, conflict.message, conflict.span, advice, conflict.labels)
+        is_idle = all(isinstance(one, checked.If | checked.Let) for one in inner)
+        return () if is_idle else (passes,)
