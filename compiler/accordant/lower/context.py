@@ -182,10 +182,12 @@ class Context(ABC):
         """Return the columns of an option whose content is no term."""
         return described(self.shapes, self.names, shape, option)
 
-    def content_columns(self, type_: types.Type, option: OptionValue) -> Columns:
+    def content_columns(self, type_: types.Type, option: OptionValue, implicit: bool) -> Columns:
         """Return the columns of such an option's content; they mean nothing if it is none."""
         shape = self.shapes.of(type_)
         assert isinstance(shape, Variant)
+        if implicit:
+            return described(self.shapes, self.names, shape, option, implicit=True)[1:]
         return self.option_columns(shape, option)[1:]
 
     def argument(self, field: FieldLayout, expression: checked.Expression) -> SymbolicValue:

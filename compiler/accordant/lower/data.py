@@ -254,7 +254,8 @@ def _content(scope: Context, node: checked.Content) -> SymbolicValue:
     if isinstance(subject, OptionValue):
         if subject.content is not None:
             return scope.unpack(subject.shape, flatten(subject.content))
-        return scope.unpack(subject.shape, scope.content_columns(node.subject.type, subject))
+        columns = scope.content_columns(node.subject.type, subject, node.implicit)
+        return scope.unpack(subject.shape, columns)
     assert isinstance(node.type, types.RecordType)
     cases = _variant(scope, node.subject.type).split(flatten(subject)[1:])
     return next(scope.unpack(case, own) for label, case, own in cases if label == node.type.name)

@@ -6,12 +6,15 @@ binder, and in formulas, they are first written as lookups in a map with no key 
 entry, and `eliminated` then turns each into variables of the nearest formula or binder. That keeps
 a model without collections first order. A description remains only where nothing can bind it, as in
 the element of a list comprehension.
+
+Code that reads `o.f` has a description for each field that it reads. Where the test that `o` has a
+value is a conjunct around them, all of these become the variables of that test.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Any, Final, TypeVar, get_args
+from typing import Any, Final, NamedTuple, TypeVar, get_args
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -26,7 +29,9 @@ from accordant.model.substitute import exists_conjunction, substitute
 from accordant.model.system import Content, Effect, Model
 from accordant.model.term import (
     BOOL,
+    TRUE,
     ZERO,
+    And,
     Apply,
     AtMost,
     Equal,
@@ -34,13 +39,17 @@ from accordant.model.term import (
     Ite,
     Join,
     Not,
+    Number,
     Operation,
+    Or,
+    Quantified,
     Sort,
     Sum,
     Term,
     Var,
     children,
     conjunction,
+    conjuncts,
     disjunction,
     forall,
     free_among,
@@ -54,9 +63,14 @@ _Node = TypeVar("_Node")
 _TERMS: Final = get_args(Term)
 
 
-def described(shapes: Shapes, names: Names, shape: Variant, option: OptionValue) -> Columns:
+def described(
+    shapes: Shapes, names: Names, shape: Variant, option: OptionValue, implicit: bool = False
+) -> Columns:
     """Return the columns of an option: its tag, and descriptions for the content."""
     sort = Sort(f"option ({', '.join(column.name for column in leaves(option.shape))})")
+    if implicit:
+        sort = Sort(f"tested {sort.name}")
+        shapes.implicit_descriptions.add(sort)
     value = Product(tuple(map(Leaf, leaves(option.shape))))
     of = shapes.descriptions[sort] = MapSort(sort, Product(()), value, shape.blanks)
     row = names.for_shape(option.shape, "content")
@@ -71,6 +85,23 @@ def _columns(of: MapSort, whole: Term) -> Columns:
 def eliminated(shapes: Shapes, model: Model) -> Model:
     """Return the model without descriptions, and declare the sorts of those that remain."""
     return _Eliminator(shapes).node(model) if shapes.descriptions else model
+
+
+class _Tested(NamedTuple):
+    """A condition and a term under it, with `variables` for the contents of tested options."""
+
+    variables: list[Var]
+    condition: Term
+    rest: Term
+
+
+def _is_exists(term: Term) -> bool:
+    return isinstance(term, Quantified) and term.kind == "exists"
+
+
+def _canonical(term: Term) -> Term:
+    """Return a term that is equal for all that differ only in the names of bound variables."""
+    return forms.rename(term, forms.numbered("·"), {})
 
 
 class _Eliminator:
@@ -114,6 +145,8 @@ class _Eliminator:
 
     def _term(self, term: Term, positive: bool) -> Term:
         """Descriptions are unique, so either quantifier can bind them; see `recorded`."""
+        if self._shapes.implicit_descriptions and (named := self._at_tests(term)) is not None:
+            return self._term(named, positive)
         if isinstance(term, Not):
             return negation(self._term(term.operand, not positive))
         if isinstance(term, Implies):
@@ -133,6 +166,72 @@ class _Eliminator:
                 body = ite(known, forms.replace(term.body, names), nothing)
                 return self._term(type(term)((*term.variables, *variables), body), positive)
         return forms.rebuild(term, lambda child: self._term(child, positive))
+
+    def _at_tests(self, term: Term) -> Term | None:
+        """Bind the contents of the options that the conditions at the top of a term test, if any.
+
+        An option has at most one content, so `(exists x: X(x)) and F(the x: X(x))` is
+        `exists x: X(x) and F(x)`, and a sum gets no further terms by ranging over `x`.
+        """
+        match term:
+            case And():
+                if found := self._tested(term, TRUE):
+                    return exists_conjunction(found.variables, conjuncts(found.condition))
+            case Or(operands=operands):
+                if found := self._tested(conjunction(map(negation, operands)), TRUE):
+                    cases = disjunction(map(negation, conjuncts(found.condition)))
+                    return forall(found.variables, cases)
+            case Implies(left=left, right=right):
+                if found := self._tested(left, right):
+                    return forall(found.variables, implication(found.condition, found.rest))
+            case Sum(body=Ite(condition=condition, then=then, otherwise=Number(value=0))):
+                if found := self._tested(condition, then):
+                    body = ite(found.condition, found.rest, ZERO)
+                    return Sum((*term.variables, *found.variables), body)
+            case Ite(condition=condition, then=then) if term.sort == BOOL:
+                tests = conjunction(part for part in conjuncts(condition) if _is_exists(part))
+                if any(self._within(then)) and (found := self._tested(tests, then, only_rest=True)):
+                    parts = (*conjuncts(found.condition), found.rest)
+                    return Ite(
+                        condition, exists_conjunction(found.variables, parts), term.otherwise
+                    )
+            case _:
+                pass
+        return None
+
+    def _tested(self, condition: Term, rest: Term, only_rest: bool = False) -> _Tested | None:
+        """Name the contents that a condition tests, and that it or `rest` describes."""
+        tests = {_canonical(part): part for part in conjuncts(condition) if _is_exists(part)}
+        if not tests:
+            return None
+        described_: dict[Term, list[Join]] = {}
+        searched = (rest,) if only_rest else (condition, rest)
+        for whole in dict.fromkeys(found for part in searched for found in self._within(part)):
+            if whole.sort in self._shapes.implicit_descriptions:
+                assert isinstance(whole.body, Ite)
+                presence = exists_conjunction(whole.variables, (whole.body.condition,))
+                if (test := tests.get(_canonical(presence))) is not None:
+                    described_.setdefault(test, []).append(whole)
+        if not described_:
+            return None
+        parts = (*subterms(condition), *subterms(rest))
+        fresh = Names(part.name for part in parts if isinstance(part, Var))
+        variables: list[Var] = []
+        names: dict[Term, Term] = {}
+        opened: dict[Term, Term] = {}
+        for test, wholes in described_.items():
+            first = wholes[0]
+            assert isinstance(first.body, Ite)
+            row = tuple(fresh.fresh(f"{v.name}'", v.sort) for v in first.variables)
+            variables += row
+            given = dict(zip(first.variables, row, strict=True))
+            opened[test] = substitute(first.body.condition, given)
+            for whole in wholes:
+                columns = _columns(self._shapes.descriptions[whole.sort], whole)
+                names.update(zip(columns, row, strict=True))
+        kept = opened.keys() if only_rest else conjuncts(condition)
+        condition = conjunction(opened.get(part, part) for part in kept)
+        return _Tested(variables, forms.replace(condition, names), forms.replace(rest, names))
 
     def _bound(self, terms: Sequence[Term]) -> tuple[list[Var], Term, dict[Term, Term]]:
         """Return variables for the outermost descriptions, their definition, and which is which."""

@@ -20,6 +20,7 @@ class Shapes:
     def __init__(self, sorts: Iterable[DeclaredSort] = ()) -> None:
         self.sorts = {declaration.sort: declaration for declaration in sorts}
         self.descriptions: dict[Sort, MapSort] = {}  # see `option_contents`
+        self.implicit_descriptions: set[Sort] = set()  # those among them that stand for `o.f`
 
     def of(self, type_: types.Type) -> Flat:
         """Return the columns of a type inside another value."""

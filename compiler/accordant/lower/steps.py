@@ -218,9 +218,9 @@ class StepScope(Scope):
         tag = option.some(content)
         return tag, *(ite(tag, *pair) for pair in zip(content, shape.blanks, strict=True))
 
-    def content_columns(self, type_: types.Type, option: OptionValue) -> Columns:
+    def content_columns(self, type_: types.Type, option: OptionValue, implicit: bool) -> Columns:
         """Return parameters for the content, unless the option depends on a binder."""
-        return self._content(option) or super().content_columns(type_, option)
+        return self._content(option) or super().content_columns(type_, option, implicit)
 
     def _content(self, option: OptionValue) -> tuple[Var, ...] | None:
         row = Names().for_shape(option.shape, "·")

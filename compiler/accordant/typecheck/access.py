@@ -66,7 +66,7 @@ def field_of(place: Context, node: tree.FieldExpression, hint: Type | None) -> c
     if isinstance(subject.type, OptionType) and isinstance(subject.type.content, RecordType):
         if subject not in place.scope.known.present:
             _report_untested(place, node.subject)
-        subject = checked.Content(subject.type.content, subject, subject.span)
+        subject = checked.Content(subject.type.content, subject, subject.span, implicit=True)
     type_ = subject.type
     name = node.field.text
     if broken(type_) and not isinstance(type_, RecordType):

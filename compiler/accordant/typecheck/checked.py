@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import lru_cache
-from typing import Final, Literal, TypeAlias, Union
+from typing import ClassVar, Final, Literal, TypeAlias, Union
 
 from msgspec import Struct
 
@@ -1051,11 +1051,16 @@ class Content(Placed, frozen=True):
     An `IsSome` or `IsCase` to its left (in short-circuit order) or around it has established the
     case, so it has no obligation, and its value in any other case is never observed. The content of
     a union occurs only as the subject of a `FieldOf`.
+
+    An `implicit` one is that of `o.f`, where `narrowing` has established it. It means the same.
     """
+
+    beside: ClassVar[tuple[str, ...]] = "span", "implicit"
 
     type: Type
     subject: Expression
     span: Span
+    implicit: bool = False
 
 
 class Survives(Placed, frozen=True):

@@ -329,7 +329,7 @@ def _added(
 ) -> checked.Expression:
     """Return a value with an amount added to one of its integers, or subtracted, as in `sum_`."""
     if isinstance(old.type, OptionType):
-        content = checked.Content(old.type.content, old, old.span)
+        content = checked.Content(old.type.content, old, old.span, implicit=True)
         return checked.SomeValue(old.type, _added(content, fields, sum_, amount), old.span)
     if not isinstance(old.type, RecordType):
         return replace(sum_, left=old, right=amount)
