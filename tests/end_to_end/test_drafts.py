@@ -8,6 +8,7 @@ import accordant
 import pytest
 
 DRAFTS = {
+    "checkout": "stock_never_negative",
     "pods": "one_copy",
     "readindex": "reads_are_fresh",
     "table": "table_is_readable",

@@ -55,7 +55,7 @@ class Place:
         return replace(self, names=self.names | names, depth=self.depth + 1)
 
 
-def _indented(head: str, lines: list[str]) -> list[str]:
+def indented(head: str, lines: list[str]) -> list[str]:
     return [head, *(f"    {line}" for line in lines or ["pass"])]
 
 
@@ -276,17 +276,17 @@ class ServiceSpec:
 
     def branches(self, place: Place) -> list[str]:
         condition, names = self.condition(place)
-        lines = _indented(f"if {condition}:", self.ended(place.inner(**names), self.length()))
+        lines = indented(f"if {condition}:", self.ended(place.inner(**names), self.length()))
         if self.chance(0.4):
-            lines += _indented("else:", self.block(place.inner(), self.length()))
+            lines += indented("else:", self.block(place.inner(), self.length()))
         return lines
 
     def match(self, place: Place) -> list[str]:
         subject, name = self.known("Order", place), self.local(place)
         put = self.ended(place.inner(**{name: "Key"}), 1)
-        cases = _indented(f"case Put({name}):", put)
-        return _indented(
-            f"match {subject}:", cases + _indented("case Drop:", self.block(place.inner(), 1))
+        cases = indented(f"case Put({name}):", put)
+        return indented(
+            f"match {subject}:", cases + indented("case Drop:", self.block(place.inner(), 1))
         )
 
     def length(self) -> int:
@@ -345,7 +345,7 @@ class ServiceSpec:
         otherwise = self.ended(place.inner(), self.length())
         if otherwise and otherwise[-1].startswith(("return", "break", "continue")):
             place.names.update(kept)
-        return _indented("try:", body) + _indented("except Unknown:", otherwise)
+        return indented("try:", body) + indented("except Unknown:", otherwise)
 
     def loop(self, place: Place) -> list[str]:
         name, index, known = self.local(place), self.name(), self.known
@@ -376,7 +376,7 @@ class ServiceSpec:
         inner = replace(place.inner(**found[1]), looping=True)
         first = [f"if {self.value('bool', inner)}: break"] * self.chance(0.1)
         first += self.attempt(inner) if self.chance(0.4) else self.wait(inner)
-        return _indented(found[0], self.block(inner, self.length(), first) + self.observed(inner))
+        return indented(found[0], self.block(inner, self.length(), first) + self.observed(inner))
 
     # --- declarations ---
 
@@ -415,10 +415,10 @@ class ServiceSpec:
             head, signature, place = self.header("op", variables, "operation")
             first = self.pick(place) if self.chance(0.25) else []
             body = self.body(place, first, self.random.choice((0, 1, 1, 2)) + (not place.result))
-            lines += _indented(f"operation {head}", body)
+            lines += indented(f"operation {head}", body)
             self.calls.append(replace(signature, name=f"{name}.{signature.name}"))
             self.writing += self.calls[-1:] * (len(body) > 0 and " := " in body[0])
-        return _indented(f"service {name}:", lines)
+        return indented(f"service {name}:", lines)
 
     def bucket(self) -> list[str]:
         key, value = self.random.choice(
@@ -451,7 +451,7 @@ class ServiceSpec:
             head, signature, place = self.header("p", variables, "task")
             self.sites = before = random.randint(1, 2)
             first = self.attempt(place) if self.chance(0.3) else self.wait(place)
-            lines += _indented(f"async procedure {head}", self.body(place, first, self.length()))
+            lines += indented(f"async procedure {head}", self.body(place, first, self.length()))
             self.procedures.append(replace(signature, sites=before - self.sites))
         events = ["request"] * 5 + ["every", "start"] + ["Note"] * 3 * self.messages
         events += ["recover"] * (len(kinds) > 1)
@@ -466,8 +466,8 @@ class ServiceSpec:
             head, _, place = self.event(event, Place(variables, kind="plain"))
             first = [f"require {self.value('bool', place)}"] * self.chance(0.25)
             first += ["broadcast Note(true) to N"] * (self.messages and event == "request")
-            lines += _indented(f"on {head}:", self.block(place, 1, first))
-        return _indented(f"role N{failure}:", lines)
+            lines += indented(f"on {head}:", self.block(place, 1, first))
+        return indented(f"role N{failure}:", lines)
 
     def event(self, event: str, place: Place) -> tuple[str, str, Place]:
         """Return an event with its patterns, its name, and the place after it."""
@@ -523,7 +523,7 @@ class ServiceSpec:
         self.atoms += [f"n.{name}.awaits{key} = none"] * 2 * (before > 0)
         if any(f"await {one.name}(" in line for one in self.calls for line in lines):
             self.atoms += [f"n.{name}.answered{key}"]
-        return _indented(f"{head}:", lines)
+        return indented(f"{head}:", lines)
 
     @staticmethod
     def quantified(type_: str) -> str:
