@@ -103,7 +103,20 @@ class _Reader:
 
     def applied(self, root: _T, how: Reading) -> _T:
         history = partial(self.applied, how="stored")
+        if any(isinstance(node, checked.Keys) for node in checked.walk(root)):
+            root = walk.mapped(root, self._entry_by_entry)
         return _reading(root, partial(self._read, how), self._named, history)
+
+    def _entry_by_entry(self, node: Any) -> Any:
+        """Return the keys of another node's map as a filter, since a view reads single entries."""
+        if not isinstance(node, checked.Keys):
+            return node
+        whole, span = walk.lookups(node.map)[0], node.span
+        if not isinstance(whole, checked.Read) or isinstance(whole.node, checked.SelfNode | None):
+            return node
+        key = checked.Binding("key", node.type.element, next(self._numbers), span)
+        has_value = checked.IsSome(terms.looked_up(node.map, [checked.Local(key, span)]), span)
+        return checked.Comprehension(node.type, (key,), has_value, span)
 
     def _read(self, how: Reading, read: Any, keys: list[Expression]) -> Expression | None:
         view, node, span = self._view, getattr(read, "node", None), read.span

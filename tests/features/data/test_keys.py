@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.features.data.tools import code_of, error_of, validation, verified
+from tests.services.test_databases import call, of_text
 
 STORE = """protocol Store
 {declaration}
@@ -65,6 +66,49 @@ role Node single:
         rows[id][id] := given[id, true]
 """
     assert validation(text) == "validated"
+
+
+def test_an_operation_lists_the_rows_of_a_database(tmp_path):
+    service = of_text("""protocol Shop
+record Row(price: int, quantity: int)
+request Go
+service Store:
+    rows: map int to option Row
+    operation put(id: int, price: int): rows[id] := some Row(price, 2)
+    operation due(without: int): int:
+        rows[without] := none
+        for id in rows: rows[id].quantity += 1
+        return sum(rows[id].price * rows[id].quantity for id in rows)
+role Web:
+    async on request Go:
+        await Store.put(1, 1)
+        await Store.due(1)
+""")
+    url = f"sqlite:///{tmp_path}/shop.db"
+    for id_, price in enumerate((1, 10, 100)):
+        call(service, url, "put", id_, price)
+    assert call(service, url, "due", 1) == 303
+    assert call(service, url, "due", 0) == 400
+
+
+@pytest.mark.ci
+def test_a_claim_about_the_keys_is_proved_across_a_migration(tmp_path):
+    old = """protocol Rows
+opaque Id
+record Row(n: int)
+request Add(id: Id)
+role Node single:
+    durable rows: map Id to option Row
+    on request Add(id): rows[id] := some Row(1)
+safety positive: forall id in Node.rows: Node.rows[id].n > 0
+"""
+    migration = """    on upgrade:
+        for id in old(rows):
+            if rows[id] is some: rows[id].seen := true
+safety"""
+    (tmp_path / "old.accord").write_text(old)
+    new = old.replace("n: int)", "n: int, seen: bool = false)").replace("safety", migration)
+    assert verified(new, tmp_path, previous=tmp_path / "old.accord").ok
 
 
 def test_another_map_has_no_set_of_keys():
