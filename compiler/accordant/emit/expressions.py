@@ -401,6 +401,8 @@ class Expressions:
     def content(self, node: checked.Content) -> Code:
         """Return a tested option or union, with a cast where a type checker cannot narrow it."""
         subject = node.subject
+        if node.implicit:  # a type checker may or may not follow the test
+            return Code(f"_some({self.text(subject)})")
         only_case = isinstance(subject.type, UnionType) and len(subject.type.cases) == 1
         if is_simple(subject) or only_case or isinstance(node.type, OpaqueType):
             return self.code(subject)

@@ -42,6 +42,11 @@ def _is_prefix(prefix: tuple[object, ...], items: tuple[object, ...]) -> bool:
     """Whether `items` begins with `prefix`."""
     return items[: len(prefix)] == prefix
 ''',
+    "_some": '''\
+def _some(option: _V | None) -> _V:
+    """Return an option that is known to have a value."""
+    return cast(_V, option)
+''',
     "_defined": '''\
 def _defined(condition: _Callable[[], bool]) -> bool:
     """Evaluate a condition of a formula: it is false if an index is out of range."""
