@@ -111,6 +111,10 @@ class DataSpec(ServiceSpec):
     def wait(self, place, calls=False):
         if place.depth == 0 and not calls and self.chance(0.6):
             return self.loop(place)
+        if place.depth == 0 and not calls and self.chance(0.5):
+            copy, (rows, _) = self.name(), self.table(place)
+            first = [f"let {copy} = {rows}[Red]", f"if {copy} is none: {self.jump(place)}"]
+            return [*first, *super().wait(place), f"{rows}[Blue] := some Pair({copy}.number, true)"]
         return super().wait(place, calls)
 
     def loop(self, place):

@@ -65,8 +65,12 @@ class Known:
         return Known(frozenset(filter(stays, self.present)), copies)
 
     def in_any_state(self) -> Known:
-        """Return what is known of locals and constants, and so also after an `await`."""
-        return self.without(reads_state)
+        """Return what is known of locals and constants, and so also after an `await`.
+
+        Copies are left out: a step after it can test again that an option has a value, but has
+        no reason to compare two locals.
+        """
+        return Known(self.without(reads_state).present)
 
     def in_earlier_state(self) -> Known:
         """Return what is known inside `old(…)`: what tests have shown of `old` values."""

@@ -25,6 +25,7 @@ role Node:
     procedure put(id: Id, row: option Row):
         if row is some: output Out(row.n)
         rows[id] := row
+    async procedure nap(): await sleep(1)
     async on request Go(a, b, given, flag):
 {}
         await Store.ping()
@@ -63,6 +64,16 @@ KNOWN = {
         "    rows[a].note.seen := true",
     ],
     "a local across an await": ["require given is some", "await sleep(1)", "output Out(given.n)"],
+    "a local across a loop and a try": [
+        "let row = rows[a]",
+        "if row is none or row.note is none: return",
+        "for i in Id:",
+        "    try: await Store.ping()",
+        "    except Unknown: output Out(row.n)",
+        "    let copy = row",
+        "    if copy.note.seen: break",
+    ],
+    "a local across a procedure": ["require given is some", "await nap()", "output Out(given.n)"],
     "twice in a loop": [
         "for i in Id:",
         "    if rows[i] is some:",
@@ -97,6 +108,11 @@ UNKNOWN = {
         "    rows[b].note := none",
         "    rows[a].note.seen := true",
     ],
+    "a copy across an await": [
+        "let row = given",
+        "await nap()",
+        "if row is some: output Out(given.n)",
+    ],
     "an await": [SHOWN, "await sleep(1)", USE],
     "an awaited value": [SHOWN, "let ok = await Store.ping()", USE],
     "except": [SHOWN, "try: await Store.ping()", f"except Unknown: {USE}"],
@@ -113,7 +129,9 @@ def test_the_option_is_known(name):
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("name", ["assert", "a default", "twice in a loop"])
+@pytest.mark.parametrize(
+    "name", ["assert", "twice in a loop", *(name for name in KNOWN if "across" in name)]
+)
 def test_the_code_is_validated(name):
     assert validation(spec(KNOWN[name])) == "validated"
 

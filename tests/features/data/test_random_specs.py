@@ -15,7 +15,7 @@ from tests.services.test_random_specs import mutate
 
 pytestmark = pytest.mark.ci
 
-SEEDS = (3, 17)
+SEEDS = (16, 1, 12)
 
 MUTANTS = {
     "a product is a sum": (integers.product, 'Arithmetic("*", left', 'Arithmetic("+", left'),

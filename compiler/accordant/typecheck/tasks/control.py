@@ -28,7 +28,13 @@ class Task(checked.Control, frozen=True, kw_only=True):
     periodic: bool
 
 
-class Call(checked.Control, frozen=True, kw_only=True):
+class Waiting(checked.Control, frozen=True, kw_only=True):
+    """An `await`. `present` are the options among locals and constants that have a value at it."""
+
+    present: frozenset[checked.Expression] = frozenset()
+
+
+class Call(Waiting, frozen=True, kw_only=True):
     """`let p = await S.f(a)`; `repeated` is `until answered`."""
 
     operation: Operation
@@ -36,13 +42,13 @@ class Call(checked.Control, frozen=True, kw_only=True):
     repeated: bool
 
 
-class Sleep(checked.Control, frozen=True, kw_only=True):
+class Sleep(Waiting, frozen=True, kw_only=True):
     """`await sleep(low, high)`."""
 
     delay: tuple[int, int]
 
 
-class Inline(checked.Control, frozen=True, kw_only=True):
+class Inline(Waiting, frozen=True, kw_only=True):
     """`let p = await f(a)`, of an async procedure; the `body` is the procedure's."""
 
     procedure: checked.Procedure

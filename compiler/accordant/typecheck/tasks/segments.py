@@ -14,7 +14,7 @@ from typing import Any, Final, TypeAlias, TypeVar
 from msgspec import structs
 
 from accordant.diagnostics import Code, Span
-from accordant.typecheck import checked, walk
+from accordant.typecheck import checked, terms, walk
 from accordant.typecheck.extremes import chooses
 from accordant.typecheck.outlines import is_outline
 from accordant.typecheck.suggestions import snake_case
@@ -130,7 +130,7 @@ class Segments:
         rest, path = self._left(Path(locals_, site.frames, bound=True))
         if isinstance(node, control.Call) and node.pattern is not None and answer is not None:
             path = self._let(out, node.pattern, answer, path, node.span)
-        return (*out, *self._run(rest, path, node.span))
+        return _retested(site, locals_, (*out, *self._run(rest, path, node.span)))
 
     def unknown(self, site: Site, locals_: Locals) -> _Block:
         """Return the segment after a call's unknown outcome."""
@@ -141,7 +141,7 @@ class Segments:
         if owner is None:
             return (Stop((), node.span),)
         block = control.Block((), owner.span, owner.otherwise)
-        return self._run((block, *rest), path, node.span)
+        return _retested(site, locals_, self._run((block, *rest), path, node.span))
 
     def copies(self, bindings: Iterable[checked.Binding], locals_: Locals) -> Locals:
         """Return the locals with a new binding for each written one, under a name of its own."""
@@ -402,6 +402,37 @@ class Segments:
         out.append(self._note(checked.Assume(unused, span, implied=True)))
         out.append(self._note(checked.Assign(used, (), "add", value, span)))
         return replace(path, drawn=(*path.drawn, type_))
+
+
+def _retested(site: Site, locals_: Locals, segment: _Block) -> _Block:
+    """Return a segment under a test of the options whose fields it may use from before its `await`.
+
+    The test never fails in an execution. But proofs and validation start a step from any state.
+    """
+    code = (one for one in walk.all_statements(segment) if not is_outline(one))
+    expressions = (expression for one in code for expression in walk.own_expressions(one))
+    parts = [part for expression in expressions for part in walk.everything(expression)]
+    if not any(isinstance(part, checked.Content) and part.implicit for part in parts):
+        return segment
+    read = {part.binding.number for part in parts if isinstance(part, checked.Local)}
+
+    def is_read(part: checked.Expression) -> bool:
+        if isinstance(part, checked.Local):
+            own = locals_.get(part.binding.number)
+            return own is not None and own.number in read
+        if isinstance(part, checked.Read):
+            return isinstance(part.node, checked.SelfNode | None)
+        return True
+
+    awaits = (site.node, *(frame.owner for frame in site.frames))
+    present = {one for node in awaits if isinstance(node, control.Waiting) for one in node.present}
+    options = [option for option in present if all(map(is_read, walk.everything(option)))]
+    if not options:
+        return segment
+    options.sort(key=lambda option: (len([*walk.everything(option)]), repr(option)))  # outer first
+    span = site.node.span
+    test = terms.all_of((checked.IsSome(renamed(one, locals_), span) for one in options), span)
+    return (checked.If((checked.Branch(test, segment, span),), (Stop((), span),), span),)
 
 
 def used_ghost(symbols: Symbols, type_: OpaqueType) -> checked.Variable:

@@ -6,6 +6,8 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import TypeAlias
 
+from msgspec import structs
+
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
 from accordant.typecheck import checked, formulas, integers, lists, terms, walk
@@ -130,6 +132,13 @@ class Sequential(Statements):
         return self.code.pattern(pattern, type_ or ERROR)
 
     def _await(self, node: tree.AwaitExpression, bind: _Bind) -> checked.Statement:
+        present = self.code.scope.known.in_any_state().present
+        found = self._awaited(node, bind)
+        return (
+            structs.replace(found, present=present) if isinstance(found, control.Waiting) else found
+        )
+
+    def _awaited(self, node: tree.AwaitExpression, bind: _Bind) -> checked.Statement:
         call, declarations = node.call, self.symbols.declarations
         self._offer(call)
         if not isinstance(call, tree.CallExpression):
@@ -289,7 +298,6 @@ class Sequential(Statements):
         with code.scope.nested():
             names = code.pattern(pattern, type_)
             number = None if index is None else code.pattern(index, INT)
-            code.scope.known = code.scope.known.taking(names, domain)
             self._forget_state()
             first = cursor.advance(names, number)
             body = replace(self, looping=True).block(node.body)
