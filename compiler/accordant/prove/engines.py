@@ -217,6 +217,7 @@ class Engines:
         solver.set("rlimit", attempt.budget)
         solver.set("random_seed", self._seed + attempt.seed)
         solver.set("mbqi", form is None)
+        solver.set("arith.nl.nra", False)  # on products of variables it runs past the budget
         if self.collections:
             solver.set("mbqi.max_iterations", _ITERATIONS * attempt.budget // SMALL)
         if self.integers and attempt.seed in (0, 1, 3, 5):

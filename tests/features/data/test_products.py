@@ -75,7 +75,7 @@ role N single:
         if x * x * x + y * y * y = z * z * z: found := true
 safety fermat: not N.found
 """)
-    result = accordant.verify(spec, jobs=1, infer=False, search=1)
+    result = accordant.verify(spec, jobs=1, infer=False, search=1, timeout=60)
     assert result.claim("fermat").status == "unknown"
     assert "a product of two variables" in " ".join(str(result).split())
 
