@@ -59,6 +59,24 @@ class Upgrade:
     earlier: tuple[str, ...]
     _entry: Mapping[str, Any]
 
+    @property
+    def changed_services(self) -> tuple[str, ...]:
+        """The services with changed operations, grown types or a migration."""
+        return tuple(self._entry.get("services", {}).get("changed", ()))
+
+    @property
+    def digest(self) -> str:
+        """What tells the migration of the `changed_services` from another of the same versions."""
+        return str(self._entry.get("services", {}).get("digest", ""))
+
+    def kept(self, role: str) -> tuple[str, ...]:
+        """Return the variables of a role or service that keep their values until statements run."""
+        return tuple(self._entry["upgrade"].get(role, {}).get("kept", ()))
+
+    def has_statements(self, role: str) -> bool:
+        """Whether a role or service has an `on upgrade`."""
+        return "request" in self._entry["upgrade"].get(role, {})
+
     @cached_property
     def old(self) -> Module:
         """The old version without its handlers: types, tables and the constructors of roles."""
@@ -209,13 +227,14 @@ def upgrades(module: Module) -> Mapping[str, Upgrade]:
                 module,
                 sha256,
                 entry["legacy"],
-                entry["proved"],
-                entry["reason"],
-                entry["reversible"],
+                verdict["proved"],
+                verdict["reason"],
+                verdict["reversible"],
                 tuple(entry["earlier"]),
                 entry,
             )
             for sha256, entry in table.items()
+            for verdict in (entry.get("services", entry),)
         }
     return _KNOWN[module]
 

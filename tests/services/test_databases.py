@@ -586,8 +586,8 @@ def test_other_state_is_refused(url):
     sql(url, "DROP TABLE tally__store__left")
     with pytest.raises(ServiceError, match="tally__store__left"):
         call(service, url, "go_right")
-    sql(url, """UPDATE tally__store SET value = replace(value, '"format":1', '"format":2')""")
-    with pytest.raises(ServiceError, match="has the format 2"):
+    sql(url, """UPDATE tally__store SET value = replace(value, '"format":1', '"format":3')""")
+    with pytest.raises(ServiceError, match="has the format 3"):
         call(service, url, "add")
     sql(url, "DROP TABLE tally__store")
     with pytest.raises(ServiceError, match="already exists"):

@@ -20,9 +20,9 @@ from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.host.config import Address, dump_config
 from accordant_runtime.host.logger import node_logger
 from accordant_runtime.load import load
-from accordant_runtime.replicated import declared_client
+from accordant_runtime.replicated import declared_client, declared_commands
 from accordant_runtime.replicated.batch import Header, pack
-from accordant_runtime.replicated.declared_machine import FORMAT, About
+from accordant_runtime.replicated.declared_commands import FORMAT, About
 from accordant_runtime.replicated.declared_snapshots import Snapshots
 from accordant_runtime.replicated.errors import ReplicaError
 from accordant_runtime.replicated.snapshot_files import Files, ImageError
@@ -238,7 +238,7 @@ def test_other_formats_stop_a_replica(store):
         log.append(b"write", None, format=b"service 2")
     image, _ = asyncio.run(log.snapshots.capture(log.machines[0]).write(None, None, 10**6))
     with pytest.raises(ImageError, match="later Accordant"):
-        log.snapshots.read(image.replace(b"\x01", b"\x02", 1))
+        log.snapshots.read(image.replace(b"\x01", b"\x03", 1))
     with pytest.raises(ImageError, match="checksum"):
         log.snapshots.read(image.replace(b"Store", b"Stare"))
     with pytest.raises(ReplicaError, match="this server lacks"):
@@ -380,7 +380,7 @@ def test_the_clock_neither_jumps_nor_stalls_with_a_new_leader(store, tmp_path):
 
 
 @pytest.mark.ci
-def test_callers_of_another_state_are_refused(store, tmp_path):
+def test_callers_of_another_state_are_refused(store, tmp_path, monkeypatch):
     other = build(tmp_path, "other", NEWER)
     bank = load("bank_transfer")
     east = Declaration(bank, "East", bank.Cluster(("East",), ("West",), ("t",)))
@@ -402,8 +402,11 @@ def test_callers_of_another_state_are_refused(store, tmp_path):
         await refused("made with `step` = 1", declared(store, step=2))
         await refused("Prove the upgrade", declared(other))
         await refused("leads to the state of Store.Table", east)
-        with pytest.raises(Unknown, match="recursion"):
-            await tables[0]._ask(b"write", "[" * 10**5 + "]" * 10**5)
+        assert await answered(tables[0], "get") == 0
+        with monkeypatch.context() as patch:
+            patch.setattr(declared_commands, "encode_request", lambda _: "[" * 10**5 + "]" * 10**5)
+            with pytest.raises(Unknown, match="recursion"):
+                await tables[0].call("add", ())
         assert await answered(tables[0], "add") == 1
         await servers.restore(tmp_path / "empty")
         assert (await site.open(declared(store, step=2), servers.url)).instance != instance

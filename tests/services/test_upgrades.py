@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from accordant.model.system import Requested
 from accordant.modelcheck.search import Search
-from accordant.upgrade import Composed, Incompatible, Mode, compose, migrations
+from accordant.upgrade import Composed, Mode, compose, migrations
 from accordant.verdict import Reachable
 
 from tests.command.running import run
@@ -226,26 +226,10 @@ def test_a_chain_in_which_a_task_gains_keys() -> None:
     assert len(model.calls) == 5
 
 
-@pytest.mark.parametrize(
-    ("before", "after", "message"),
-    [
-        ("files += file", "files := {file}", "the operation `Table.put` changes"),
-        ("bool = true", "bool = false", "the operation `Table.unused` changes"),
-        ("    head:", "    n: int\n    head:", "the type of `n` of the service Table changes"),
-        ("    head:", "    n: bool = true\n    head:", "initial value of `n` of the service"),
-        ("    head:", "    on upgrade: files := {}\n    head:", "can't be migrated"),
-    ],
-)
-def test_changes_of_a_service_are_refused(before: str, after: str, message: str) -> None:
-    old = edited(FILES, ("    head:", "    n: bool\n    head:"))
-    with pytest.raises(Incompatible, match=message):
-        composed("stop", old, edited(FILES, (before, after)))
-
-
-def test_an_operation_cannot_come_back() -> None:
+def test_an_operation_that_comes_back_has_its_own_late_calls() -> None:
     without = edited(REWRITTEN, ("    operation put(file: File): files += file\n", ""))
-    with pytest.raises(Incompatible, match="was removed, and comes back"):
-        composed("rolling", FILES, without, FILES)
+    sites = composed("rolling", FILES, without, FILES).model.calls
+    assert len({site.lands for site in sites if site.operation == "put"}) == 2
 
 
 def test_an_operation_can_gain_ghost_code() -> None:

@@ -40,7 +40,8 @@ class Move:
 class Previous:
     """An earlier version, what was proved about upgrading from it, and how its state migrates.
 
-    `moves` are by direction and role. `migration` has the handlers that they name.
+    `moves` are by direction and role. `migration` has the handlers that they name. In the
+    `changed_services`, the new version's code or types can't stand in for the old one's.
     """
 
     protocol: checked.Protocol
@@ -50,6 +51,7 @@ class Previous:
     moves: Mapping[Direction, Mapping[str, Move]]
     migration: checked.Protocol | None = None
     earlier: tuple[str, ...] = ()
+    changed_services: tuple[str, ...] = ()
 
     @property
     def suffix(self) -> str:
@@ -94,6 +96,15 @@ def _entry(previous: Previous) -> str:
         "earlier": _list(previous.earlier),
         "old": f"_version_{previous.suffix}",
     }
+    if previous.changed_services:
+        # A runtime that does not know `services` must find no proof, or it would misread the state.
+        services = {key: entry[key] for key in ("proved", "reason", "reversible")}
+        services["changed"] = _list(previous.changed_services)
+        services["digest"] = literal(spec_hash(previous.migration) if previous.migration else "")
+        entry["services"] = dict_text(services)
+        entry["proved"] = "None"
+        entry["reason"] = literal("it changes a service, which needs a newer Accordant")
+        entry["reversible"] = "False"
     if previous.migration is not None:
         entry["migration"] = f"_migration_{previous.suffix}"
     for direction, moves in previous.moves.items():

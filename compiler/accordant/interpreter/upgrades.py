@@ -4,7 +4,8 @@ The state is kept twice, once in the terms of each version. A node's own version
 the other one sees the result converted. Where the language leaves open what a version sees, the
 variable holds an `Undecided`, so that no claim is refuted by it.
 
-A service has no version. A call runs in its caller's, and lands in one that has the operation.
+A service has no version. A call runs and lands in its caller's, which keeps it while it is
+abandoned. A variable with a value that the old version cannot represent exactly is undecided there.
 """
 
 from __future__ import annotations
@@ -64,9 +65,10 @@ class Upgrade(Machine):
                     before = (other.kind, constant_type(old, other))
                     if before != (variable.kind, constant_type(new, variable)):
                         raise Undecided(f"the constant `{variable.name.text}` changes its type")
-        for service, name in self.old.tasks.operations.keys() & self.tasks.operations.keys():
-            if old.event(service, "lands", name) != new.event(service, "lands", name):
-                raise Undecided(f"the parameters of `{service}.{name}` change their types")
+        if any(one.role and new.roles[one.role].service for one in new.tree.migrations):
+            raise Undecided("a service has a migration")
+        if _claims_speak_of_abandoned_calls(new):
+            raise Undecided("`delayed` may speak of the calls of both versions")
         self._migrations: dict[tuple[str, str | None], Run] = {}
         self._assigned: dict[tuple[str, str | None], set[str]] = {}
         for one in new.tree.migrations:
@@ -148,6 +150,10 @@ class Upgrade(Machine):
         ):
             return Step("rollback" if node in mixed.upgraded else "upgrade", node)
         machine, view = self._version(state, node)
+        other, hidden = (self.old, mixed.older) if machine is self.new else (self.new, state)
+        late = [one for one in other.tasks.possible(hidden) if one[0] == "lands"]
+        if late and random.random() < 0.2:  # perhaps no node runs that version any more
+            return Step(*random.choice(late), old=other is self.old)
         step = proposer.step(machine, view)
         if step is None or step.node < 0:
             return step if machine is self.new or machine.spec.drift == self.spec.drift else None
@@ -218,7 +224,8 @@ class Upgrade(Machine):
         for own, view in zip(self.specs, (older, state), strict=True):
             for holder, role_ in ((SHARED, None), (node, service)):
                 for one in _variables(own, role_):
-                    lacking = role_ and not named(_variables(spec, role_), one.name.text)
+                    is_bucket = role_ and own.roles[role_].library
+                    lacking = is_bucket and not named(_variables(spec, role_), one.name.text)
                     if one.kind == "ghost" or lacking:
                         view.put(holder, one.name.text, _UNKNOWN)
 
@@ -411,22 +418,36 @@ def _carried(
         return _NO_VALUE
 
 
+def _claims_speak_of_abandoned_calls(spec: Spec) -> bool:
+    """Whether `delayed` occurs outside of invariants, which are no claims of an upgrade."""
+    return any(
+        name.text == "delayed"
+        for one in spec.tree.declarations
+        if not (isinstance(one, tree.PropertyDeclaration) and one.kind == "invariant")
+        for name in walk(one, tree.Name)
+    )
+
+
 def _of_task(spec: Spec, role: str, timer: str) -> bool:
     return timer in spec.sites[role] or any(one.timer == timer for one in spec.tasks[role].values())
 
 
 def _share_services(mine: Machine, source: State, other: Machine, target: State) -> None:
-    """Copy what both versions have of the services' variables, abandoned calls and used values."""
-    for name in mine.tasks.initial().keys() & other.tasks.initial().keys():
+    """Copy what both versions have of the services' variables, and the used values."""
+    abandoned = {f"{service}.{name}" for service, name in mine.tasks.operations}
+    for name in (mine.tasks.initial().keys() & other.tasks.initial().keys()) - abandoned:
         target.put(SHARED, name, source.variables[SHARED][name])
     for name in (name for name, role in mine.spec.roles.items() if role.service):
         (node,) = source.instance.elements[name]
         for own in _variables(mine.spec, name):
-            if variable := named(_variables(other.spec, name), own.name.text):
-                value = source.variables[node][own.name.text]
-                target.put(
-                    node, own.name.text, _carried(value, own, mine.spec, variable, other.spec)
-                )
+            variable = named(_variables(other.spec, name), own.name.text)
+            value = source.variables[node][own.name.text]
+            if variable is None or value is _NO_VALUE:  # then the step has not used it
+                continue
+            carried = _carried(value, own, mine.spec, variable, other.spec)
+            back = _carried(carried, variable, other.spec, own, mine.spec)
+            is_exact = isinstance(back, Undecided) or back == value
+            target.put(node, own.name.text, carried if is_exact else _NO_VALUE)
 
 
 def _share_events(mine: Spec, source: State, other: Spec, target: State) -> None:

@@ -148,7 +148,14 @@ def replay(machine: Machine, model: Model, execution: Reachable, violates: bool 
 
 def replay_upgrade(machine: Upgrade, composed: Composed, execution: Reachable) -> Replayed:
     """Take the steps of a counterexample to an upgrade, and check that it is one."""
-    return _replayed(UpgradeReader(machine, composed, execution.trace), execution.name)
+    reader = UpgradeReader(machine, composed, execution.trace)
+    last = (claim for step in execution.trace.steps[-1:] for claim in step.action.assertions)
+    if not any(claim.name == execution.name and claim.span in composed.row_uses for claim in last):
+        return _replayed(reader, execution.name)
+    answer = _replayed(reader, None)
+    if answer.status == "confirmed":
+        return Replayed("undecided", "the interpreter does not know which rows a call uses")
+    return answer
 
 
 def _replayed(reader: Reader, name: str | None) -> Replayed:

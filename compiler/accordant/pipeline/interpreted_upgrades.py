@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from accordant import verdict
@@ -57,8 +57,28 @@ class UpgradeReader(Reader):
 
     def _spec_of(self, index: int, role: str, event: Step) -> Spec:
         if event.kind == "lands":
-            return self._machines[(role, event.name) in self.machine.tasks.operations].spec
+            return self._machines[self._is_new_call(index)].spec
         return self._machines[event.node in self._upgraded(index)].spec
+
+    def _is_new_call(self, index: int) -> bool:
+        """Whether the call that lands in a step was made by a node of the new version."""
+
+        def values(step: verdict.Step, fields: Sequence[system.FieldParameters]) -> list[object]:
+            return [step.arguments[one] for field in fields for one in field.variables]
+
+        landing = self.trace.steps[index]
+        lands = landing.action.trigger
+        assert isinstance(lands, system.Requested)
+        sites = {site.delayed: site for site in self.model.calls if site.lands == lands.request}
+        for earlier in reversed(range(index)):
+            step = self.trace.steps[earlier]
+            trigger = step.action.trigger
+            if isinstance(trigger, system.Requested) and trigger.request in sites:
+                identity, caller, *rest = trigger.fields
+                row = identity, *rest[sites[trigger.request].keys :]
+                if values(step, row) == values(landing, lands.fields):
+                    return self._node(step, caller.variables[0]) in self._upgraded(earlier)
+        raise Undecided("the version of a call that lands is not known")
 
     def _argument(
         self, spec: Spec, step: verdict.Step, field: system.FieldParameters, type_: Type

@@ -140,6 +140,11 @@ def _compositions(plan: Plan, modes: Iterable[Mode]) -> Iterator[Composed]:
 
 def _mixed(composed: Composed, built: Module | None) -> Mixed:
     """Write and load the module. It runs `built` itself if that has the conversions."""
+    for service in (name for step in composed.steps for name in step.migrated):
+        raise UsageError(
+            f"the service {service} has an `on upgrade`, which a run of mixed versions cannot "
+            "take; `verify --from` proves it. Run each version by itself"
+        )
     specs = [version.compiled for version in composed.versions]
     texts = [_text(one, before) for before, one in zip([None, *specs], specs, strict=False)]
     if built is not None and spec_hash(specs[-2].protocol) in upgrades(built):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import tempfile
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -35,8 +35,8 @@ from accordant.pipeline.upgrade_plan import Plan
 from accordant.pipeline.upgrade_proof import attempt
 from accordant.pipeline.upgrade_verdicts import Checked
 from accordant.prove.options import VerifyOptions
-from accordant.upgrade import Incompatible, compose
-from accordant.upgrade.deployment import limits
+from accordant.upgrade import Incompatible, check_compatible, compose
+from accordant.upgrade.deployment import limits, migrates_services
 from accordant.verdict import Reachable, Report
 
 if TYPE_CHECKING:
@@ -61,6 +61,8 @@ def check_upgrade(
     """
     start, first = time.monotonic(), first or partial(prove, plan.new, call=call, search=search)
     with _with_cache(settings) as cached, interruptible(give_up=None), budget(settings.timeout):
+        with suppress(OutOfTime):  # the proofs report it
+            limited(None, partial(check_compatible, plan.old[-1], plan.new, plan.mode or "stop"))
         checked = Checked(plan, first(cached, pool))
         status, sizes = checked.new.status, checked_sizes(plan.new.model, settings)
         if status == "nothing claimed" or not EXIT_CODES[status] or checked.new.open_claims:
@@ -108,6 +110,7 @@ def _check(checked: Checked, settings: VerifySettings, options: VerifyOptions, c
     def earlier(mode: Mode) -> Iterator[Mode]:
         for index, declared in enumerate(plan.earlier):
             stop = declared == "stop" or (mode == "stop" and not declared and not rolls(index))
+            stop = stop or migrates_services(old[index], old[index + 1])
             if stop:
                 note = f"the upgrade to {plan.old[index + 1].source.path} counts as a full stop"
                 checked.history.setdefault(mode, []).append(note)

@@ -100,6 +100,12 @@ class _Proof:
             for message in old.compiled.protocol.messages
             if message.reliable
         }
+        self._row_uses = {
+            claim.name: claim.span
+            for action in model.actions
+            for claim in action.assertions
+            if claim.span in composed.row_uses
+        }
         self._facts: list[Lemma] = []
         self._added = "".join(_version_order(composed))
         self._notes: list[str] = []
@@ -204,7 +210,11 @@ class _Proof:
 
     def _short_search(self, model: Model) -> Reachable | None:
         self._progress(0, 1, "searching for a counterexample")
-        found = Search(model).find_violation(None, min(_FIRST_SEARCH, self._options.search_seconds))
+        search, work = Search(model), min(_FIRST_SEARCH, self._options.search_seconds)
+        # Meeting a new value takes many steps, but no rare ones, so random walks find it first.
+        if self._row_uses and (met := next(search.walks.violations(self._row_uses, work), None)):
+            return met
+        found = search.find_violation(None, work)
         return found if isinstance(found, Reachable) else None
 
     def _find_facts(self) -> None:
@@ -335,7 +345,11 @@ class _Proof:
         return Attempt(self._composed, True, how, induction=self._induction)
 
     def _refuted(self, execution: Reachable) -> Attempt:
-        return Attempt(self._composed, False, f"{execution.name} is violated", execution)
+        how = f"{execution.name} is violated"
+        if (span := self._row_uses.get(execution.name)) is not None:
+            place = f"{span.source.path}:{span.line}"
+            how = f"an old node meets a stored value that its version lacks ({place})"
+        return Attempt(self._composed, False, how, execution)
 
 
 def _version_order(composed: Composed) -> Iterator[str]:

@@ -28,7 +28,8 @@ def previous(
         }
         for direction, roles in found.moves.items()
     }
-    return Previous(old.protocol, proved, reason, rollback, moves, found.protocol, earlier)
+    verdict = proved, reason, rollback
+    return Previous(old.protocol, *verdict, moves, found.protocol, earlier, found.changed_services)
 
 
 def recorded(

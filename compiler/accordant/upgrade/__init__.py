@@ -1,6 +1,6 @@
 """Versions of a spec, composed into one protocol in which nodes upgrade."""
 
-from accordant.upgrade.composition import Composed, compose, migrations
+from accordant.upgrade.composition import Composed, check_compatible, compose, migrations
 from accordant.upgrade.result import (
     Direction,
     Incompatible,
@@ -22,6 +22,7 @@ __all__ = [
     "Move",
     "Step",
     "Version",
+    "check_compatible",
     "compose",
     "migrations",
 ]

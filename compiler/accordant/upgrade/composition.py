@@ -32,7 +32,7 @@ from itertools import count
 
 from msgspec.structs import replace
 
-from accordant.diagnostics import Diagnostics, Source
+from accordant.diagnostics import Diagnostics, Source, Span
 from accordant.errors import InternalError
 from accordant.frontend import Compiled, abstracted
 from accordant.lower.protocol import lower
@@ -42,7 +42,7 @@ from accordant.syntax import parse, tree
 from accordant.typecheck import checked, terms
 from accordant.typecheck.active_domain import with_guards
 from accordant.typecheck.finiteness import check_finiteness, uses_integers
-from accordant.upgrade import services, texts
+from accordant.upgrade import service_changes, services, texts
 from accordant.upgrade.extension import top_level_names
 from accordant.upgrade.gates import gated
 from accordant.upgrade.joining import Joined, Joining
@@ -69,7 +69,8 @@ class Composed(Compiled):
     `versions` are oldest first, with one of `steps` between each two. `notes` say what gets lost
     between them. `lemmas` and `facts` are candidates for `extended`. `whole` is
     what was lowered: `protocol`, and the assignments that code can't make. `gaps` say which
-    claims it does not cover, so that its proof is none of the upgrade.
+    claims it does not cover, so that its proof is none of the upgrade. `row_uses` are the places of
+    the assertions of `service_reads`.
     """
 
     versions: tuple[Version, ...]
@@ -79,6 +80,7 @@ class Composed(Compiled):
     facts: tuple[Lemma, ...]
     whole: checked.Protocol
     gaps: tuple[str, ...]
+    row_uses: frozenset[Span]
 
     @property
     def upgrade_actions(self) -> tuple[str, ...]:
@@ -139,14 +141,7 @@ def compose(
     """
     compiled = (*old, new)
     modes: Sequence[Mode] = earlier or ["stop" if mode == "stop" else "rolling"] * (len(old) - 1)
-    taken = {name for one in compiled for name in top_level_names(one.protocol)}
-    taken.update(name for one in compiled for _, name in variables_of(one.protocol))
-    first, *later = services.with_same_buckets([Spec.of(one) for one in compiled])
-    numbers, joined = count(UNIQUE), Joined.of(first)
-    for index, (one, how) in enumerate(zip(later, (*modes, mode), strict=True), 1):
-        suffix = f"_{index}" if index < len(old) else ""
-        spec = services.with_sites_of(joined.protocol, one)
-        joined = Joining(joined, spec, how, numbers, taken, suffix).joined()
+    joined = _joined([Spec.of(one) for one in compiled], (*modes, mode))
     whole = joined.protocol
     _check_written(whole, len([p for p in new.protocol.properties if p.kind == "safety"]))
     versions = tuple(Version(*pair) for pair in zip(compiled, joined.names, strict=True))
@@ -162,7 +157,27 @@ def compose(
         joined.facts,
         whole,
         tuple(reason for _, reason in joined.gaps),
+        joined.row_uses,
     )
+
+
+def check_compatible(old: Compiled, new: Compiled, mode: Mode) -> None:
+    """Raise what `compose` would for the last step of a chain, apart from upgrade invariants."""
+    spec = Spec.of(new)
+    plain = Spec(spec.protocol, replace(spec.tree, upgrade_invariants=()))
+    _joined([Spec.of(old), plain], (mode,))
+
+
+def _joined(specs: Sequence[Spec], modes: Sequence[Mode]) -> Joined:
+    taken = {name for one in specs for name in top_level_names(one.protocol)}
+    taken.update(name for one in specs for _, name in variables_of(one.protocol))
+    first, *later = services.with_same_buckets(specs)
+    numbers, joined = count(UNIQUE), Joined.of(first)
+    for index, (one, how) in enumerate(zip(later, modes, strict=True), 1):
+        suffix = f"_{index}" if index < len(later) else ""
+        spec = services.with_sites_of(joined.protocol, one)
+        joined = Joining(joined, spec, how, numbers, taken, suffix).joined()
+    return joined
 
 
 def migrations(old: Compiled, new: Compiled) -> Migrations:
@@ -170,20 +185,23 @@ def migrations(old: Compiled, new: Compiled) -> Migrations:
 
     Raises `SpecError` for errors in a migration, and for state that needs one and has none.
     """
-    joining = Joining(Joined.of(Spec.of(old)), Spec.of(new), "rollback", count(UNIQUE))
+    before, after = Spec.of(old), Spec.of(new)
+    joining = Joining(Joined.of(before), after, "rollback", count(UNIQUE))
+    changed_services = service_changes.changed_services(joining.pairing, before, after)
     step, programs = joining.step, joining.programs
     moves: dict[Direction, dict[str, Move]] = {}
     own: dict[str, list[checked.Handler]] = {}
     requests = []
     names: dict[Direction, str] = {"upgrade": step.upgrade, "rollback": step.rollback or ""}
     for direction, name in names.items():
+        moving = [role for role in joining.both if direction == "upgrade" or not role.service]
         try:
             moves[direction] = {
-                r.type.name: programs.move(direction, r.type.name, name) for r in joining.both
+                r.type.name: programs.move(direction, r.type.name, name) for r in moving
             }
         except Incompatible:
             continue
-        roles = [role for role in joining.both if moves[direction][role.type.name].request]
+        roles = [role for role in moving if moves[direction][role.type.name].request]
         requests += [joining.request(name, roles)] if roles else []
         for role in roles:
             body = programs.written[direction, role.type.name]
@@ -191,7 +209,7 @@ def migrations(old: Compiled, new: Compiled) -> Migrations:
                 joining.handler(requests[-1], role, direction, body)
             )
     if not own:
-        return Migrations(moves, None)
+        return Migrations(moves, None, changed_services)
     protocol = joining.skeleton(own)
     roles_ = tuple(
         replace(
@@ -202,7 +220,8 @@ def migrations(old: Compiled, new: Compiled) -> Migrations:
         for r in protocol.roles
     )
     protocol = replace(protocol, requests=tuple(requests), roles=roles_)
-    return Migrations(moves, replace(protocol, integers=uses_integers(protocol)))
+    protocol = replace(protocol, integers=uses_integers(protocol))
+    return Migrations(moves, protocol, changed_services)
 
 
 def _named_apart(lemmas: Sequence[Lemma], protocol: checked.Protocol) -> tuple[Lemma, ...]:
@@ -244,7 +263,7 @@ def _as_code(whole: checked.Protocol) -> checked.Protocol:
 
 def _gated(whole: checked.Protocol, steps: Sequence[Step], versions: Sequence[Version]) -> Model:
     kinds = "message", "request"
-    known = {name for v in versions[:-1] for key, name in v.names.items() if key[0] in kinds}
+    known = [{name for key, name in v.names.items() if key[0] in kinds} for v in versions[:-1]]
     return gated(lower(whole), steps, known)
 
 

@@ -6,8 +6,11 @@ from collections.abc import Iterator
 
 from accordant.emit.open_roles import fixed_roles
 from accordant.emit.scopes import build_names
+from accordant.frontend import Compiled
 from accordant.typecheck import checked
 from accordant.upgrade.composition import Composed
+from accordant.upgrade.service_changes import migrations_of
+from accordant.upgrade.texts import Spec
 
 
 def limits(composed: Composed) -> Iterator[str]:
@@ -19,6 +22,11 @@ def limits(composed: Composed) -> Iterator[str]:
             f"only one version has the role {role}; a deployed cluster can't gain or lose a role, "
             "so its nodes will refuse this upgrade"
         )
+    for service in composed.steps[-1].migrated:
+        yield (
+            f"if {service} runs on an adapter, migrate its data yourself during the stop, after "
+            "the last call of the old version has taken effect"
+        )
     # The argument of `open_roles` has to hold for the whole run: old code and migrations too.
     still = _fixed(new)
     for role, why in _fixed(composed.protocol).items():
@@ -27,6 +35,11 @@ def limits(composed: Composed) -> Iterator[str]:
                 f"the proof does not cover nodes of {role} that join the cluster, although the new "
                 f"version admits them: {why}"
             )
+
+
+def migrates_services(old: Compiled, new: Compiled) -> bool:
+    """Whether a service has an `on upgrade`, so that the upgrade needs a full stop."""
+    return bool(migrations_of(Spec.of(old), Spec.of(new)))
 
 
 def _fixed(protocol: checked.Protocol) -> dict[str, str]:

@@ -11,19 +11,19 @@ from typing import Literal
 
 from msgspec.structs import replace
 
-from accordant.diagnostics import Diagnostic, SpecError
+from accordant.diagnostics import Diagnostic, Span, SpecError
 from accordant.emit.effects import durability
 from accordant.typecheck import checked, terms, types
 from accordant.typecheck.checked import Expression
 from accordant.typecheck.finiteness import uses_integers
-from accordant.upgrade import handlers, lemmas, services, texts
+from accordant.upgrade import handlers, lemmas, service_changes, service_reads, services, texts
 from accordant.upgrade.claims import Continuity
 from accordant.upgrade.conflicts import conflicts, is_given_up
 from accordant.upgrade.extension import events_of, named_types
-from accordant.upgrade.pairing import Pairing, periodic, state_variable, variables_of
+from accordant.upgrade.pairing import Operation, Pairing, periodic, state_variable, variables_of
 from accordant.upgrade.programs import Programs
 from accordant.upgrade.renaming import Translation, owner_of
-from accordant.upgrade.result import Incompatible, Key, Kind, Lemma, Mode, Step
+from accordant.upgrade.result import Incompatible, Key, Kind, Lemma, Mode, Step, incompatible
 from accordant.upgrade.texts import Block, Spec
 from accordant.upgrade.views import View, viewed
 
@@ -51,6 +51,7 @@ class Joined:
     notes: tuple[str, ...] = ()
     warnings: tuple[Diagnostic, ...] = ()
     gaps: tuple[tuple[str, str], ...] = ()
+    row_uses: frozenset[Span] = frozenset()
 
     @staticmethod
     def of(spec: Spec) -> Joined:
@@ -88,13 +89,24 @@ class Joining:
     ) -> None:
         self._old, self._new, self._numbers = old, new, numbers
         before, stop = old.protocol, mode == "stop"
-        pairing = self.pairing = Pairing(
-            before, old.last.protocol, new.protocol, taken, numbers, stop
-        )
-        pairing.from_old.lost = _lost_claims(old.last.protocol, new.protocol)
-        for conflict in services.changed_state(pairing, new):
+        self._migrations = service_changes.migrations_of(old.last, new)
+
+        def paired(changed_operations: Collection[Operation]) -> tuple[Pairing, Programs]:
+            found = Pairing(
+                before, old.last.protocol, new.protocol, taken, numbers, stop, changed_operations
+            )
+            found.from_old.lost = _lost_claims(old.last.protocol, new.protocol)
+            for conflict in service_changes.impossible_changes(found, old.last, new):
+                raise conflict
+            return found, Programs(found, old.last, new, old.embed, numbers, mode == "rollback")
+
+        # Operations can be compared only in composed names, so the first pairing is a trial.
+        pairing, programs = paired(())
+        for conflict in service_changes.unmigrated_state(pairing, programs, new):
             raise conflict
-        self.programs = Programs(pairing, old.last, new, old.embed, numbers, mode == "rollback")
+        if apart := service_changes.changed_operations(pairing, old.last, old.embed, new):
+            pairing, programs = paired(apart)
+        self.pairing, self.programs = pairing, programs
 
         def name(word: str, used: bool = True) -> str | None:
             return pairing.claim_name(word + suffix) if used else None
@@ -103,17 +115,23 @@ class Joining:
             pairing.claim_name(w + suffix) for w in ("upgraded", "starts_upgraded", "Upgrade")
         )
         rollback = name("Rollback", mode == "rollback")
-        self.step = Step(
-            mode, flag, born, upgrade, rollback, name("Stop", stop), name("stopped", stop)
-        )
+        stops = name("Stop", stop), name("stopped", stop)
+        self.step = Step(mode, flag, born, upgrade, rollback, *stops, tuple(self._migrations))
         self._olds = {role.type.name: role for role in before.roles}
         self._news = {role.type.name: role for role in new.protocol.roles}
         self.both = tuple(role for role in new.protocol.roles if role.type.name in self._olds)
         self._roles = self._news | {n: r for n, r in self._olds.items() if n not in self._news}
         self._flags = {name: self._flag(role) for name, role in self._roles.items()}
         self._renamed: dict[Key, str] = {}
+        self._row_uses = set(old.row_uses)
 
     # --- variables ---
+
+    def _has_versions(self, role: checked.Role) -> bool:
+        """Whether the nodes of a role, or a service, go from the old version to the new one."""
+        name = role.type.name
+        in_both = name in self._olds and name in self._news
+        return in_both and (not role.service or name in self._migrations)
 
     def _born(self, role: checked.Role) -> checked.Variable:
         return checked.Variable(
@@ -123,7 +141,7 @@ class Joining:
     def _flag(self, role: checked.Role) -> checked.Variable:
         span, name = role.span, role.type.name
         initial: Expression = checked.BoolValue(name in self._news, span)
-        if name in self._olds and name in self._news and not role.service:
+        if self._has_versions(role):
             initial = checked.Read(checked.SelfNode(role.type, span), self._born(role), span)
         return checked.Variable(
             role.type, self.step.flag, types.BOOL, "durable", initial, None, span
@@ -135,7 +153,9 @@ class Joining:
     def _variables(self, role: checked.Role) -> Iterator[checked.Variable]:
         name = role.type.name
         flag, earlier = self._flags[name], {step.flag for step in self._old.steps}
-        if name in self._olds and name in self._news and not role.service:
+        if role.service and not self._has_versions(role):
+            earlier = set()  # its flag does not say which version has created its state
+        if self._has_versions(role):
             yield self._born(role)
         yield flag
         for (owner, _), variable in self.pairing.variables.items():
@@ -243,11 +263,11 @@ class Joining:
         pairing, step, old, new = self.pairing, self.step, self._old.protocol, self._new.protocol
         for conflict in (*conflicts(self._old.last.protocol, pairing), *pairing.conflicts):
             raise conflict
-        for conflict in services.changed_operations(
-            pairing, self._old.last, self._old.embed, self._new
-        ):
-            raise conflict
-        own_views = (self._view(role) for role in self.both if not role.service)
+        for service, written in self._migrations.items():
+            if not pairing.stop:
+                message = f"the migration of the service {service} needs a full stop"
+                raise incompatible(message, written.span, "use `--mode stop`")
+        own_views = (self._view(role) for role in self.both if self._has_versions(role))
         views = (*map(self._translated, self._old.views), *own_views)
         own = {name: self._handlers(role, views) for name, role in self._roles.items()}
         requests = list(self._changes(own, views))
@@ -282,7 +302,7 @@ class Joining:
             protocol, integers=uses_integers(protocol) or old.integers or new.integers
         )
         stopped = checked.Read(None, self._stopped(step), new.span) if step.stopped else None
-        structure = lemmas.Structure(pairing, protocol, self._flags, stopped)
+        structure = lemmas.Structure(pairing, protocol, self._flags, stopped, step.migrated)
         found = (
             *self._old_lemmas(stopped),
             *self._new_lemmas(claims),
@@ -312,6 +332,7 @@ class Joining:
             ),
             (*self._old.warnings, *pairing.diagnostics.sorted()),
             (*(gap for gap in self._old.gaps if gap[0] in continuity.shared), *continuity.gaps()),
+            frozenset(self._row_uses),
         )
 
     # --- handlers ---
@@ -362,17 +383,30 @@ class Joining:
         news = viewed(
             tuple(pairing.from_new.handler(role.type, h) for h in after), views, self._numbers
         )
-        changes = [handler for handler in olds if handler.when == "always"]
         added = {
             place
             for place, pair in pairing.pairs.items()
             if pair.old is None and pair.new and pair.new.kind == "ghost"
         } - self.programs.assigned["upgrade"]
         sites = services.calls(pairing)
+        grown = service_reads.grown_variables(pairing, name) if role.service else {}
+        if grown and not pairing.stop:
+            plain = tuple(olds)
+            olds = [
+                one
+                if services.caller(sites, one) is None  # nobody waits for a late call
+                else service_reads.asserting(one, grown, pairing.extension)
+                for one in plain
+            ]
+            self._row_uses |= service_reads.added_assertions(plain, tuple(olds))
+
+        changes = [handler for handler in olds if handler.when == "always"]
 
         def upgraded(handler: checked.Handler) -> Expression | None:
             own = checked.SelfNode(role.type, handler.span)
             node = services.caller(sites, handler) if role.service else own
+            if node is None and name in self._migrations:
+                node = own
             return None if node is None else self._upgraded(node)
 
         found, names = handlers.merged(
@@ -389,7 +423,7 @@ class Joining:
     ) -> Iterator[checked.Request]:
         """Add the handlers that change versions, and yield their requests."""
         step, programs = self.step, self.programs
-        nodes = [role for role in self.both if not role.service]
+        nodes = [role for role in self.both if self._has_versions(role)]
         restarting = [role for role in nodes if not is_given_up(self.pairing.new, role)]
         self.pairing.notes += (
             f"the nodes of {role.type} can't be restarted, so each keeps its first version"

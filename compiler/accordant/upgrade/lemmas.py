@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from itertools import product
 from typing import Any
 
@@ -14,6 +14,7 @@ from accordant.typecheck.checked import Expression
 from accordant.upgrade.extension import events_of
 from accordant.upgrade.pairing import Pairing, state_variable, variables_of
 from accordant.upgrade.result import Incompatible, Lemma, Step
+from accordant.upgrade.service_reads import grown_variables, holds_old_values
 
 
 def is_step_property(claim: checked.Property) -> bool:
@@ -66,7 +67,9 @@ class Structure:
         composed: checked.Protocol,
         flags: Mapping[str, checked.Variable],
         stopped: Expression | None,
+        migrated: Collection[str],
     ) -> None:
+        self._migrated = migrated
         self._pairing, self._composed, self._flags, self._stopped = (
             pairing,
             composed,
@@ -76,7 +79,7 @@ class Structure:
 
     def lemmas(self, earlier: Sequence[Step]) -> Iterator[Lemma]:
         """Yield the invariants; `earlier` are the steps of a chain before this one."""
-        own = (*self._unstarted(), *self._old_values(), *self._histories())
+        own = (*self._unstarted(), *self._old_values(), *self._old_rows(), *self._histories())
         for name, body in (*own, *self._in_order(earlier)):
             if not terms.is_true(body):
                 claim = checked.Property("invariant", name, body, None, body.span)
@@ -111,9 +114,8 @@ class Structure:
             node = self._local("n", role.type, span)
             fresh = checked.InPhase(node, "Fresh", span) if checked.StartEvent in events else None
             parts: list[Expression] = []
-            for variable in (
-                filter(self._is_added, role.variables) if role.service else role.variables
-            ):
+            shared = role.service and role.type.name not in self._migrated
+            for variable in filter(self._is_added, role.variables) if shared else role.variables:
                 if variable.kind != "const" and variable is not self._flags[role.type.name]:
                     keys, value = self._entry(node, variable)
                     first = walk.substituted(terms.initial_of(variable), {}, node)
@@ -126,7 +128,7 @@ class Structure:
             if self._stopped is not None:
                 if fresh is None and (role.stops or checked.RecoverEvent in events):
                     parts.append(terms.negated(checked.InPhase(node, "Down", span)))
-                new = None if role.service else self._upgraded(node)
+                new = None if shared else self._upgraded(node)
                 waits = terms.all_of((terms.negated(self._stopped), new), span)
                 body = terms.implies(waits, fresh or terms.all_of(parts, span))
                 yield f"{role.type}_waits_for_the_stop", terms.for_all((node.binding,), body)
@@ -166,6 +168,22 @@ class Structure:
                 continue
             old = terms.implies(terms.negated(self._upgraded(node)), body)
             yield f"{role}_{name.replace('.', '_')}_is_old", terms.for_all((node.binding,), old)
+
+    def _old_rows(self) -> Iterator[tuple[str, Expression]]:
+        """A service has only old values before a stop, and perhaps during a rolling upgrade."""
+        pairing = self._pairing
+        for role in (role for role in self._composed.roles if role.service):
+            for name, old in grown_variables(pairing, role.type.name).items():
+                variable = pairing.variables[role.type.name, name]
+                node = self._local("n", role.type, variable.span)
+                rows, initial = checked.Read(node, variable, node.span), terms.initial_of(variable)
+                try:
+                    body = holds_old_values(pairing.extension, rows, old, initial)
+                except Incompatible:
+                    continue
+                if self._stopped is not None:
+                    body = terms.implies(terms.negated(self._stopped), body)
+                yield f"{role.type}_{name}_has_old_rows", terms.for_all((node.binding,), body)
 
     def _histories(self) -> Iterator[tuple[str, Expression]]:
         """The old version sends only its own messages, and gives added fields their defaults."""

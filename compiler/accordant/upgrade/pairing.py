@@ -19,6 +19,8 @@ from accordant.upgrade.result import Incompatible, incompatible
 _Event = TypeVar("_Event", checked.Message, checked.Request, checked.Output)
 Place = tuple[str, str]
 """A variable: its role, which is empty for a global one, and its name. A state is `state`."""
+Operation = tuple[str, str]
+"""The names of a service and of its operation."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,6 +79,7 @@ class Pairing:
     """The declarations of a composition, and the translations of both versions into it.
 
     `old` may be a composition itself, whose newest version is `last`. `taken` are names to avoid.
+    The versions do not share the calls of the `changed_operations`.
     `conflicts` collects what rules out a composition, but not the conversion of stored state.
     """
 
@@ -88,7 +91,9 @@ class Pairing:
         taken: Collection[str],
         numbers: count[int],
         stop: bool,
+        changed_operations: Collection[Operation] = (),
     ) -> None:
+        self.changed_operations = changed_operations
         self.old, self.last, self.new, self.stop = old, last, new, stop
         self.taken = {*taken, *top_level_names(old), *top_level_names(new)}
         self.taken.update(name for p in (old, new) for _, name in variables_of(p))
@@ -122,7 +127,9 @@ class Pairing:
         olds, news = ({one.name: one.fields for one in p.requests} for p in (self.old, self.new))
         for site in self.old.calls:
             requests = site.runs, site.answered, site.unknown, site.delayed
-            if site not in self.new.calls or any(
+            if (site.service, site.operation) in self.changed_operations:
+                yield from (site.call, *requests, site.returns, site.lands)
+            elif site not in self.new.calls or any(
                 self.from_old.of(olds[name]) != news[name] for name in filter(None, requests)
             ):
                 yield from (site.call, *requests)
@@ -273,6 +280,7 @@ class Pairing:
         self.variables = {place: v for place, v in news.items() if v.name != "state"}
         self.pairs = {place: Pair(None, variable) for place, variable in news.items()}
         clashing = {name for role, name in news if not role} | top_level_names(self.new)
+        delayed = {("", f"{service}.{name}") for service, name in self.changed_operations}
         for place, before in olds.items():
             new = news.get(place) if place in lasts else None
             old = replace(
@@ -280,7 +288,10 @@ class Pairing:
             )
             if before.kind != "const" and self.extension.changes(before.type):
                 old = replace(old, initial=self.from_old.of(terms.initial_of(before)))
-            alike, kept = self._relation(before, old, new, place in upgraded)
+            if place in delayed:
+                alike = kept = False
+            else:
+                alike, kept = self._relation(before, old, new, place in upgraded)
             same = new is not None and alike and old.kind == new.kind and same_start(old, new)
             if new is not None and same and place not in upgraded and place not in reverted:
                 old = new

@@ -62,7 +62,7 @@ class Step:
 
     Every role has the Boolean variable `flag`, which says that the node runs the later version or a
     still later one. The constant `born` is its initial value, in the roles of both versions.
-    A service has no `born`, and its flag never changes.
+    A service has no `born`, and its flag never changes, unless it is among the `migrated` ones.
     `upgrade`, `rollback` and `stop` are requests without fields. The first two restart their node,
     whether it is up or down, unless its restarts are pauses; `on recover` is the next step. `stop`
     sets the global ghost `stopped`: from then on only upgraded nodes run.
@@ -75,6 +75,7 @@ class Step:
     rollback: str | None = None
     stop: str | None = None
     stopped: str | None = None
+    migrated: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,8 +116,10 @@ class Migrations:
     """What a deployment needs to convert stored state, by direction and role.
 
     `protocol` has the handlers that the moves name, and no others; None if they name none. There is
-    no `rollback` among the directions if the state can't be converted back.
+    no `rollback` among the directions if the state can't be converted back. In the
+    `changed_services`, the new version's code or types can't stand in for the old one's.
     """
 
     moves: Mapping[Direction, Mapping[str, Move]]
     protocol: checked.Protocol | None
+    changed_services: tuple[str, ...] = ()

@@ -1,9 +1,14 @@
 """Services and tasks in a composition.
 
-A service has no version, and takes no upgrade step. It has the variables and operations of all
-versions, and those of one name must be the same except for ghost code. So it does not matter whose
-code runs a call: that of the caller, as in a database transaction, or that of the service. If the
-service lacks an operation at some time, the call is one that never runs.
+A service has one state, in the newest types, and each call runs the code of its caller's version on
+it. An operation that is the same in both versions is there once. Any other is there twice, each
+with its own call sites and delayed calls. If a place refuses a call, for its version or for a value
+that the version lacks, the call is one that never runs. `service_changes` compares the versions.
+
+Only a service with `on upgrade` has a version. It takes an upgrade step after a full stop, like a
+node that pauses. Its place refuses old calls from then on. One that lands between the stop and that
+step commutes with the steps of the new nodes, which have not used this service yet. So the model
+lets it land only before the stop.
 
 A call runs or is delayed as its caller's version says, and lands at any time, also after a stop.
 A change of version ends the node's tasks and empties its mailboxes. As for a crash, a call that
@@ -23,17 +28,12 @@ from accordant.diagnostics import Diagnostics
 from accordant.syntax import tree
 from accordant.typecheck import checked, terms, types, walk
 from accordant.typecheck.protocol import check
-from accordant.typecheck.tasks.operations import operations
-from accordant.upgrade.handlers import canonical, without_ghosts
 from accordant.upgrade.outlines import without_outlines
-from accordant.upgrade.pairing import Pairing, same_start, variables_of
+from accordant.upgrade.pairing import Pairing, variables_of
 from accordant.upgrade.programs import reset
-from accordant.upgrade.renaming import Translation
-from accordant.upgrade.result import Incompatible, incompatible
 from accordant.upgrade.texts import Spec
 
 _TREE = checked.__name__, types.__name__
-_RENAME = "give the new operation another name: an old call can land after the upgrade"
 
 # --- preparing the versions ---
 
@@ -42,7 +42,7 @@ def with_same_buckets(specs: Sequence[Spec]) -> Iterator[Spec]:
     """Yield the versions, such that a bucket has its `keys` in all of them if one lists it."""
 
     def buckets(spec: Spec) -> Iterator[tuple[object, tree.RoleDeclaration]]:
-        for one in (one for one in _services(spec) if one.library):
+        for one in (one for one in declared_services(spec) if one.library):
             objects = variables_of(spec.protocol)[one.name.text, one.variables[0].name.text]
             yield (one.name.text, str(objects.type)), one
 
@@ -83,62 +83,9 @@ def with_sites_of(old: checked.Protocol, new: Spec) -> Spec:
     return Spec(cast(checked.Protocol, visit(new.protocol)), new.tree) if wider else new
 
 
-def _services(spec: Spec) -> list[tree.RoleDeclaration]:
+def declared_services(spec: Spec) -> list[tree.RoleDeclaration]:
+    """Return the declarations of a version's services."""
     return [d for d in spec.tree.declarations if isinstance(d, tree.RoleDeclaration) and d.service]
-
-
-# --- what a service can't do ---
-
-
-def changed_state(pairing: Pairing, new: Spec) -> Iterator[Incompatible]:
-    """Yield the reasons why both versions can't use the stored state of a service as it is."""
-    help_ = "add a variable with another name and type, and let a task copy the data"
-    services = {one.name.text for one in _services(new)}
-    for written in (one for one in new.tree.migrations if one.role in services):
-        yield incompatible("a service's state can't be migrated", written.span, help_)
-    olds, lasts = variables_of(pairing.old), variables_of(pairing.last)
-    for place, after in variables_of(new.protocol).items():
-        if place[0] in services and place in lasts:
-            before = olds[place]
-            type_, initial = pairing.from_old.of((before.type, before.initial))
-            what = f"`{after.name}` of the service {after.role}"
-            if pairing.extension.changes(before.type) or type_ != after.type:
-                yield incompatible(f"the type of {what} changes", after.span, help_, before.span)
-            elif before.kind != after.kind or not same_start(
-                replace(before, type=type_, initial=initial), after
-            ):
-                message = f"the kind or initial value of {what} changes"
-                yield incompatible(message, after.span, help_, before.span)
-
-
-def changed_operations(
-    pairing: Pairing, last: Spec, embed: Translation, new: Spec
-) -> Iterator[Incompatible]:
-    """Yield the operations that differ in more than ghost code. `embed` translates `last`."""
-    ghosts = {place for place, one in pairing.variables.items() if one.kind == "ghost"}
-    ghosts |= {("", one.name) for spec in (last, new) for one in spec.protocol.ghosts}
-    olds = _operations(last)
-    for name, after in _operations(new).items():
-        if name not in olds and any(
-            name == f"{c.service}.{c.operation}" for c in pairing.old.calls
-        ):
-            message = f"the operation `{name}` was removed, and comes back"
-            yield incompatible(message, after.span, _RENAME)
-        elif name in olds:
-            both = pairing.from_old.of(embed.of(olds[name])), pairing.from_new.of(after)
-            before, now = (canonical(without_ghosts(one, ghosts)) for one in both)
-            if before != now:
-                message = f"the operation `{name}` changes"
-                yield incompatible(message, after.span, _RENAME, olds[name].span)
-
-
-def _operations(spec: Spec) -> dict[str, checked.Handler]:
-    """Return the operations, with requests whose names no declaration can have."""
-    found: dict[str, checked.Handler] = {}
-    for request, _, handler in operations(spec.tree, spec.protocol):
-        own = replace(request, name=f"{request.roles[0]}.{request.name}")
-        found[own.name] = replace(handler, event=replace(handler.event, request=own))
-    return found
 
 
 # --- tasks and calls ---

@@ -230,8 +230,12 @@ def _skeleton(new: tree.Protocol, composed: checked.Protocol) -> tree.Protocol:
             parameters = _fields([(f"x{index}", type_) for index, type_ in enumerate(keys)])
             lines.append(f"const {constant.name}{parameters}: {constant.type.value}")
     for name, role in roles.items():
-        if role.service:  # formulas name an operation only in `delayed(…)`
-            lands = {c.operation: c.lands for c in composed.calls if c.service == name and c.lands}
+        if role.service:  # formulas name an operation only in `delayed(…)`, as `f` or `f_old`
+            lands = {
+                site.lands.removeprefix(f"{name}.").replace(".lands", ""): site.lands
+                for site in composed.calls
+                if site.service == name and site.lands
+            }
             lines += f"service {name}:", "    unused: bool"
             for operation, request in lands.items():
                 fields = [(one.name, one.type) for one in requests[request].fields[1:]]

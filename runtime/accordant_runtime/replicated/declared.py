@@ -32,17 +32,19 @@ from accordant_runtime.host.tls import CLIENT
 from accordant_runtime.load import LoadError, load
 from accordant_runtime.replicated import errors
 from accordant_runtime.replicated.batch import Arguments, Header
-from accordant_runtime.replicated.declared_machine import ADOPT, FORMAT, WRITE, About, Machine
+from accordant_runtime.replicated.declared_commands import REQUESTS, Adopt, Upgrade, decode_request
+from accordant_runtime.replicated.declared_machine import Machine
 from accordant_runtime.replicated.declared_snapshots import Snapshots
 from accordant_runtime.replicated.members import learners, voters
 from accordant_runtime.replicated.object_service import Call
 from accordant_runtime.replicated.service import Service
 from accordant_runtime.replicated.tuning import Tuning
+from accordant_runtime.versions import upgrades
 from accordant_runtime.wire.calls import ClientError, Disconnected, Unavailable
 
 LOG_VARIABLE: Final = "ACCORDANT_SERVICE_LOG_BYTES"
 _VERSIONS: Final = b"V"
-"""A message: the hashes of the modules that a server has."""
+"""A message: the hashes of the modules that a server has, and the `_step`s that it can take."""
 _TICK: Final = 0.5
 _SPARE: Final = 200
 """A command must parse with so much more nesting, or it might exhaust the replicas' stacks."""
@@ -68,6 +70,11 @@ def factory(text: str) -> Callable[[], Server]:
     return partial(Server, {module.SPEC_SHA256: module for module in modules}, name, tuning)
 
 
+def _step(old: str, new: str, digest: str) -> str:
+    """Return the name of an upgrade that changes the service."""
+    return f"{old} {new} {digest}"
+
+
 class Server(Service[Machine]):
     """One replica of the service `name`. `modules` are its versions, by their hashes."""
 
@@ -78,7 +85,13 @@ class Server(Service[Machine]):
         super().__init__(options, Snapshots(modules, name))
         self.operations = {"service": sessions.Operation(self._serve, (CLIENT,))}
         self._name = name
-        self._versions = {"": list(modules)}  # by server; "" is this one
+        steps = (
+            _step(old, new, upgrade.digest)
+            for new, module in modules.items()
+            for old, upgrade in upgrades(module).items()
+            if name in upgrade.changed_services
+        )
+        self._versions = {"": [*modules, *steps]}  # by server; "" is this one
         self._last = 0, unslewed_ns()  # the service's time, and when it was applied here
         self._term: object = None
         self._offset = 0
@@ -101,14 +114,14 @@ class Server(Service[Machine]):
         `Unavailable` promises that the command will never be executed.
         """
         command = [format.encode(), kind.encode(), os.urandom(16), data.encode()]
-        writes = command[1] in (ADOPT, WRITE)
-        if command[0] != FORMAT:
+        if (class_ := REQUESTS.get((command[0], command[1]))) is None:
             raise ClientError(f"{self.node.id} runs another version of Accordant")
+        writes = class_.logged
         if self._stopping or (writes and self.disk.full):
             raise Unavailable("it is stopping" if self._stopping else "a server's disk is full")
         json.loads(f"{'[' * _SPARE}{data}{']' * _SPARE}")
-        if command[1] == ADOPT:
-            self._check_version(*msgspec.json.decode(data, type=tuple[About | None, About]))
+        if class_ in (Adopt, Upgrade):
+            self._check_version(cast(Adopt | Upgrade, decode_request(class_, data)))
         done = self.loop.create_future()
         turn = Call(command, writes, lambda reply: None if done.done() else done.set_result(reply))
         turn.deadline = self.loop.time() + self.options.patience
@@ -123,18 +136,22 @@ class Server(Service[Machine]):
             await call.drain()
         return self._leader(), reply[last:].decode()
 
-    def _check_version(self, before: About | None, new: About) -> None:
+    def _check_version(self, request: Adopt | Upgrade) -> None:
         """Keep a version out of the log if it would stop this server, or a running cluster."""
-        name, spec = new.identity.service, new.identity.versions[-1]
+        before, identity = request.expected, request.new.identity
+        name, spec = identity.service, identity.versions[-1]
+        needed = spec
+        if isinstance(request, Upgrade):
+            needed = _step(request.expected.identity.versions[-1], spec, request.digest)
         advice = f"--app service:{'OLD,' if before else ''}MODULE:{name}, with the caller's MODULE"
-        if name != self._name or spec not in self._versions[""]:
+        if name != self._name or needed not in self._versions[""]:
             raise ClientError(
                 f"{self.node.id} serves {self._name} of another spec or version; start each server "
                 f"with {advice}"
             )
-        upgrades = before is not None and before.identity.versions[-1] != spec
-        others = {*voters(self.node), *learners(self.node)} - {self.node.id} if upgrades else ()
-        if lacking := sorted(id for id in others if spec not in self._versions.get(id, ())):
+        is_upgrade = before is not None and before.identity.versions[-1] != spec
+        others = {*voters(self.node), *learners(self.node)} - {self.node.id} if is_upgrade else ()
+        if lacking := sorted(id for id in others if needed not in self._versions.get(id, ())):
             raise Unavailable(f"the upgrade waits for {', '.join(lacking)} to run with {advice}")
 
     def _tick(self) -> None:
@@ -149,7 +166,7 @@ class Server(Service[Machine]):
             self.node.logger.info(event, service=self._name, version=version[:12])
         if self.machine.adopted > cast(Any, self.node.code).base:
             self.replica.relieve()  # after this snapshot, the earlier module is not needed
-        elif earlier and version != self._alone:
+        elif earlier and version != self._alone and self.machine.previous_nodes is None:
             self._alone = version
             self.node.logger.info("old module no longer needed", version=earlier[-1][:12])
 

@@ -13,13 +13,11 @@ from __future__ import annotations
 import asyncio
 import json
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from time import monotonic
-from typing import Any, Final, TypeAlias
-
-import msgspec
+from typing import Final, TypeAlias, TypeVar
 
 from accordant_runtime.calls import Values
 from accordant_runtime.codec import CodecError, Json
@@ -27,17 +25,10 @@ from accordant_runtime.contract import NodeId
 from accordant_runtime.host.channel import Channel
 from accordant_runtime.host.config import ConfigError, TlsFiles, read_config
 from accordant_runtime.host.tls import client_context
-from accordant_runtime.replicated.declared_machine import (
-    ADOPT,
-    DESCRIBE,
-    FORMAT,
-    READ,
-    RECORD,
-    STATE,
-    WRITE,
-    About,
-    decoded,
-)
+from accordant_runtime.replicated import declared_commands as commands
+from accordant_runtime.replicated.declared_commands import About, Outcome, Request
+from accordant_runtime.replicated.declared_machine import RECORD
+from accordant_runtime.replicated.declared_rows import decoded
 from accordant_runtime.replicated.tuning import Tuning
 from accordant_runtime.roster import by_role
 from accordant_runtime.services.connection import (
@@ -50,6 +41,7 @@ from accordant_runtime.services.connection import (
 )
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity, admit
+from accordant_runtime.versions import upgrade_from
 from accordant_runtime.wire.calls import LIMIT, ClientError, Unavailable
 
 PATIENCE: Final = 15.0
@@ -61,7 +53,10 @@ _COMMAND_BYTES: Final = 256 * 1024
 LARGEST_CALL = LIMIT - 1024
 """The bytes that a frame of the client protocol has left for a call."""
 
-_Queued: TypeAlias = list[tuple[str, asyncio.Future[Json]]]
+_Queued: TypeAlias = list[tuple[Json, asyncio.Future[Outcome | Exception]]]
+_Kind: TypeAlias = type[commands.Read | commands.Write]
+_Calls = TypeVar("_Calls", bound=commands.Calls)
+_Answer = TypeVar("_Answer", bound=commands.Answer)
 
 
 async def connect(declaration: Declaration, place: str, caller: Caller) -> Connection:
@@ -96,8 +91,8 @@ class _Client:
         self._leader: NodeId | None = None
         self._failed: dict[NodeId, float] = {}
         self._channels: dict[NodeId, asyncio.Task[Channel]] = {}
-        self._queued: dict[bytes, _Queued] = {}
-        self._sizes = Counter[bytes]()
+        self._queued: dict[_Kind, _Queued] = {}
+        self._sizes = Counter[_Kind]()
         self._closed = False
         self._index = int(caller.seen) if caller.seen and caller.seen.isdecimal() else 0
         self._restores = 0  # how many have been noticed
@@ -117,7 +112,8 @@ class _Client:
             try:
                 while self.instance is None:
                     await self._admit()
-                await self._ask(READ, self._command(""))  # which compares the marks
+                # This compares the marks.
+                await self._ask(self._calls(commands.Read, []), commands.Outcomes)
                 return
             except Unknown as error:
                 if monotonic() > end:
@@ -130,25 +126,32 @@ class _Client:
     async def _admit(self) -> None:
         """Take the stored instance, or propose the identity that this caller needs."""
         declaration = self._declaration
-        found = await self._ask(DESCRIBE, "null")
-        stored = found and json.dumps(found["identity"])
-        identity, is_new = admit(declaration, stored, self._caller.instance)
-        if is_new:
-            about = About(identity, by_role(declaration.module, declaration.cluster))
-            await self._ask(ADOPT, msgspec.json.encode([found, about]).decode())
-        else:
+        found = await self._about(commands.Describe())
+        identity, is_new = admit(declaration, found and found.identity.text, self._caller.instance)
+        if not is_new:
             self.instance = identity.instance
+            return
+        about = About(identity, by_role(declaration.module, declaration.cluster))
+        upgrade = None
+        if found is not None and found.identity.versions != identity.versions:
+            upgrade = upgrade_from(declaration.module, found.identity.versions[-1])
+        if found and upgrade and declaration.name in upgrade.changed_services:
+            await self._about(commands.Upgrade(found, about, upgrade.digest))
+        else:
+            await self._about(commands.Adopt(found, about))
+
+    async def _about(self, request: Request) -> About | None:
+        return (await self._ask(request, commands.Described)).about
 
     async def update_identity(self, change: Callable[[Identity], Identity]) -> None:
         """Replace the identity through the log, unless another caller has changed it meanwhile."""
-        found = await self._ask(DESCRIBE, "null")
+        found = await self._about(commands.Describe())
         while True:
-            admit(self._declaration, found and json.dumps(found["identity"]), self.instance)
-            about = msgspec.convert(found, About)
-            if (changed := change(about.identity)) == about.identity:
+            admit(self._declaration, found and found.identity.text, self.instance)
+            assert found is not None  # or it would not have been admitted
+            if (changed := change(found.identity)) == found.identity:
                 return
-            both = msgspec.json.encode([found, About(changed, about.nodes)])
-            found = await self._ask(ADOPT, both.decode())
+            found = await self._about(commands.Adopt(found, About(changed, found.nodes)))
 
     def check_size(self, value: object) -> None:
         """Raise `CallTooLarge` if no call can have this value."""
@@ -166,8 +169,9 @@ class _Client:
     async def call(self, operation: str, arguments: Values) -> object:
         """Run an operation at most once. One that reads the clock goes through the log."""
         declared, codec = self._declaration.operations[operation], self._declaration.codec
-        kind = WRITE if declared.changes or declared.clock else READ
-        text = json.dumps([operation, [codec.encode(one) for one in arguments]])
+        kind = commands.Write if declared.changes or declared.clock else commands.Read
+        call = [operation, [codec.encode(one) for one in arguments]]
+        text = json.dumps(call)
         self._check_size(text)
         self._sizes[kind] += len(text)
         if kind not in self._queued or self._sizes[kind] > _COMMAND_BYTES:
@@ -177,34 +181,39 @@ class _Client:
             self._sending.add(task)
             task.add_done_callback(self._sending.discard)
         answer = asyncio.get_running_loop().create_future()
-        self._queued[kind].append((text, answer))
+        self._queued[kind].append((call, answer))
         match await answer:
-            case [result]:
+            case commands.Returned(result):
                 return None if declared.result is None else codec.decode(declared.result, result)
-            case {"refused": reason}:
+            case commands.Refused(reason):
                 raise ServiceError(f"{self._declaration.name}: {reason}")
-            case failure:
-                raise Unknown(failure) if isinstance(failure, str) else failure
+            case commands.Failed(reason):
+                raise Unknown(reason)
+            case error:
+                raise error
 
-    async def _send(self, kind: bytes, queued: _Queued) -> None:
+    async def _send(self, kind: _Kind, queued: _Queued) -> None:
         if self._queued.get(kind) is queued:
             del self._queued[kind]
-        replies: list[Any] = ["the connection was closed"] * len(queued)
+        outcomes: Sequence[Outcome | Exception]
+        outcomes = [commands.Failed("the connection was closed") for _ in queued]
         try:
-            replies = await self._ask(kind, self._command(",".join(text for text, _ in queued)))
+            request = self._calls(kind, [call for call, _ in queued])
+            outcomes = (await self._ask(request, commands.Outcomes)).outcomes
         except (Unknown, ServiceError) as error:
-            replies = [type(error)(str(error)) for _ in queued]
+            outcomes = [type(error)(str(error)) for _ in queued]
         finally:
-            for (_, answer), reply in zip(queued, replies, strict=True):
+            for (_, answer), outcome in zip(queued, outcomes, strict=True):
                 if not answer.done():
-                    answer.set_result(reply)
+                    answer.set_result(outcome)
 
-    def _command(self, calls: str) -> str:
-        head = self._declaration.module.SPEC_SHA256, self.instance, self._caller.keep_outputs
-        return f"{json.dumps(head)[:-1]},[{calls}]]"
+    def _calls(self, kind: type[_Calls], calls: list[Json]) -> _Calls:
+        spec = self._declaration.module.SPEC_SHA256
+        return kind(spec, self.instance, self._caller.keep_outputs, calls)
 
-    async def _ask(self, kind: bytes, data: str) -> Json:
-        """Return the result of a command, which is executed at most once."""
+    async def _ask(self, request: Request, expected: type[_Answer]) -> _Answer:
+        """Return the answer to a request, which is executed at most once."""
+        uses_state = isinstance(request, commands.Calls)
         name, since = self._declaration.name, monotonic() - _AVOIDED
         refusals: list[str] = []
         for id in sorted(
@@ -215,12 +224,12 @@ class _Client:
             sent = False
             try:
                 channel = await self._channel(id)
-                if kind in (READ, WRITE, STATE) and self._compared.get(id) is not channel:
+                if uses_state and self._compared.get(id) is not channel:
                     await self._compare_marks(channel)
                     self._compared[id] = channel
                 sent = True
                 restores = self._restores
-                reply = await self._exchange(channel, kind, data)
+                reply = await self._exchange(channel, request)
             except (ClientError, TimeoutError) as error:
                 self._failed[id], reason = monotonic(), f"{id}: {str(error) or 'no answer'}"
                 if self.instance is None and not isinstance(error, OSError):
@@ -233,32 +242,37 @@ class _Client:
                     refusals.append(reason)
                     continue
                 raise Unknown(reason) from None
-            if "refused" in reply:
-                raise ServiceError(f"{name}: {reply['refused']}")
-            if kind in (READ, WRITE, STATE) and restores == self._restores:
-                self._index = max(self._index, reply.get("index", 0))
-            return reply["result"]
+            if isinstance(reply.answer, commands.Refused):
+                raise ServiceError(f"{name}: {reply.answer.reason}")
+            if uses_state and restores == self._restores:
+                self._index = max(self._index, reply.index or 0)
+            assert isinstance(reply.answer, expected)
+            return reply.answer
         with suppress(ConfigError):  # the members may have changed
             self._servers = read_config(self._file).nodes
         raise Unknown("; ".join(refusals))
 
-    async def _exchange(self, channel: Channel, kind: bytes, data: str) -> Json:
+    async def _exchange(self, channel: Channel, request: Request) -> commands.Reply:
         """Return one server's reply to a command. Raises `ClientError` and `TimeoutError`."""
         pieces: list[str] = []
-        async with asyncio.timeout(None if kind == STATE else _SILENCE):
+        async with asyncio.timeout(None if isinstance(request, commands.ReadState) else _SILENCE):
             self._leader, last = await channel.ask(
-                "service", pieces.append, format=FORMAT.decode(), kind=kind.decode(), data=data
+                "service",
+                pieces.append,
+                format=request.format.decode(),
+                kind=request.kind.decode(),
+                data=commands.encode_request(request),
             )
-        return json.loads("".join((*pieces, last)))
+        return commands.decode_reply(request, "".join((*pieces, last)))
 
     async def _compare_marks(self, channel: Channel) -> None:
         """Tell the caller if the log has gone back. Servers of earlier releases show no index."""
         before = self._index
         restores = self._restores
-        reply = await self._exchange(channel, DESCRIBE, "null")
-        about = reply.get("result")
-        index = reply.get("index", before)
-        is_same_state = about is not None and about["identity"]["instance"] == self.instance
+        reply = await self._exchange(channel, commands.Describe())
+        about = reply.answer.about if isinstance(reply.answer, commands.Described) else None
+        index = before if reply.index is None else reply.index
+        is_same_state = about is not None and about.identity.instance == self.instance
         is_news = self._stopped is None and restores == self._restores
         if is_same_state and index < before and is_news:
             try:
@@ -283,7 +297,8 @@ class _Client:
     async def state(self) -> State:
         """Read the whole state, which keeps a server busy for a time in proportion to it."""
         declaration = self._declaration
-        rows, kept = await self._ask(STATE, self._command(""))
+        whole = await self._ask(self._calls(commands.ReadState, []), commands.WholeState)
+        rows, kept = whole.rows, whole.outputs
         writes = [decoded(declaration, *row) for row in rows if row[0] in declaration.variables]
         outputs, records = None, [one[RECORD] for one in kept if RECORD in one]
         kept = [one for one in kept if RECORD not in one]

@@ -20,29 +20,39 @@ import msgspec
 from accordant_runtime.codec import Json
 from accordant_runtime.contract import Module
 from accordant_runtime.replicated.batch import Applied, Maker
-from accordant_runtime.replicated.declared_machine import About, Machine, encoded
+from accordant_runtime.replicated.declared_commands import About, Nodes
+from accordant_runtime.replicated.declared_machine import Machine
 from accordant_runtime.replicated.slices import Slices
 from accordant_runtime.replicated.snapshot_files import File, Files, ImageError
+from accordant_runtime.services import identity
 
 _MAGIC: Final = b"accordant service \x01"
+_LATER_MAGIC: Final = b"accordant service \x02"
+"""For a head with `previous_nodes` or a later identity, which earlier releases would drop."""
 _SLICE: Final = 0.003
 
 
-class _Head(msgspec.Struct, array_like=True):
+class _Head(msgspec.Struct, array_like=True, omit_defaults=True):
     index: int
     time: int
     makers: dict[str, Maker]
     about: About | None
     files: list[File]
     data: bytes
+    previous_nodes: Nodes | None = None
+
+    @property
+    def magic(self) -> bytes:
+        first = self.about is None or self.about.identity.format == identity.FORMAT
+        return _MAGIC if first and self.previous_nodes is None else _LATER_MAGIC
 
 
 class _Capture:
     def __init__(self, machine: Machine) -> None:
         makers = deepcopy(machine.applied.makers)
         self._head = _Head(machine.index, machine.time, makers, machine.about, [], b"")
-        rows = encoded(machine.declaration, machine.rows.copy()) if machine.about else ()
-        self._lines: Iterable[Json] = chain(rows, machine.dormant, machine.outputs.copy())
+        self._head.previous_nodes = machine.previous_nodes
+        self._lines: Iterable[Json] = chain(machine.encoded_rows(), machine.outputs.copy())
 
     async def write(self, files: Files, previous: bytes | None, most: int) -> tuple[bytes, int]:
         head, part, size, slices = self._head, bytearray(), 0, Slices(_SLICE, 0.001)
@@ -55,7 +65,7 @@ class _Capture:
                 part.clear()
             await slices.rest()
         head.data = bytes(part)
-        image = _MAGIC + msgspec.msgpack.encode(head)
+        image = head.magic + msgspec.msgpack.encode(head)
         return image + crc32(image).to_bytes(4), size + len(part)
 
     def close(self) -> None:
@@ -106,12 +116,12 @@ class Snapshots:
                         machine.outputs.append(line)
 
         if head.about is not None:
-            machine.become(head.about, rows())
+            machine.become(head.about, rows(), head.previous_nodes)
         return machine
 
 
 def _head(image: object) -> _Head:
-    if not isinstance(image, bytes) or not image.startswith(_MAGIC):
+    if not isinstance(image, bytes) or not image.startswith((_MAGIC, _LATER_MAGIC)):
         raise ImageError("it is of another application, or of a later Accordant")
     if crc32(memoryview(image)[:-4]).to_bytes(4) != image[-4:]:
         raise ImageError("it is damaged: its checksum is wrong")

@@ -75,13 +75,13 @@ class Bucket:
     instance: str | None
 
     def __init__(self, declaration: Declaration, caller: Caller, store: Store) -> None:
-        self._declaration, self._store, self._format = declaration, store, Format(declaration)
+        self._declaration, self._store = declaration, store
         self._threads = asyncio.Semaphore(32)
         self.instance = caller.instance
         self._progress = Progress(store, int(caller.seen or 0), caller.went_back)
         self._next_advance = time.monotonic()
         try:
-            self._open()
+            self._format = Format(declaration, self._open())
             persistently(self._progress.check)
         except BaseException as error:
             store.close()
@@ -95,7 +95,7 @@ class Bucket:
         """The latest value of the store's `Progress`."""
         return str(self._progress.seen)
 
-    def _open(self) -> None:
+    def _open(self) -> Identity:
         """Check the store, and create or upgrade the identity. Other processes may do the same."""
         store, declaration, checked = self._store, self._declaration, None
         while True:
@@ -116,7 +116,7 @@ class Bucket:
             if not is_new:
                 if old["settled"]:
                     self.instance = identity.instance
-                    return
+                    return identity
                 time.sleep(2 * LEASE)
             settled = stored is None or not is_new
             own = {"layout": LAYOUT, "operations": operations, "settled": settled}
@@ -214,7 +214,7 @@ class Bucket:
     def _foreign(self, name: str) -> ServiceError:
         return ServiceError(
             f"{self._store.where}/{OBJECTS}{name} was not written by {self._declaration.name}; "
-            "remove it, or restore it from a backup"
+            "remove it, or restore it from a backup; if a newer version has written it, use that"
         )
 
     async def state(self) -> State:

@@ -26,6 +26,8 @@ from queue import SimpleQueue
 from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
 from uuid import uuid4
 
+import msgspec
+
 from accordant_runtime.calls import Values
 from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.contract import clock_drift
@@ -36,13 +38,16 @@ from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity, admit, stored_variables
 from accordant_runtime.services.lazy import Loader
 from accordant_runtime.services.marks import Marks, Seen
+from accordant_runtime.services.migration import migration_changes
 from accordant_runtime.services.outcomes import Committed, Draft, MaybeCommitted, commit
 from accordant_runtime.services.tables import (
     Table,
+    by_variable,
     digest,
     dumps,
     loads,
     table_name,
+    tables_of,
     variable_table,
 )
 from accordant_runtime.services.transaction import (
@@ -124,12 +129,8 @@ class DatabaseConnection:
         self.instance, self._keeps_outputs = caller.instance, caller.keep_outputs
         self._declaration, self._database = declaration, database
         self._plain = PlainCodec(declaration.module)
-        self._stored = {
-            v: Table(declaration, v, self._plain) for v in stored_variables(declaration)
-        }
-        self._tables = {
-            v: self._stored.get(v) or self._stored["objects"] for v in declaration.variables
-        }
+        self._stored: dict[str, Table] = {}
+        self._tables: dict[str, Table] = {}
         self._own, self._outputs, *_ = table_names(declaration)
         self._marks = Marks(database, self._own, caller)
         self._takes_turns = database.sql["shared"] == database.sql["exclusive"]
@@ -196,6 +197,8 @@ class DatabaseConnection:
 
     def _adopt(self, identity: Identity) -> None:
         self.instance, self._identity = identity.instance, identity.text
+        self._stored = tables_of(self._declaration, identity)
+        self._tables = by_variable(self._declaration, self._stored)
 
     # --- the thread ---
 
@@ -269,12 +272,22 @@ class DatabaseConnection:
         seen = self._marks.check(run([self._marks.query()])[0]) if exists else {}
         names = table_names(self._declaration)
         if is_new:
-            had = (*loads(stored)["variables"], *loads(stored)["removed"]) if stored else ()
-            added = [table.name for name, table in self._stored.items() if name not in had]
+            before = msgspec.json.decode(stored, type=Identity) if stored else None
+            had = (*before.variables, *before.removed) if before else ()
+            new = (one for one in stored_variables(self._declaration) if one not in had)
+            added = [variable_table(self._declaration, one) for one in new]
             create = self._database.sql["create"].format
             run([sql("exclusive")] if exists else [])
             run([(create(name, digest(name)[:32]), ()) for name in (added if exists else names)])
-            run([sql("put", "", ["identity"], ["null"], [identity.text])])
+            changes: Changes = {}
+            if before is not None:
+                changes = migration_changes(self._database, self._declaration, before, identity)
+            run(
+                [
+                    *self._statements(changes),
+                    sql("put", "", ["identity"], ["null"], [identity.text]),
+                ]
+            )
         # These change nothing, but fail if a table or a right is missing.
         run([s for name in names for s in (sql("put", name, [], [], []), sql("delete", name, []))])
         return Draft((identity, seen))

@@ -11,13 +11,13 @@ from uuid import uuid4
 
 from accordant_runtime.calls import Calls, Site, Values, buckets, fields
 from accordant_runtime.codec import Codec, Json
-from accordant_runtime.contract import Message, Module, Role, Write, clock_drift
+from accordant_runtime.contract import Message, Module, NodeId, Role, Write, clock_drift
 from accordant_runtime.effects import ContractError, Questions
 from accordant_runtime.large_values import fingerprint
 from accordant_runtime.load import LoadError
 from accordant_runtime.random_values import Pool, drawer
 from accordant_runtime.roster import by_role, parameters
-from accordant_runtime.shared import encode_shared
+from accordant_runtime.shared import build_cluster, decode_shared, encode_shared
 from accordant_runtime.step import Request, call
 from accordant_runtime.types import Shape
 
@@ -152,6 +152,18 @@ class Declaration:
         if not self.operations[operation].recorded:
             return None
         return self.brief.encode((operation, arguments, now, ran.picked, [*ran.answers.values()]))
+
+
+def declared_with(
+    module: Module, name: str, settings: str, nodes: Mapping[str, Sequence[NodeId]]
+) -> Declaration:
+    """Return a service with the `Declaration.settings` that a place has recorded for its module."""
+    values = json.loads(settings)
+    given = {
+        field: tuple(nodes[own]) if own in module.ROLES else values.pop(own)
+        for own, field in module.CLUSTER_FIELDS.items()
+    }
+    return Declaration(module, name, build_cluster(module, given, decode_shared(module, values)))
 
 
 class _Choosing:

@@ -1,7 +1,7 @@
 """Whose state a place holds, and which versions of the spec may use it (docs/databases.md).
 
-A proved upgrade only adds or removes a service's variables and operations, so no stored value is
-ever converted: a migration replaces the identity, and added variables have their initial values.
+An upgrade replaces the identity. Added variables have their initial values, and types that grow
+keep their stored form (stored_values.py). Only a service's `on upgrade` changes rows.
 """
 
 from __future__ import annotations
@@ -12,12 +12,17 @@ from uuid import uuid4
 
 import msgspec
 
+from accordant_runtime.codec import CodecError
+from accordant_runtime.services import stored_values
 from accordant_runtime.services.connection import ADAPTED, ServiceError
 from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.stored_identity import Fields
 from accordant_runtime.services.stored_identity import Identity as Identity
-from accordant_runtime.versions import upgrade_from
+from accordant_runtime.versions import Upgrade, upgrade_from
 
 FORMAT: Final = 1
+GROWN_FORMAT: Final = 2
+"""The format once a stored type has changed. It keeps out runtimes that would misread the rows."""
 
 INSTANCE_OF: Final = "service "
 """With a service's name, the entry of `Identity.founding` that has its instance (deployment.py)."""
@@ -76,11 +81,12 @@ def admit(
         founding = declaration.founding | {INSTANCE_OF + name: new}
         return Identity(FORMAT, *first, founding=founding), True
     founding = _founding(declaration, old)
-    if own in old.admitted:
-        _compare(name, old.admitted[own], settings)
-        return msgspec.structs.replace(old, founding=founding), founding != old.founding
     last = old.versions[-1]
     upgrade = upgrade_from(module, last)
+    # A version that goes back to earlier code has that hash, but its migration must still run.
+    if own in old.admitted and not (upgrade and upgrade.has_statements(name)):
+        _compare(name, old.admitted[own], settings)
+        return msgspec.structs.replace(old, founding=founding), founding != old.founding
     head = f"{name}: its state belongs to version {last[:12]} of the spec, and this is {own[:12]}"
     if upgrade is None and own in old.versions:
         raise ServiceError(f"{head}, which no proof lets run beside it; use the newer module")
@@ -98,7 +104,7 @@ def admit(
         raise ServiceError(f"{head}. An earlier version had a variable `{back[0]}`; rename yours")
     _compare(name, old.admitted[last], settings)
     return msgspec.structs.replace(
-        old,
+        _with_new_types(declaration, upgrade, old),
         versions=(*old.versions, own),
         admitted={own: settings}
         | ({last: old.admitted[last]} if upgrade.proved == "rolling" else {}),
@@ -106,6 +112,34 @@ def admit(
         founding=founding,
         removed=(*old.removed, *(one for one in old.variables if one not in variables)),
     ), True
+
+
+def _with_new_types(declaration: Declaration, upgrade: Upgrade, old: Identity) -> Identity:
+    """Return an identity that records how the upgrade changes the stored types."""
+    name = declaration.name
+    if name not in upgrade.changed_services:
+        return old
+    role = upgrade.old.ROLES[name]
+    shapes = upgrade.up.source.variables(role)
+    changed: dict[str, dict[str, Fields]] = {}
+    for variable in (one for one in stored_variables(declaration) if one in old.variables):
+        before, after = shapes[role.VARIABLES[variable]], declaration.variables[variable]
+        recorded = old.records_of(variable)
+        if variable not in upgrade.kept(name):  # the migration writes all of its rows
+            changed[variable] = {}
+        elif stored_values.differ(before, after):
+            try:
+                changed[variable] = stored_values.grown(declaration.module, before, after, recorded)
+            except CodecError as error:
+                raise ServiceError(
+                    f"{name}: the type of `{variable}` cannot grow, since {error}; "
+                    "rename one, and convert the variable in `on upgrade`"
+                ) from None
+    if not changed:
+        return old
+    records = {variable: old.records_of(variable) for variable in old.variables} | changed
+    kept = {variable: paths for variable, paths in records.items() if paths}
+    return msgspec.structs.replace(old, format=GROWN_FORMAT, records=kept)
 
 
 def _founding(declaration: Declaration, old: Identity) -> dict[str, str]:
@@ -132,13 +166,13 @@ def _founding(declaration: Declaration, old: Identity) -> dict[str, str]:
 
 def _parse(name: str, stored: str | bytes) -> Identity:
     try:
-        if (found := json.loads(stored)["format"]) == FORMAT:
+        if (found := json.loads(stored)["format"]) in (FORMAT, GROWN_FORMAT):
             return msgspec.json.decode(stored, type=Identity)
     except (ValueError, TypeError, KeyError, msgspec.DecodeError):
         raise ServiceError(f"{name}: its stored identity is damaged; restore a backup") from None
     raise ServiceError(
         f"{name}: its state has the format {found}, and this version of Accordant supports only "
-        f"{FORMAT}; install a newer one"
+        f"{FORMAT} and {GROWN_FORMAT}; install a newer one"
     )
 
 

@@ -12,8 +12,9 @@ from urllib.parse import unquote
 
 from accordant_runtime.codec import CodecError
 from accordant_runtime.integers import PACKED
-from accordant_runtime.plain_json import PlainCodec
 from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.stored_identity import Identity
+from accordant_runtime.services.stored_values import StoredCodec
 from accordant_runtime.types import (
     ClassShape,
     IntegerShape,
@@ -48,11 +49,12 @@ class Format:
     order, it is the byte order of the names, except for shortened ones.
     """
 
-    def __init__(self, declaration: Declaration) -> None:
+    def __init__(self, declaration: Declaration, identity: Identity | None = None) -> None:
         objects: Any = declaration.variables["objects"]
         self._key, self._value = objects.key, objects.value.content
         self._ordered = _has_order(self._key)
-        self._codec = PlainCodec(declaration.module)
+        recorded = identity.records_of("objects") if identity else {}
+        self._codec = StoredCodec(declaration.module, objects, recorded)
 
     def full_name(self, key: Any) -> str:
         """Return a key's name before it is shortened."""

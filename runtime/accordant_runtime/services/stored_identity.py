@@ -2,7 +2,16 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import msgspec
+
+
+class Fields(msgspec.Struct, frozen=True):
+    """The fields that a stored record had at `first`, and the `added` ones with their defaults."""
+
+    first: tuple[str, ...]
+    added: dict[str, Any]
 
 
 class Identity(msgspec.Struct, frozen=True):
@@ -11,7 +20,8 @@ class Identity(msgspec.Struct, frozen=True):
     `versions` are the hashes of all versions that it has had, the newest last. `admitted` has the
     `Declaration.settings` of those that may use it now. `variables` are those of the newest one,
     and `removed` those that only earlier ones had. `founding` has that of all its callers,
-    and the record of the services that it belongs with.
+    and the record of the services that it belongs with. `records` exists from format 2 on, and has
+    the changed records of each variable (stored_values.py).
     """
 
     format: int
@@ -23,6 +33,11 @@ class Identity(msgspec.Struct, frozen=True):
     variables: tuple[str, ...]
     removed: tuple[str, ...] = ()
     founding: dict[str, str] = {}
+    records: dict[str, dict[str, Fields]] | msgspec.UnsetType = msgspec.UNSET
+
+    def records_of(self, variable: str) -> dict[str, Fields]:
+        """Return the changed records of a variable, by their paths."""
+        return {} if self.records is msgspec.UNSET else self.records.get(variable, {})
 
     @property
     def text(self) -> str:

@@ -9,13 +9,16 @@ from __future__ import annotations
 import dataclasses
 import json
 import re
+from collections.abc import Mapping
 from contextlib import suppress
 from hashlib import sha256
 from typing import Any, Final, TypeAlias
 
 from accordant_runtime.codec import CodecError, Json
-from accordant_runtime.plain_json import PlainCodec
 from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.identity import stored_variables
+from accordant_runtime.services.stored_identity import Fields, Identity
+from accordant_runtime.services.stored_values import StoredCodec
 from accordant_runtime.types import (
     BoolShape,
     IntShape,
@@ -77,10 +80,13 @@ def loads(text: str) -> Json:
 class Table:
     """The table of a variable: `depth` maps around a `leaf`. A row has `keys` and a `value`."""
 
-    def __init__(self, declaration: Declaration, variable: str, plain: PlainCodec) -> None:
+    def __init__(
+        self, declaration: Declaration, variable: str, recorded: Mapping[str, Fields]
+    ) -> None:
         self.variable = variable
         self.name = variable_table(declaration, variable)
-        self._codec, self._plain = declaration.codec, plain
+        self._plain = StoredCodec(declaration.module, declaration.variables[variable], recorded)
+        self._codec = self._plain.positional
         leaf, keys = declaration.variables[variable], list[Shape]()
         while isinstance(leaf, MapShape):
             keys.append(leaf.key)
@@ -127,6 +133,19 @@ class Table:
         if self._plain.decode(shape, data := self._codec.encode(value)) != value:
             raise CodecError(f"a value of `{self.variable}` cannot be stored")
         return dumps(data)
+
+
+def tables_of(declaration: Declaration, identity: Identity | None = None) -> dict[str, Table]:
+    """Return the tables of the stored variables, for the place that has an `identity`."""
+    return {
+        variable: Table(declaration, variable, identity.records_of(variable) if identity else {})
+        for variable in stored_variables(declaration)
+    }
+
+
+def by_variable(declaration: Declaration, stored: Mapping[str, Table]) -> dict[str, Table]:
+    """Return the table that each variable is read from. A bucket's keys are its objects'."""
+    return {name: stored.get(name) or stored["objects"] for name in declaration.variables}
 
 
 def _normal(value: Any) -> Any:

@@ -1,7 +1,8 @@
 """One serializable transaction on a service's tables, in few round trips.
 
 Reading more rows than an operation needs never changes its result, so the guesses here affect only
-speed. Writes are collected, and sent with the commit.
+speed. A row that cannot be decoded may be a newer version's, so it is an error only once an
+operation needs it. Writes are collected, and sent with the commit.
 """
 
 from __future__ import annotations
@@ -85,6 +86,7 @@ class _Cache:
         self.scanned: set[Keys] = set()
         self.below: dict[Keys, dict[Keys, Any]] = defaultdict(dict)
         self.asked = self.guessed = 0
+        self.unreadable: Unusable | None = None
 
     def has(self, keys: Keys) -> bool:
         return keys in self.values or any(keys[:n] in self.scanned for n in range(len(keys) + 1))
@@ -122,6 +124,8 @@ class Transaction:
 
     def known(self, table: Table) -> list[tuple[Keys, Any]]:
         """Return the rows of a table that have been read."""
+        if error := self._caches[table].unreadable:
+            raise error
         return [row for row in self._caches[table].values.items() if row[1] is not ABSENT]
 
     def needed(self) -> Iterator[tuple[Table, str]]:
@@ -175,26 +179,37 @@ class Transaction:
             statements.append(statement(database, "get", table.name, [*map(table.id, wanted)]))
         results = database.run(statements) if statements else []
         rest = iter(results[len(first) :])
+        incomplete = set()
         for table, keys, along in wide:
-            cache, rows = self._caches[table], self._keep(table, next(rest))
-            if along is None:
+            result = next(rest)
+            cache, rows = self._caches[table], self._keep(table, result)
+            if len(rows) < len(result):
+                incomplete.add(table)
+            elif along is None:
                 cache.scanned.add(keys)
                 for (row, value), length in product(rows, range(len(keys), len(table.keys))):
                     cache.below[row[:length]][row] = value
-        for table in points:
-            self._keep(table, next(rest))
+        for table, result in zip(points, rest, strict=True):
+            if len(self._keep(table, result)) < len(result):
+                incomplete.add(table)
         for table, _, along in wide:
             points[table] += self._caches[along].below[()] if along else ()
-        for table, wanted in points.items():
-            for keys in wanted:
+        for table in points.keys() - incomplete:
+            for keys in points[table]:
                 self._caches[table].values.setdefault(keys, ABSENT)
         return results[: len(first)]
 
     def _keep(self, table: Table, result: Result) -> list[tuple[Keys, Any]]:
-        try:
-            rows = [table.decode(key, value) for key, value in result]
-        except (CodecError, ValueError, TypeError) as error:
-            raise Unusable(f"a row of {table.name} is damaged ({error}); restore it") from None
+        """Cache and return the rows that can be decoded."""
+        rows = []
+        for key, value in result:
+            try:
+                rows.append(table.decode(key, value))
+            except (CodecError, ValueError, TypeError) as error:
+                self._caches[table].unreadable = Unusable(
+                    f"a row of {table.name} is damaged ({error}); restore it, or use the newer "
+                    "version of the spec if one has written it"
+                )
         self._caches[table].values.update(rows)
         self.see((*table.keys, table.value), [(*keys, value) for keys, value in rows])
         return rows
@@ -208,6 +223,10 @@ class Transaction:
             others = self._likely(table, keys) if cache.guessed <= 2 * cache.asked else []
             cache.guessed += len(others)
             self.fetch(table, (keys, *others))
+        if cache.unreadable and not cache.has(keys):
+            self.fetch(table, (keys,))
+            if not cache.has(keys):
+                raise cache.unreadable
         return cache
 
     def _likely(self, table: Table, keys: Keys) -> list[Keys]:

@@ -1,0 +1,123 @@
+"""How a service differs between two versions, and the differences that have no upgrade."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from accordant.emit.identity import spec_hash
+from accordant.syntax import tree
+from accordant.typecheck import checked
+from accordant.typecheck.tasks.operations import operations
+from accordant.upgrade.handlers import canonical, without_ghosts
+from accordant.upgrade.pairing import Operation, Pairing, variables_of
+from accordant.upgrade.programs import Programs
+from accordant.upgrade.renaming import Translation
+from accordant.upgrade.result import Incompatible, incompatible
+from accordant.upgrade.services import declared_services
+from accordant.upgrade.texts import Spec
+
+
+def migrations_of(last: Spec, new: Spec) -> dict[str, tree.Migration]:
+    """Return the `on upgrade` of each service that both versions have."""
+    before, after = ({one.name.text for one in declared_services(s)} for s in (last, new))
+    return {
+        one.role: one
+        for one in new.tree.migrations
+        if one.role and one.role in before & after and one.kind == "upgrade"
+    }
+
+
+def impossible_changes(pairing: Pairing, last: Spec, new: Spec) -> Iterator[Incompatible]:
+    """Yield the changes that no `on upgrade` can bridge."""
+    services = {one.name.text: one for one in declared_services(new)}
+    for written in new.tree.migrations:
+        if written.role in services and written.kind == "rollback":
+            help_ = "remove it; to go back after a migration, write another version that migrates"
+            yield incompatible("a service can't have `on rollback`", written.span, help_)
+    for name, written in migrations_of(last, new).items():
+        if spec_hash(last.protocol) == spec_hash(new.protocol):
+            message = "the versions have the same code, so this migration would never run"
+            help_ = f"change the code too, for example by an unused variable in {name}"
+            yield incompatible(message, written.span, help_)
+    olds, news = variables_of(pairing.last), variables_of(new.protocol)
+    for name, bucket in services.items():
+        place = name, "objects"
+        if not bucket.library or place not in olds:
+            continue
+        before = variables_of(pairing.old)[place]
+        if pairing.from_old.of(before.type) != news[place].type:
+            message = f"the keys or values of the bucket {name} change their type"
+            help_ = (
+                "its types can only gain members, cases, and fields with defaults; "
+                "declare another bucket for the new type"
+            )
+            yield incompatible(message, bucket.name.span, help_)
+
+
+def unmigrated_state(pairing: Pairing, programs: Programs, new: Spec) -> Iterator[Incompatible]:
+    """Yield the variables that the versions can't share, and that no migration assigns."""
+    services = {one.name.text for one in declared_services(new)}
+    for place, pair in pairing.pairs.items():
+        if place[0] not in services or pair.old is None or pair.new is None:
+            continue
+        if not pair.shared and place not in programs.assigned["upgrade"]:
+            service, name = place
+            message = f"the kind or initial value of `{name}` of the service {service} changes"
+            help_ = (
+                f"say in the service what becomes of the stored value, as in `on upgrade: {name} "
+                f":= old({name})`; that needs a full stop"
+            )
+            yield incompatible(message, pair.new.span, help_, pair.old.span)
+
+
+def changed_operations(
+    pairing: Pairing, last: Spec, embed: Translation, new: Spec
+) -> frozenset[Operation]:
+    """Return the operations that the versions can't share. `embed` translates `last`.
+
+    They differ in more than ghost code, take or return a type that has grown, come back after a
+    version without them, or belong to a service that migrates.
+    """
+    ghosts = {place for place, one in pairing.variables.items() if one.kind == "ghost"}
+    ghosts |= {("", one.name) for spec in (last, new) for one in spec.protocol.ghosts}
+    olds, migrated = _operations(last), migrations_of(last, new)
+    called = {(site.service, site.operation) for site in pairing.old.calls}
+
+    def differs(name: Operation, handler: checked.Handler) -> bool:
+        if name not in olds:
+            return name in called
+        fields, own = embed.of(olds[name])
+        if name[0] in migrated or any(pairing.extension.changes(one.type) for one in fields):
+            return True
+        before = without_ghosts(pairing.from_old.of(own), ghosts)
+        after = without_ghosts(pairing.from_new.of(handler), ghosts)
+        return canonical(before) != canonical(after)
+
+    return frozenset(name for name, (_, code) in _operations(new).items() if differs(name, code))
+
+
+def changed_services(pairing: Pairing, last: Spec, new: Spec) -> tuple[str, ...]:
+    """Return the services whose new code or types can't stand in for the old ones."""
+    grown = (
+        role
+        for (role, name), variable in variables_of(pairing.old).items()
+        if variable.kind != "ghost" and pairing.extension.changes(variable.type)
+    )
+    changed = {*grown, *migrations_of(last, new), *(role for role, _ in pairing.changed_operations)}
+    return tuple(one.name.text for one in declared_services(new) if one.name.text in changed)
+
+
+def _operations(spec: Spec) -> dict[Operation, tuple[tuple[checked.Field, ...], checked.Handler]]:
+    """Return the parameters and result of each operation, and its code.
+
+    The code's request has a name that no declaration can have.
+    """
+    found = {}
+    for request, result, handler in operations(spec.tree, spec.protocol):
+        service = request.roles[0].name
+        own = replace(request, name=f"{service}.{request.name}")
+        code = replace(handler, event=replace(handler.event, request=own))
+        found[service, request.name] = (*request.fields, *result.fields), code
+    return found

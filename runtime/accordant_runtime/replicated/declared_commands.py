@@ -1,0 +1,215 @@
+"""What callers ask of a service on Raft, what it replies, and how both are encoded.
+
+A command is `[format, kind, seed, JSON]`, and its kind is the tag of its request. Values are as in
+codec.py. Logs hold these bytes, and servers and callers of different releases exchange them, so
+only a request that earlier releases lack has a later format. docs/raft-services.md lists them.
+"""
+
+from __future__ import annotations
+
+import json
+from typing import ClassVar, Final, TypeAlias
+
+import msgspec
+from msgspec import Struct
+
+from accordant_runtime.codec import Json
+from accordant_runtime.contract import NodeId
+from accordant_runtime.services.stored_identity import Identity
+
+FORMAT: Final = b"service 1"
+UPGRADE_FORMAT: Final = b"service 2"
+
+Nodes: TypeAlias = dict[str, tuple[NodeId, ...]]
+
+
+class About(Struct, frozen=True):
+    """Whose state this is, and the nodes of each role, as the first caller of its version had."""
+
+    identity: Identity
+    nodes: Nodes
+
+
+# --- requests ---
+
+
+class _Request(Struct, frozen=True):
+    """A request of some `kind`. One that is `logged` goes through the log."""
+
+    kind: ClassVar[bytes]
+    format: ClassVar[bytes] = FORMAT
+    logged: ClassVar[bool] = False
+
+
+class Describe(_Request, frozen=True):
+    """Asks for the `About`."""
+
+    kind = b"describe"
+
+
+class Adopt(_Request, frozen=True):
+    """Replaces the `About`, if it is the `expected` one. The rows stay as they are."""
+
+    kind = b"adopt"
+    logged = True
+    expected: About | None
+    new: About
+
+
+class Upgrade(_Request, frozen=True):
+    """Like `Adopt`, for a version that changes the service. `digest` names its migration."""
+
+    kind = b"upgrade"
+    format = UPGRADE_FORMAT
+    logged = True
+    expected: About
+    new: About
+    digest: str
+
+
+class Calls(_Request, frozen=True):
+    """Calls by the version `spec`, each as the name of its operation and its arguments."""
+
+    spec: str
+    instance: str | None
+    keep_outputs: bool
+    calls: list[Json]
+
+
+class Read(Calls, frozen=True):
+    """Calls that neither change the state nor read the clock."""
+
+    kind = b"read"
+
+
+class Write(Calls, frozen=True):
+    """Any calls."""
+
+    kind = b"write"
+    logged = True
+
+
+class ReadState(Calls, frozen=True):
+    """Asks for the whole state. It has no calls."""
+
+    kind = b"state"
+
+
+Request: TypeAlias = Describe | Adopt | Upgrade | Read | Write | ReadState
+
+REQUESTS: Final[dict[tuple[bytes, bytes], type[Request]]] = {
+    (one.format, one.kind): one for one in (Describe, Adopt, Upgrade, Read, Write, ReadState)
+}
+"""The classes of the requests, by their format and kind."""
+
+
+def encode_request(request: Request) -> str:
+    """Return the JSON of a request: its fields in order, or null if it has none."""
+    return json.dumps(msgspec.structs.astuple(request) or None, default=msgspec.to_builtins)
+
+
+def decode_request(class_: type[Request], data: str | bytes) -> Request:
+    """Undo `encode_request`. Raises `ValueError`, `TypeError` or `msgspec.ValidationError`."""
+    fields = dict(zip(class_.__struct_fields__, json.loads(data) or (), strict=True))
+    return msgspec.convert(fields, class_)
+
+
+# --- replies ---
+
+
+class Returned(Struct, frozen=True):
+    """A call has run."""
+
+    result: Json
+
+
+class Failed(Struct, frozen=True):
+    """A call has had no effect. Its caller may go on."""
+
+    reason: str
+
+
+class Refused(Struct, frozen=True):
+    """A request or a call has had no effect, and its caller must stop."""
+
+    reason: str
+
+
+Outcome: TypeAlias = Returned | Failed | Refused
+
+
+class Described(Struct, frozen=True):
+    """The answer to `Describe`, `Adopt` and `Upgrade`: the `About` after the request."""
+
+    about: About | None
+
+
+class Outcomes(Struct, frozen=True):
+    """The answer to `Read` and `Write`."""
+
+    outcomes: list[Outcome]
+
+
+class WholeState(Struct, frozen=True):
+    """The answer to `ReadState`: the encoded rows, and the outputs that were kept."""
+
+    rows: list[Json]
+    outputs: list[Json]
+
+
+Answer: TypeAlias = Described | Outcomes | WholeState | Refused
+
+
+class Reply(Struct, frozen=True):
+    """An answer, and the index of the latest applied entry, which the first release omits."""
+
+    answer: Answer
+    index: int | None
+
+
+def encode_reply(reply: Reply) -> bytes:
+    """Return the JSON of a reply."""
+    match reply.answer:
+        case Described(about):
+            data = {"result": msgspec.to_builtins(about)}
+        case Outcomes(outcomes):
+            data = {"result": [*map(_encode_outcome, outcomes)]}
+        case WholeState(rows, outputs):
+            data = {"result": [rows, outputs]}
+        case Refused(reason):
+            data = {"refused": reason}
+    return json.dumps(data | {"index": reply.index}).encode()
+
+
+def decode_reply(request: Request, text: str) -> Reply:
+    """Undo `encode_reply`, for the reply to a request."""
+    data = json.loads(text)
+    answer: Answer
+    if "refused" in data:
+        answer = Refused(data["refused"])
+    elif isinstance(request, ReadState):
+        answer = WholeState(*data["result"])
+    elif isinstance(request, Calls):
+        answer = Outcomes([*map(_decode_outcome, data["result"])])
+    else:
+        answer = Described(msgspec.convert(data["result"], About | None))
+    return Reply(answer, data.get("index"))
+
+
+def _encode_outcome(outcome: Outcome) -> Json:
+    match outcome:
+        case Returned(result):
+            return [result]
+        case Failed(reason):
+            return reason
+        case Refused(reason):
+            return {"refused": reason}
+
+
+def _decode_outcome(data: Json) -> Outcome:
+    match data:
+        case [result]:
+            return Returned(result)
+        case {"refused": reason}:
+            return Refused(reason)
+    return Failed(data)

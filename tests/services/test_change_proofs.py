@@ -1,0 +1,239 @@
+"""The proofs of changes to a service, and the changes that are refused."""
+
+import pytest
+from accordant.diagnostics import SpecError
+from accordant.model.term import symbols_of
+from accordant.modelcheck.search import Search
+from accordant.pipeline import upgrade_modes
+from accordant.upgrade import compose
+from accordant.upgrade.gates import symbol_of
+from accordant.verdict import Reachable
+
+from tests.command.running import run
+from tests.fuzz import service_changes
+from tests.services import changes
+from tests.services.changes import ORDERS
+from tests.upgrade.test_composition import is_proved
+from tests.upgrade.verified import edited
+from tests.upgrade.versions import composed, versions
+
+COUNT = """\
+protocol Count
+request Add(n: int)
+service S:
+    total: int
+    operation add(n: int):
+        if n > 0: total += n
+role N:
+    async on request Add(n): await S.add(n)
+safety never_negative: S.total >= 0
+"""
+
+LIGHT = """\
+protocol Light
+opaque Key
+enum Colour: Red, Green
+request Go(key: Key)
+service S:
+    colours: map Key to Colour = Red
+    operation paint(key: Key): colours[key] := Green
+role N:
+    async on request Go(key): await S.paint(key)
+"""
+
+
+def violation(system):
+    found = Search(system.model).find_violation(None, 120)
+    assert isinstance(found, Reachable)
+    return found.name, [step.action.handler for step in found.trace.steps]
+
+
+def verify(tmp_path, old, new, *options):
+    (tmp_path / "old.accord").write_text(old)
+    (tmp_path / "new.accord").write_text(new)
+    paths = tmp_path / "new.accord", "--from", tmp_path / "old.accord"
+    return run("verify", *paths, "--jobs", "1", *options)
+
+
+def test_each_version_runs_its_own_operation():
+    """The old caller may pass anything, since its own version of the operation has the test."""
+    new = edited(COUNT, ("if n > 0: total", "total"), ("Add(n):", "Add(n) when n > 0:"))
+    new += "invariant late: forall n: int: delayed(S.add(n)) implies n > 0\n"
+    system = composed("rolling", COUNT, new)
+    assert {site.lands for site in system.model.calls} == {"S.add.lands", "S.add.lands_old"}
+    assert is_proved(composed("rollback", COUNT, edited(COUNT, ("+= n", "+= 2 * n"))))
+
+
+def test_a_late_call_runs_the_old_code_after_a_stop():
+    old = edited(COUNT, ("    operation", "    open: bool\n    operation"))
+    new = edited(old, ("if n > 0: total += n", "open := true\n        total := 0"))
+    name, steps = violation(
+        composed("stop", old, f"{new}safety zero: S.open implies S.total = 0\n")
+    )
+    assert (name, steps[-1]) == ("zero", "add_lands_old")
+
+
+def test_an_old_node_must_not_meet_a_new_member():
+    unused = edited(LIGHT, ("Red, Green", "Red, Green, Blue"))
+    assert is_proved(composed("rollback", LIGHT, unused))
+    used = edited(unused, (":= Green", ":= Blue"))
+    name, steps = violation(composed("rolling", LIGHT, used))
+    assert name.startswith("assert at line 7")
+    assert steps[-1] == "paint_of_n_runs_old"
+    assert is_proved(composed("stop", LIGHT, used))
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("use", "meets"),
+    [
+        ("let known = Red in seen", False),
+        ("seen -= Red", False),
+        ("let count = size(seen)", True),
+        ("let first = colours[key]", False),
+        ("let all = {k for k in keys where others[k] = Red}", True),
+        ("if key in keys: pass\n        elif others[key] = Red: keys += key", True),
+        ("let guarded = key in keys and others[key] = Red", False),
+        ("let guarded = key in keys or others[key] = Red", True),
+        ("let guarded = others[key] if key in keys else Red", False),
+        ("if key not in keys: pass\n        elif others[key] = Red: pass", False),
+        ("clear others[k] where k in keys", True),
+    ],
+)
+def test_what_counts_as_meeting_a_value(use, meets):
+    more = "    seen: set Colour\n    keys: set Key\n    others: map Key to Colour = Red\n"
+    old = edited(
+        LIGHT,
+        ("    operation", f"{more}    operation"),
+        (" colours[key] := Green", f"\n        {use}"),
+    )
+    new = edited(
+        old, ("Red, Green", "Red, Green, Blue"), (use, "seen += Blue\n        others[key] := Blue")
+    )
+    new += "invariant no_keys: forall k: Key: k not in S.keys\n"
+    assert is_proved(composed("rolling", old, new)) != meets
+
+
+def test_a_migration_is_proved_and_ends_the_late_calls():
+    new = edited(
+        COUNT,
+        ("    total: int\n", "    debt: int\n    on upgrade: debt := 0 - old(total)\n"),
+        ("total += n", "debt -= n"),
+        ("never_negative: S.total >= 0", "never_positive: S.debt <= 0"),
+    )
+    assert is_proved(composed("stop", COUNT, new))
+    name, _ = violation(composed("stop", COUNT, edited(new, ("0 - old", "old"))))
+    assert name == "never_positive"
+    emptied = edited(COUNT, ("if n > 0: total += n", "pass\n    on upgrade: total := 0"))
+    assert is_proved(composed("stop", COUNT, f"{emptied}safety zero: S.total = 0\n"))
+
+
+@pytest.mark.ci
+def test_a_later_version_does_not_skip_a_migration():
+    second = edited(
+        COUNT, ("    operation", "    spare: bool\n    on upgrade: total := 0 - 1\n    operation")
+    )
+    *old, new = versions(COUNT, second, edited(COUNT, ("+= n", "+= 2 * n")))
+    assert violation(compose(old, new, "rolling", ["stop"]))[0] == "never_negative"
+
+
+@pytest.mark.parametrize(
+    ("edit", "message", "advice"),
+    [
+        (("total: int", "total: int = 1"), "initial value of `total`", "total := old(total)"),
+        (("total: int", "total: int\n    on rollback: pass"), "can't have `on rollback`", None),
+    ],
+)
+def test_a_refusal_has_advice_that_works(edit, message, advice):
+    new = edited(COUNT, edit)
+    with pytest.raises(SpecError, match=message) as refusal:
+        composed("stop", COUNT, new)
+    if advice is not None:
+        assert f"on upgrade: {advice}" in refusal.value.diagnostics[0].help
+        repaired = edited(new, ("    operation", f"    on upgrade: {advice}\n    operation"))
+        assert is_proved(composed("stop", COUNT, repaired))
+
+
+def test_in_a_chain_no_call_lands_before_its_version_has_begun():
+    second = edited(LIGHT, ("Red, Green", "Red, Green, Blue"), (":= Green", ":= Blue"))
+    system = composed("stop", LIGHT, second, edited(second, (":= Blue", ":= Red")))
+    request = system.versions[1].name("request", "S.paint.lands")
+    (lands,) = (a for a in system.model.actions if getattr(a.trigger, "request", "") == request)
+    assert symbol_of(system.model.ghosts, system.steps[0].stopped) in symbols_of(lands.guard)
+
+
+def test_a_migration_needs_a_new_version():
+    new = edited(COUNT, ("    operation", "    on upgrade: total := 0\n    operation"))
+    with pytest.raises(SpecError, match="would never run"):
+        composed("stop", COUNT, new)
+    assert is_proved(
+        composed("stop", COUNT, edited(new, ("    on up", "    spare: bool\n    on up")))
+    )
+
+
+def test_a_bucket_cannot_change_its_types():
+    with pytest.raises(SpecError, match="declare another bucket"):
+        composed("stop", changes.BUCKET, edited(changes.BUCKET, ("size: int", "size: bool")))
+
+
+def test_a_change_is_refused_before_any_proof(tmp_path, monkeypatch):
+    monkeypatch.setattr(upgrade_modes, "prove", lambda *_, **__: pytest.fail("a proof has begun"))
+    result = verify(tmp_path, COUNT, edited(COUNT, ("total: int", "total: int = 1")))
+    assert (result.code, "E333" in result.err) == (2, True)
+    result = verify(tmp_path, ORDERS, changes.MIGRATION, "--mode", "rolling")
+    assert (result.code, "needs a full stop" in result.err) == (2, True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(12))
+def test_random_changes_agree_with_the_engines_and_sqlite(seed):
+    outcome = service_changes.examine(seed)
+    assert not outcome.findings, "\n".join((*outcome.findings, outcome.text))
+    assert outcome.counts["new calls"] + outcome.counts["old calls"] > 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "mode"), [("OTHER_FEE", "rollback"), ("UNUSED_FIELD", "rolling"), ("FIELD", "stop")]
+)
+def test_the_code_of_both_versions_conforms(tmp_path, name, mode):
+    old, new = tmp_path / "old.accord", tmp_path / "new.accord"
+    old.write_text(ORDERS)
+    new.write_text(getattr(changes, name))
+    result = run("simulate", new, "--from", old, "--mode", mode, "--seeds", "3", "--jobs", "1")
+    assert result.code == 0, result.out + result.err
+    assert "late effects" in result.out
+
+
+@pytest.mark.ci
+def test_the_simulator_refuses_a_migration_of_a_service(tmp_path):
+    old, new = tmp_path / "old.accord", tmp_path / "new.accord"
+    old.write_text(COUNT)
+    new.write_text(
+        edited(
+            COUNT, ("    operation", "    spare: int\n    on upgrade: spare := 1\n    operation")
+        )
+    )
+    result = run("simulate", new, "--from", old, "--seeds", "1", "--jobs", "1")
+    assert (result.code, "has an `on upgrade`" in result.err) == (2, True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "verdict"),
+    [
+        ("OTHER_FEE", "safe to roll"),
+        ("UNUSED_MEMBER", "safe to roll"),
+        ("UNUSED_FIELD", "safe to roll"),
+        ("MEMBER", "safe after a full stop"),
+        ("CASE", "safe after a full stop"),
+        ("FIELD", "safe after a full stop"),
+        ("MIGRATION", "safe after a full stop"),
+    ],
+)
+def test_the_verdicts_pass_the_independent_checks(tmp_path, name, verdict):
+    result = verify(tmp_path, ORDERS, getattr(changes, name), "--check")
+    assert result.code == 0, result.out + result.err
+    assert f"{verdict}: Orders" in result.out
+    meets = "an old node meets a stored value that its version lacks" in result.out
+    assert meets == (name in ("MEMBER", "CASE", "FIELD"))
