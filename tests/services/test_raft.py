@@ -618,11 +618,12 @@ def test_a_new_member_gets_a_snapshot_under_tls(store, tmp_path):
 
 
 @pytest.mark.slow
-def test_a_start_without_servers_of_a_service_is_refused(store, tmp_path, monkeypatch):
+@pytest.mark.parametrize("tls", [False, True])
+def test_a_start_without_servers_of_a_service_is_refused(store, tls, tmp_path, monkeypatch):
     async def test(site):
         with pytest.raises(ServiceError, match=r"Table: .*missing\.toml"):
             await site.open(declared(store), f"raft:{tmp_path}/missing.toml")
-        servers = RaftServers("", "", tmp_path / "plain", 1)
+        servers = RaftServers("", "", tmp_path / "plain", 1, tls=tls)
         servers._app = None
         await site.enter_async_context(servers)
         with pytest.raises(ServiceError, match="start it with --app service:MODULE:Table"):

@@ -157,7 +157,9 @@ class Channel(asyncio.Protocol):
                 on_item(reply["item"])
             return
         del self._pending[id]
-        if "error" in reply:
+        if reply.get("cause") == calls.ClientsNotServed.cause:
+            result.set_exception(calls.ClientsNotServed(reply.get("message")))
+        elif "error" in reply:
             result.set_exception(_ERRORS.get(reply["error"], ClientError)(reply.get("message")))
         else:
             result.set_result(reply.get("result") if id else reply)

@@ -101,7 +101,7 @@ class Sessions:
             advice = "use a certificate from `accordant certs admin`"
             if said.get("spec"):  # a client of the protocol; the option grants no administration
                 advice = f"start it with --serve-clients (`serve_clients=True`), or {advice}"
-            error = AccessDenied(f"{host.id} serves administrators only; {advice}")
+            error = calls.ClientsNotServed(f"{host.id} serves administrators only; {advice}")
         elif access == CLIENT and len(self.open) >= MOST_SESSIONS:
             error = Unavailable(f"{host.id} has {MOST_SESSIONS} clients already")
         else:
@@ -112,7 +112,10 @@ class Sessions:
             return
         host.statistics.refuse("client")
         host.logger.warning("refused", kind="client", reason=str(error), name=name)
-        session.send({"error": error.code, "message": str(error)})
+        refusal = {"error": error.code, "message": str(error)}
+        if isinstance(error, calls.ClientsNotServed):
+            refusal["cause"] = error.cause
+        session.send(refusal)
         transport.close()
 
     async def close(self) -> None:

@@ -42,7 +42,7 @@ from accordant_runtime.services.connection import (
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity, admit
 from accordant_runtime.versions import upgrade_from
-from accordant_runtime.wire.calls import LIMIT, ClientError, Unavailable
+from accordant_runtime.wire.calls import LIMIT, ClientError, ClientsNotServed, Unavailable
 
 PATIENCE: Final = 15.0
 """Seconds for which a node that starts waits for the cluster."""
@@ -224,6 +224,9 @@ class _Client:
             sent = False
             try:
                 channel = await self._channel(id)
+                operations = channel.welcome.get("operations")  # the first release lists none
+                if operations is not None and "service" not in operations:
+                    raise ClientsNotServed("it has no service")
                 if uses_state and self._compared.get(id) is not channel:
                     await self._compare_marks(channel)
                     self._compared[id] = channel
@@ -233,7 +236,7 @@ class _Client:
             except (ClientError, TimeoutError) as error:
                 self._failed[id], reason = monotonic(), f"{id}: {str(error) or 'no answer'}"
                 if self.instance is None and not isinstance(error, OSError):
-                    if "no operation 'service'" in reason or "administrators only" in reason:
+                    if isinstance(error, ClientsNotServed):
                         reason = f"{id} has no service; start it with --app service:MODULE:{name}"
                     raise ServiceError(f"{name}: {reason}") from None
                 if channel is not None and isinstance(error, TimeoutError):
@@ -263,7 +266,10 @@ class _Client:
                 kind=request.kind.decode(),
                 data=commands.encode_request(request),
             )
-        return commands.decode_reply(request, "".join((*pieces, last)))
+        try:
+            return commands.decode_reply(request, "".join((*pieces, last)))
+        except commands.UnknownTag as error:
+            raise ClientError(str(error)) from None
 
     async def _compare_marks(self, channel: Channel) -> None:
         """Tell the caller if the log has gone back. Servers of earlier releases show no index."""

@@ -3,6 +3,10 @@
 A command is `[format, kind, seed, JSON]`, and its kind is the tag of its request. Values are as in
 codec.py. Logs hold these bytes, and servers and callers of different releases exchange them, so
 only a request that earlier releases lack has a later format. docs/raft-services.md lists them.
+
+A reply is an object with the tag `kind`, and with `kinds` for the outcomes of calls. A server also
+passes on the replies of other servers, so it cannot know the release of their reader. The tags
+therefore stand beside the fields that earlier releases read, which ignore them.
 """
 
 from __future__ import annotations
@@ -117,42 +121,54 @@ def decode_request(class_: type[Request], data: str | bytes) -> Request:
 # --- replies ---
 
 
-class Returned(Struct, frozen=True):
+class _Tagged(Struct, frozen=True):
+    """An answer or an outcome, whose `kind` is its tag in a reply."""
+
+    kind: ClassVar[str]
+
+
+class Returned(_Tagged, frozen=True):
     """A call has run."""
 
+    kind = "returned"
     result: Json
 
 
-class Failed(Struct, frozen=True):
+class Failed(_Tagged, frozen=True):
     """A call has had no effect. Its caller may go on."""
 
+    kind = "failed"
     reason: str
 
 
-class Refused(Struct, frozen=True):
+class Refused(_Tagged, frozen=True):
     """A request or a call has had no effect, and its caller must stop."""
 
+    kind = "refused"
     reason: str
 
 
 Outcome: TypeAlias = Returned | Failed | Refused
 
 
-class Described(Struct, frozen=True):
+class Described(_Tagged, frozen=True):
     """The answer to `Describe`, `Adopt` and `Upgrade`: the `About` after the request."""
 
+    kind = "described"
     about: About | None
 
 
-class Outcomes(Struct, frozen=True):
+class Outcomes(_Tagged, frozen=True):
     """The answer to `Read` and `Write`."""
 
+    kind = "outcomes"
     outcomes: list[Outcome]
 
 
-class WholeState(Struct, frozen=True):
+class WholeState(_Tagged, frozen=True):
     """The answer to `ReadState`: the encoded rows, and the outputs that were kept."""
 
+    kind = "state"
     rows: list[Json]
     outputs: list[Json]
 
@@ -169,31 +185,45 @@ class Reply(Struct, frozen=True):
 
 def encode_reply(reply: Reply) -> bytes:
     """Return the JSON of a reply."""
+    data: dict[str, Json] = {"kind": reply.answer.kind, "index": reply.index}
     match reply.answer:
         case Described(about):
-            data = {"result": msgspec.to_builtins(about)}
+            data["result"] = msgspec.to_builtins(about)
         case Outcomes(outcomes):
-            data = {"result": [*map(_encode_outcome, outcomes)]}
+            data["kinds"] = [one.kind for one in outcomes]
+            data["result"] = [*map(_encode_outcome, outcomes)]
         case WholeState(rows, outputs):
-            data = {"result": [rows, outputs]}
+            data["result"] = [rows, outputs]
         case Refused(reason):
-            data = {"refused": reason}
-    return json.dumps(data | {"index": reply.index}).encode()
+            data["refused"] = reason
+    return json.dumps(data).encode()
 
 
 def decode_reply(request: Request, text: str) -> Reply:
-    """Undo `encode_reply`, for the reply to a request."""
+    """Undo `encode_reply`, for the reply to a request. Raises `UnknownTag`."""
     data = json.loads(text)
+    if "kind" not in data:
+        data |= _tags_of_earlier_release(request, data)
     answer: Answer
-    if "refused" in data:
-        answer = Refused(data["refused"])
-    elif isinstance(request, ReadState):
-        answer = WholeState(*data["result"])
-    elif isinstance(request, Calls):
-        answer = Outcomes([*map(_decode_outcome, data["result"])])
-    else:
-        answer = Described(msgspec.convert(data["result"], About | None))
+    match data["kind"]:
+        case Described.kind:
+            answer = Described(msgspec.convert(data["result"], About | None))
+        case Outcomes.kind:
+            answer = Outcomes([*map(_decode_outcome, data["kinds"], data["result"])])
+        case WholeState.kind:
+            answer = WholeState(*data["result"])
+        case Refused.kind:
+            answer = Refused(data["refused"])
+        case unknown:
+            raise UnknownTag(unknown)
     return Reply(answer, data.get("index"))
+
+
+class UnknownTag(ValueError):
+    """A reply that only a later release can read."""
+
+    def __init__(self, tag: object) -> None:
+        super().__init__(f"its reply of the kind {tag!r} needs a later version of Accordant")
 
 
 def _encode_outcome(outcome: Outcome) -> Json:
@@ -206,10 +236,24 @@ def _encode_outcome(outcome: Outcome) -> Json:
             return {"refused": reason}
 
 
-def _decode_outcome(data: Json) -> Outcome:
-    match data:
-        case [result]:
-            return Returned(result)
-        case {"refused": reason}:
-            return Refused(reason)
-    return Failed(data)
+def _decode_outcome(kind: str, data: Json) -> Outcome:
+    match kind:
+        case Returned.kind:
+            return Returned(data[0])
+        case Failed.kind:
+            return Failed(data)
+        case Refused.kind:
+            return Refused(data["refused"])
+    raise UnknownTag(kind)
+
+
+def _tags_of_earlier_release(request: Request, data: Json) -> dict[str, Json]:
+    """Return the tags of a reply that was made by a server which writes none."""
+    if "refused" in data:
+        return {"kind": Refused.kind}
+    if isinstance(request, ReadState):
+        return {"kind": WholeState.kind}
+    if isinstance(request, Calls):
+        kinds = {list: Returned.kind, str: Failed.kind, dict: Refused.kind}
+        return {"kind": Outcomes.kind, "kinds": [kinds[type(one)] for one in data["result"]]}
+    return {"kind": Described.kind}

@@ -11,7 +11,7 @@ and a JSON object as its body:
 
 The node's "spec" is the version that it speaks on this connection. Operations run concurrently,
 and start in the order in which they were sent. host/operations.py has their table, and "operations"
-their names; earlier releases omit that field.
+their names; earlier releases omit that field, and the "cause" of a refused connection.
 """
 
 from __future__ import annotations
@@ -39,6 +39,12 @@ class AccessDenied(ClientError):
     """The client's certificate, or its lack of one, does not permit the operation."""
 
     code = "denied"
+
+
+class ClientsNotServed(AccessDenied):
+    """The node has nothing for this client. `cause` tells it from other errors of its code."""
+
+    cause: Final = "no_clients"
 
 
 class Unavailable(ClientError, ConnectionError):
