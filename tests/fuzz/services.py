@@ -1,6 +1,6 @@
 """Compare the engines on tiny random specs with services, tasks and sequential loops:
 
-    python -m tests.fuzz.services FIRST COUNT [--outlines | --data]
+    python -m tests.fuzz.services FIRST COUNT [--outlines | --data | --choices]
 
 Model and code come from one rewrite of the tasks, and the interpreter runs them as written. For
 each seed, the interpreter and the model checker's transition relation take random executions in
@@ -13,7 +13,7 @@ seeds get further checks, as `SHARES` says:
 - `validator`: the module must not differ from the model.
 
 With `--outlines` the specs have true and false outlines, which must also leave the code as it is.
-With `--data` they have the constructs of `data_specs`.
+With `--data` they have the constructs of `data_specs`, and with `--choices` also `first`.
 
 The exit code is 1 if there is a finding.
 """
@@ -52,6 +52,7 @@ from accordant.verdict import Reachable, Step, Trace
 from tests.end_to_end.many import limited
 from tests.fuzz.cases import Crash, compiled
 from tests.fuzz.data_specs import DataSpec
+from tests.fuzz.first_specs import FirstSpec
 from tests.fuzz.lockstep import Disagreement
 from tests.fuzz.opinions import Outcome
 from tests.fuzz.outline_specs import OutlinedSpec
@@ -209,7 +210,11 @@ class Comparison:
 
 
 def examine(
-    seed: int, checks: Collection[str] | None = None, outlines: bool = False, data: bool = False
+    seed: int,
+    checks: Collection[str] | None = None,
+    outlines: bool = False,
+    data: bool = False,
+    first: bool = False,
 ) -> Outcome:
     """Return the outcome of a seed, with its share of the further checks or with these."""
     outcome = Outcome(seed)
@@ -219,6 +224,8 @@ def examine(
     try:
         with outcome.timed("compiler"):
             kind = DataSpec if data else ServiceSpec
+            if first:
+                kind = FirstSpec
             spec = spec_of_seed(seed, outcome.counts, OutlinedSpec if outlines else kind)
         outcome.text, comparison = spec.source.text, Comparison(spec, outcome)
         for name in ("lockstep", *checks):
@@ -243,11 +250,12 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("count", type=int, help="how many specs")
     parser.add_argument("--outlines", action="store_true", help="give the specs outlines")
     parser.add_argument("--data", action="store_true", help="give the specs tables and products")
+    parser.add_argument("--choices", action="store_true", help="let the specs choose with `first`")
     given, counts = parser.parse_args(arguments), Counter[str]()
     for done, seed in enumerate(range(given.first, given.first + given.count), 1):
         outcome = Outcome(seed, counts=Counter({"given up": 1}))
         with suppress(TimeoutError), limited(_LONGEST):  # the limit can strike after the end
-            outcome = examine(seed, outlines=given.outlines, data=given.data)
+            outcome = examine(seed, outlines=given.outlines, data=given.data, first=given.choices)
         counts.update({**outcome.counts, "specs": 1, "findings": len(outcome.findings)})
         counts.update(
             f"with {f}" for f, re_ in FEATURES.items() if re.search(re_, outcome.text, re.M)

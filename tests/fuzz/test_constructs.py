@@ -10,8 +10,10 @@ from accordant.model.liveness.calls import Calls
 from accordant.modelcheck.liveness import fairness
 from accordant.modelcheck.scenarios import search
 
+from tests.features.choices.test_first import SEEDS as FIRST_SEEDS
 from tests.fuzz.constructs import examine, texts_of
 from tests.fuzz.coverage import all_constructs, constructs_in
+from tests.fuzz.first_specs import FirstSpec
 from tests.fuzz.outline_specs import OutlinedSpec
 from tests.fuzz.services import spec_of_seed
 from tests.services.test_random_specs import OUTLINE_SEEDS
@@ -29,6 +31,7 @@ def test_every_construct_is_generated():
     texts = [text for seed in SEEDS for text in texts_of(seed)]
     # Outlines have a generator of their own, whose specs are compared with the interpreter.
     texts += (spec_of_seed(seed, Counter(), OutlinedSpec).source.text for seed in OUTLINE_SEEDS)
+    texts += (spec_of_seed(seed, Counter(), FirstSpec).source.text for seed in FIRST_SEEDS)
     missing = all_constructs() - constructs_in(texts)
     assert not missing, sorted(missing)
 

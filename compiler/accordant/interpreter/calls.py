@@ -27,6 +27,7 @@ from accordant.interpreter.values import (
     ANY,
     BOOL,
     INT,
+    NONE,
     Type,
     Undecided,
     Undefined,
@@ -249,6 +250,32 @@ def _extreme(node: tree.CallExpression, scope: Scope, expected: Type) -> Code:
         return chosen if chosen in tied else tied[0]
 
     return Code(type_, run)
+
+
+@meaning.register
+def _first(node: tree.FirstExpression, scope: Scope, expected: Type) -> Code:
+    items = elements(node.domain, scope)
+    type_ = items.type.parts[0]
+    names: dict[str, Type] = {}
+    match_ = matcher(node.pattern, type_, names)
+    inner = scope.binding(names)
+    test = inner.condition(node.condition or tree.BoolLiteral(True, node.span))
+    rank = inner.binding(test.binds).value(node.key).run
+
+    def run(frame: Frame) -> Value:
+        ranks = {}
+        for value in items.run(frame):
+            frame.state.instance.meter.spend(1)
+            if match_(value, frame.names) and test.run(frame):
+                ranks[value] = rank(frame)
+        if not ranks:
+            return NONE
+        least = min(ranks.values())
+        tied = [value for value in ranks if ranks[value] == least]
+        chosen = frame.choose("min", type_, tied) if tied[1:] else tied[0]
+        return 1, chosen if chosen in tied else tied[0]
+
+    return Code(option_of(type_), run)
 
 
 @meaning.register

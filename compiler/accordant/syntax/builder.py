@@ -1156,6 +1156,16 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
     ) -> tree.AwaitExpression:
         return tree.AwaitExpression(call, until is not None, self._span(meta))
 
+    def first(
+        self,
+        meta: Meta,
+        pattern: tree.Pattern,
+        domain: tree.Expression,
+        condition: tree.Expression | None,
+        key: tree.Expression,
+    ) -> tree.FirstExpression:
+        return tree.FirstExpression(pattern, domain, condition, key, self._span(meta))
+
     def fresh(self, meta: Meta, type: tree.Name) -> tree.FreshExpression:
         return tree.FreshExpression(type, self._span(meta))
 

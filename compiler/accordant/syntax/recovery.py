@@ -25,6 +25,7 @@ from accordant.syntax.token_errors import report_problems
 from accordant.syntax.words import (
     WORD_TYPES,
     assigns_keyword,
+    begins_first,
     begins_lambda,
     can_be_name,
     colon_before_result,
@@ -148,6 +149,8 @@ class _Mender:
             kind = "_COMPREHENSION"
         elif (phrase := phrase_at(self.tokens, index)) and self.automaton.accepts(stack, phrase):
             kind = phrase
+        elif begins_first(self.tokens, index) and self.automaton.accepts(stack, "_FIRST"):
+            kind = "_FIRST"
         elif kind == "NAME" and begins_lambda(self.tokens, index):
             kind = "_LAMBDA"
         elif (

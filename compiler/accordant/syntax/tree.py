@@ -268,6 +268,16 @@ class FreshExpression(Struct, frozen=True):
     span: Span
 
 
+class FirstExpression(Struct, frozen=True):
+    """`first x in s where c by k`; `condition` may be None."""
+
+    pattern: Pattern
+    domain: Expression
+    condition: Expression | None
+    key: Expression
+    span: Span
+
+
 class UnaryExpression(Struct, frozen=True):
     """`not e` or `-e`."""
 
@@ -359,6 +369,7 @@ Expression: TypeAlias = Union[
     "AskExpression",
     "AwaitExpression",
     "FreshExpression",
+    "FirstExpression",
     "UnaryExpression",
     "BinaryExpression",
     "IsExpression",

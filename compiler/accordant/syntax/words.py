@@ -16,7 +16,7 @@ import difflib
 import re
 from collections.abc import Iterable, Sequence
 from importlib.resources import files
-from itertools import islice, pairwise, takewhile
+from itertools import accumulate, islice, pairwise, takewhile
 
 from lark import Token
 
@@ -165,6 +165,8 @@ def is_name_here(tokens: Sequence[Token], index: int) -> bool:
     follower = tokens[index + 1] if index + 1 < len(tokens) else None
     if word in RESERVED_TYPES or follower is None:
         return False
+    if follower.type == "BY" and _is_within_first(tokens, index):
+        return True
     if word in {"FRESH", "AWAIT"}:  # a name is never followed by another on its line
         called = index + 2 < len(tokens) and tokens[index + 2].type in {"DOT", "LPAR"}
         named = follower.type == "NAME" or (called and can_be_name(follower))
@@ -267,6 +269,28 @@ def begins_lambda(tokens: Sequence[Token], index: int) -> bool:
     follower = tokens[index + 1]
     before = [str(token) for token in tokens[max(index - 3, 0) : index]]
     return before == [",", "key", "="] and (can_be_name(follower) or follower.type == "LPAR")
+
+
+def begins_first(tokens: Sequence[Token], index: int) -> bool:
+    """Whether the name at `index` is the `first` of `first x in s by k`.
+
+    `first(a, b) in s` is a call, and so is `first (a, b) in s` unless a `by` follows.
+    """
+    if tokens[index] != "first" or index + 2 >= len(tokens):
+        return False
+    follower = tokens[index + 1]
+    if follower.type != "LPAR":
+        return can_be_name(follower) and tokens[index + 2].type == "IN"
+    rest = _rest_of_line(tokens, index + 1)
+    depths = accumulate(_BRACKETS.get(kind, 0) for kind in rest)
+    after = next((rest[at + 1 :] for at, depth in enumerate(depths) if depth == 0), [])
+    return follower.start_pos != tokens[index].end_pos and after[:1] == ["IN"] and "BY" in after
+
+
+def _is_within_first(tokens: Sequence[Token], index: int) -> bool:
+    """Whether a `first x in` precedes the token at `index` in its logical line."""
+    earlier = takewhile(lambda at: tokens[at].type != "_NEWLINE", reversed(range(index)))
+    return any(begins_first(tokens, at) for at in earlier)
 
 
 def assigns_keyword(tokens: Sequence[Token], index: int) -> bool:

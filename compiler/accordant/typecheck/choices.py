@@ -15,7 +15,7 @@ from typing import Final, Literal, assert_never
 
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.typecheck import checked, walk
-from accordant.typecheck.extremes import chooses
+from accordant.typecheck.extremes import chooses, is_first
 
 _INSTEAD: Final[dict[str | None, str]] = {
     "require": "move the condition into the `where` of that `pick`",
@@ -65,11 +65,7 @@ def _block(
                     Code.CHOICE_AFTER_EFFECT,
                     f"{what} comes after the handler's first effect",
                     choice,
-                    "`max(…, key=…)` and `min(…, key=…)` count as one, since keys may tie: move "
-                    "this above it, or test the result in an `if`"
-                    if effect.text.startswith(("min(", "max("))
-                    else "move it above all assignments, sends and assertions; a condition there "
-                    "reads the old values",
+                    _advice_after(effect),
                     (Label(effect, "the first effect is here"),),
                 )
         blocks = walk.inner_blocks(statement)
@@ -79,6 +75,18 @@ def _block(
         elif effect is None and _kind(statement) == "effect":
             effect = statement.span
     return effect
+
+
+def _advice_after(effect: Span) -> str:
+    ties = "since keys may tie: move this above it, or test the result in an `if`"
+    if effect.text.startswith(("min(", "max(")):
+        return f"`max(…, key=…)` and `min(…, key=…)` count as one, {ties}"
+    if is_first(effect):
+        return f"`first` counts as one, {ties}"
+    return (
+        "move it above all assignments, sends and assertions; a condition there reads the old "
+        "values"
+    )
 
 
 def _refused_after_outline(

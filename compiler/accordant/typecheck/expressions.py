@@ -20,6 +20,7 @@ from accordant.typecheck import (
     calls,
     checked,
     clocks,
+    first_choice,
     formulas,
     generators,
     links,
@@ -79,6 +80,8 @@ class Expressions(Context):
         match node:
             case tree.AwaitExpression() | tree.FreshExpression():
                 return self._misplaced(node)
+            case tree.FirstExpression():
+                return first_choice.first(self, node)
             case tree.NameExpression():
                 return self._name(node, hint)
             case tree.BoolLiteral(value=value):

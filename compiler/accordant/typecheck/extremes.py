@@ -151,6 +151,11 @@ def chooses(node: checked.Expression) -> Span | None:
     return next((best.span for best in within(node) if best.key is not None), None)
 
 
+def is_first(span: Span) -> bool:
+    """Whether the `min` at a place was written as `first x in s by k`; only for messages."""
+    return span.text.startswith("first")
+
+
 def _has_elements(set_: checked.Expression) -> bool:
     match set_:
         case checked.SetValue(elements=elements) | checked.ListValue(elements=elements):
@@ -172,12 +177,12 @@ def check_extremes(
 ) -> None:
     """Report each `min` and `max` of a set that is computed many times, or too early."""
     if guard is not None and (early := chooses(guard)) is not None:
-        diagnostics.error(
-            Code.CHOICE_AFTER_EFFECT,
-            "a guard can't take `min` or `max` with a `key`",
-            early,
-            "compare the keys themselves, `max(x.f for x in s)`, or move it into the body",
-        )
+        message = "a guard can't take `min` or `max` with a `key`"
+        help_ = "compare the keys themselves, `max(x.f for x in s)`, or move it into the body"
+        if is_first(early):
+            message = "a guard can't use `first`"
+            help_ = "test for a candidate with `any`, and move `first` into the body"
+        diagnostics.error(Code.CHOICE_AFTER_EFFECT, message, early, help_)
     once = [] if guard is None else [guard]
     repeated: list[checked.Expression] = []
     for statement in walk.all_statements(body):
@@ -204,11 +209,11 @@ def check_extremes(
             case _:
                 pass
     for best in (found for expression in repeated for found in within(expression)):
-        diagnostics.error(
-            Code.NOT_EXECUTABLE,
-            f"`{best.kind}` of a set can't be computed in a loop, a generator, a `where` or the "
-            "argument of a function",
-            best.span,
-            "compute it first, with `let`; to find the element with the greatest key, write "
-            "`let best = max(s, key=lambda x: …)`",
-        )
+        what = f"`{best.kind}` of a set"
+        help_ = "compute it first, with `let`; to find the element with the greatest key, write "
+        help_ += "`let best = max(s, key=lambda x: …)`"
+        if is_first(best.span):
+            what = "`first`"
+            help_ = "compute it before, with `let`"
+        message = f"{what} can't be computed in a loop, a generator, a `where` or the argument of "
+        diagnostics.error(Code.NOT_EXECUTABLE, f"{message}a function", best.span, help_)

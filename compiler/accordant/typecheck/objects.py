@@ -17,7 +17,7 @@ from accordant.typecheck import checked, walk
 from accordant.typecheck.channels import handling, tellers
 from accordant.typecheck.declarations import is_object, kind_of
 from accordant.typecheck.error_type import agree
-from accordant.typecheck.extremes import chooses
+from accordant.typecheck.extremes import chooses, is_first
 from accordant.typecheck.mentions import nodes
 from accordant.typecheck.suggestions import listing, suggest_or_list
 from accordant.typecheck.symbols import Symbols
@@ -109,7 +109,8 @@ def check_operations(object_: checked.Role, diagnostics: Diagnostics) -> None:
     expressions += [v.initial for v in object_.variables if v.initial is not None]
     for span in filter(None, map(chooses, expressions)):
         help_ = "keys may tie: compare the elements themselves, as tuples"
-        report("an object can't take `min` or `max` with a `key`", span, help_)
+        what = "use `first`" if is_first(span) else "take `min` or `max` with a `key`"
+        report(f"an object can't {what}", span, help_)
     parts = (part for expression in expressions for part in walk.everything(expression))
     outside = {
         node.variable.name: node.span

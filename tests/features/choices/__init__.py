@@ -1,0 +1,1 @@
+"""Products, optional records, the keys of maps, and loops that add or skip."""
