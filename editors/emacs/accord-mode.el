@@ -22,7 +22,7 @@
   "ask" "assume" "async" "const" "counter" "definition" "enum" "eventually" "every" "fact"
   "function" "ghost" "history" "import" "invariant" "linearizable" "message" "object" "opaque"
   "operation" "ordered" "output" "parameter" "possible" "procedure" "protocol" "quorum" "record"
-  "request" "role" "safety" "scenario" "service" "state" "timer" "union"))
+  "request" "role" "safety" "scenario" "service" "setting" "state" "timer" "union"))
 (defconst accord--keywords '(
   "after" "and" "arm" "ask" "assert" "assume" "at" "await" "become" "before" "break" "broadcast"
   "by" "byzantine" "case" "choose" "clear" "const" "continue" "crash" "crashes" "disarm" "durable"

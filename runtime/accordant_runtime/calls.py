@@ -22,6 +22,7 @@ from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
 from accordant_runtime.contract import Message, Module, NodeId, optional_set, optional_table
+from accordant_runtime.settings import declared_settings
 
 KINDS: Final = ("runs", "answered", "unknown", "delayed", "lands")
 """The hidden requests of a call site."""
@@ -195,4 +196,5 @@ def draws(module: Module) -> Mapping[str, str]:
 
 def application_questions(module: Module) -> list[str]:
     """Return the names of the questions that the application has to answer."""
-    return [name for name in module.QUESTIONS if name not in draws(module)]
+    of_driver = {*draws(module), *declared_settings(module)}
+    return [name for name in module.QUESTIONS if name not in of_driver]

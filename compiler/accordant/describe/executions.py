@@ -276,7 +276,10 @@ def describe_step(painter: Painter, step: Step, before: Structure | None = None)
         chosen = ", ".join(named(v) for v in choice.variables)
         if len(choice.variables) > 1:
             chosen = f"({chosen})"
-        if choice.name not in painter.model.draws:
+        if choice.kind == "ask" and (ends := dict(painter.model.settings).get(choice.name)):
+            given = cast("int", step.arguments[choice.variables[0]])
+            choices.append(f"setting {choice.name} = {max(ends[0], min(given, ends[1]))}")
+        elif choice.name not in painter.model.draws:
             choices.append(f"{choice.kind} {choice.key or choice.name} = {chosen}")
         elif before is None or _is_drawn(painter.model, step, before, choice.variables[0]):
             choices.append(f"fresh {choice.variables[0].sort.name} = {chosen}")

@@ -26,6 +26,7 @@ from accordant_runtime.contract import (
 )
 from accordant_runtime.integers import show
 from accordant_runtime.membership import by_role, nodes
+from accordant_runtime.settings import declared_settings
 from accordant_runtime.simulation.mixed import mixture_of
 from accordant_runtime.simulation.observer import Observer
 from accordant_runtime.step import (
@@ -92,6 +93,7 @@ class StepLog(Observer):
         self._roles = nodes(module, cluster)
         self._services = {self._members[name][0]: name for name in services(module)}
         self._hides, self._draws = Calls(module).hides, draws(module)
+        self._settings = declared_settings(module)
         controls = mixture.controls if (mixture := mixture_of(module)) else {}
         self._upgrades = {class_ for class_, (_, kind) in controls.items() if kind != "stop"}
         self._code = dict(code)
@@ -199,9 +201,15 @@ class StepLog(Observer):
                 kind, event = "other", "recover"
             case _:
                 assert_never(step)
-        shapes, answers = self._codec.types.answers(), getattr(step, "answers", ())
-        texts = ((self._draws.get(n), n, shown(v, shapes.get(question_of(n)))) for n, v in answers)
-        choices = [f"{f'fresh {t}' if t else name} = {text}" for t, name, text in texts]
+        shapes, choices = self._codec.types.answers(), []
+        for name, value in getattr(step, "answers", ()):
+            text = shown(value, shapes.get(question_of(name)))
+            if name in self._settings:
+                choices.append(f"setting {name} = {self._settings[name].nearest(value)}")
+            elif name in self._draws:
+                choices.append(f"fresh {self._draws[name]} = {text}")
+            else:
+                choices.append(f"{name} = {text}")
         if (now := getattr(step, "now", None)) is not None:
             choices.append(f"now = {now}")
         if effects is None:

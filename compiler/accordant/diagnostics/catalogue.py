@@ -90,6 +90,7 @@ class Code(Enum):
     BAD_PROOF = "E334"
     BAD_SERVICE = "E335"
     BAD_TASK = "E336"
+    BAD_SETTING = "E337"
     # Quorums and assumptions.
     NOT_LINEAR = "E401"
     BAD_THRESHOLD = "E402"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import textwrap
 from collections import defaultdict
 from collections.abc import Iterator
@@ -68,6 +69,8 @@ def _requirements(protocol: checked.Protocol, names: Names) -> Iterator[str]:
         )
     if any(question.fresh for question in protocol.questions):
         yield "For each question in the table `FRESH`, a new value, such as a UUID."
+    if any(question.setting for question in protocol.questions):
+        yield "For each question in the table `SETTINGS`, the node's value, within its range."
 
 
 def tables(protocol: checked.Protocol, names: Names) -> list[str]:
@@ -111,6 +114,16 @@ def tables(protocol: checked.Protocol, names: Names) -> list[str]:
     if draws := [question for question in protocol.questions if question.fresh]:
         pairs = (f"{literal(q.name)}: {literal(str(q.result))}" for q in draws)
         lines += table("FRESH", "Mapping[str, str]", f"{{{', '.join(pairs)}}}")
+    if settings := {q.name: q.setting for q in protocol.questions if q.setting}:
+        pairs = (
+            f'{literal(name)}: {{"low": {s.low}, "high": {s.high}, "default": {s.default}}}'
+            for name, s in settings.items()
+        )
+        lines += table("SETTINGS", "Mapping[str, Mapping[str, int]]", f"{{{', '.join(pairs)}}}")
+    timers = (timer for role in protocol.roles for timer in role.timers)
+    if tuned := {f"{timer.role}.{timer.name}": timer.tuned for timer in timers if timer.tuned}:
+        pairs = (f"{literal(name)}: {json.dumps(ends)}" for name, ends in tuned.items())
+        lines += table("TUNED_TIMERS", "Mapping[str, list[int | str]]", f"{{{', '.join(pairs)}}}")
     fixed = (f"{literal(r)}: {literal(why)}" for r, why in fixed_roles(protocol, names).items())
     lines += table("FIXED_ROLES", "Mapping[str, str]", f"{{{', '.join(fixed)}}}")
     return lines

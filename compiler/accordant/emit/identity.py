@@ -44,12 +44,13 @@ IGNORED: Final[dict[type, tuple[str, ...]]] = {
         *("tasks", "calls"),  # count as their handlers
     ),
     checked.Role: ("on_crash", "bucket"),  # assigns only ghosts; counts as its operations
+    checked.Setting: ("default",),  # like any value in the range
     # Local names.
     checked.Binding: ("name", "number"),
     checked.Handler: ("name",),
     checked.MessageEvent: ("sender_named",),
     # Timing: safety is proved for timers that fire at any time, unless there are clocks.
-    checked.Timer: ("delay",),
+    checked.Timer: ("delay", "tuned"),
     checked.Arm: ("if_idle",),
     # Derived from the handlers. No step depends on whether an output is volatile.
     checked.Message: ("channels",),

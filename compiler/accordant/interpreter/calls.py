@@ -294,6 +294,19 @@ def _aggregate(node: tree.AggregateExpression, scope: Scope, expected: Type) -> 
     return quantified(bound, bound.scope.condition(body).run, word == "any")
 
 
+def setting(name: str, declared: tree.SettingRange) -> Code:
+    """Return a setting: any value of its range, which stays the same during a step."""
+
+    def run(frame: Frame) -> Value:
+        assert frame.activation is not None
+        answers = frame.activation.answers
+        if name not in answers:
+            answers[name] = frame.choose(f"ask {name}", INT, ())
+        return max(declared.low, min(answers[name], declared.high))
+
+    return Code(INT, run)
+
+
 @meaning.register
 def _ask(node: tree.AskExpression, scope: Scope, expected: Type) -> Code:
     question = scope.spec.declared[node.question.text]

@@ -130,6 +130,8 @@ def _name(node: tree.NameExpression, scope: Scope, expected: Type) -> Code:
             return _variable(variable, lambda _: SHARED, scope)
         case tree.ParameterDeclaration():
             return Code(INT, lambda f: f.state.get(SHARED, name))
+        case tree.SignatureDeclaration(setting=tree.SettingRange() as setting):
+            return calls.setting(name, setting)
         case tree.FunctionDeclaration(kind="const", result=None, body=body):
             return Scope(spec, formula=scope.formula).value(body, expected)
         case tree.FunctionDeclaration(kind="const") | tree.DefinitionDeclaration():

@@ -172,8 +172,15 @@ class Tasks:
         if (site := sites.get(timer.name.text)) is None:
             return timer
         frame, given = Frame(State(Instance({}, {}), {})), awaited(site.awaits[-1])[1].arguments
-        delays = [Scope(self.spec).value(one, INT).run(frame) for one in given]
-        return structs.replace(timer, delay=(delays[0], delays[-1]))
+
+        def end(node: tree.Expression) -> int | tree.Name:
+            if isinstance(node, tree.NameExpression) and isinstance(
+                self.spec.declared.get(node.name.text), tree.SignatureDeclaration
+            ):
+                return node.name
+            return int(Scope(self.spec).value(node, INT).run(frame))
+
+        return structs.replace(timer, delay=self.spec.delay((end(given[0]), end(given[-1]))))
 
     def initial(self) -> dict[str, Value]:
         """Return each operation's abandoned calls, and the used values of each type in `fresh`."""

@@ -177,6 +177,9 @@ def lower(protocol: checked.Protocol) -> Model:
         calls=tuple(system.CallSite(*astuple(call)) for call in protocol.calls),
         outlines=tuple(map(_outline, protocol.outlines)),
         draws=tuple(question.name for question in protocol.questions if question.fresh),
+        settings=tuple(
+            (q.name, (q.setting.low, q.setting.high)) for q in protocol.questions if q.setting
+        ),
         possibilities=tuple(
             system.Possibility(
                 p.name, _closed(storage, p.body), tuple(r.name for r in p.without), p.span

@@ -205,9 +205,14 @@ def _identifiers(model: Model) -> Iterator[Assumed]:
 
 
 def _questions(model: Model) -> Iterator[Assumed]:
-    for name, span in model.questions:
-        if name not in model.draws:
-            yield Assumed(span, span.text, f"asking `{name}` has no effect, and may be repeated")
+    for name, span in _of_application(model):
+        yield Assumed(span, span.text, f"asking `{name}` has no effect, and may be repeated")
+
+
+def _of_application(model: Model) -> list[tuple[str, Span]]:
+    """Return the questions that the application answers."""
+    of_driver = {*model.draws, *dict(model.settings)}
+    return [(name, span) for name, span in model.questions if name not in of_driver]
 
 
 def _services(model: Model) -> Iterator[Assumed]:
@@ -242,8 +247,10 @@ def _cooperation(model: Model) -> Iterator[str]:
     of_calls = {name for site in model.calls for name in site.requests}
     if any(request.name not in of_calls for request in model.requests):
         granted.append("any request can be made")
-    if any(name not in model.draws for name, _ in model.questions):
+    if _of_application(model):
         granted.append("a question can get any answer")
+    if model.settings:
+        granted.append("a setting can take any value in its range")
     if model.calls:
         granted.append("a call can have any outcome")
     if model.timers:

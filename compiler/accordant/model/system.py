@@ -580,6 +580,8 @@ class Model(Struct, frozen=True):
     calls: tuple[CallSite, ...] = ()
     draws: tuple[str, ...] = ()  # the questions that stand for `fresh T`
     outlines: tuple[Outline, ...] = ()
+    # The questions that stand for settings, with their ranges. A step uses the nearest value.
+    settings: tuple[tuple[str, tuple[int, int]], ...] = ()
 
     @property
     def assumed(self) -> tuple[Span, ...]:

@@ -314,6 +314,16 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
     ) -> tree.SignatureDeclaration:
         return tree.SignatureDeclaration("ask", name, fields or (), result, doc, self._span(meta))
 
+    def setting(
+        self, meta: Meta, name: tree.Name, low: int, high: int, default: int, doc: str | None
+    ) -> tree.SignatureDeclaration:
+        span, range_ = self._span(meta), tree.SettingRange(low, high, default)
+        result = tree.NamedType(tree.Name("int", span), span)
+        return tree.SignatureDeclaration("ask", name, (), result, doc, span, setting=range_)
+
+    def whole_number(self, meta: Meta, minus: Token | None, digits: Token) -> int:
+        return -int(digits) if minus else int(digits)
+
     def bound(
         self, meta: Meta, name: tree.Name, *parts: tree.Expression | str | None
     ) -> tree.ParameterDeclaration:
@@ -635,12 +645,14 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         meta: Meta,
         name: tree.Name,
         fields: tuple[tree.Parameter, ...] | None,
-        low: Token | None,
-        high: Token | None,
+        delay: tree.Delay | None,
         doc: str | None,
     ) -> tree.TimerDeclaration:
-        delay = (int(low), int(high)) if low is not None and high is not None else None
         return tree.TimerDeclaration(name, fields or (), delay, doc, self._span(meta))
+
+    def timer_delay(self, meta: Meta, *ends: Token | tree.Name) -> tree.Delay:
+        found = [end if isinstance(end, tree.Name) else int(end) for end in ends]
+        return found[0], found[-1]
 
     def durable_state(self, meta: Meta) -> Span:
         return self._span(meta)
@@ -675,10 +687,13 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
     def task_keys(self, meta: Meta, *names: tree.Name) -> tuple[tree.Name, ...]:
         return names
 
-    def periodic(self, meta: Meta, low: Token, high: Token | None, block: Body) -> tree.Handler:
+    def periodic(
+        self, meta: Meta, low: Token | tree.Name, high: Token | tree.Name | None, block: Body
+    ) -> tree.Handler:
         (doc, body), span = block, self._span(meta)
-        head = span.to(self._span(high or low))
-        event = tree.Event("every", None, (), None, None, head, (int(low), int(high or low)))
+        last = high or low
+        head = span.to(last.span if isinstance(last, tree.Name) else self._span(last))
+        event = tree.Event("every", None, (), None, None, head, self.timer_delay(meta, low, last))
         return tree.Handler(event, None, body, doc, span, asynchronous=True)
 
     def on_message(

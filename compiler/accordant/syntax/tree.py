@@ -778,11 +778,19 @@ class UnionDeclaration(Struct, frozen=True):
         return tuple(case.name for case in self.cases)
 
 
+class SettingRange(Struct, frozen=True):
+    """`100 to 60000 default 500`, after the name of a `setting`."""
+
+    low: int
+    high: int
+    default: int
+
+
 class SignatureDeclaration(Struct, frozen=True):
     """`message M(…)`, `request R(…)`, `output O(…)`, or `ask q(…): T`.
 
     `kind` is `message`, `request`, `output` or `ask`; only `ask` has a `result`, and only a
-    message has `links`, the same words as in a `Network`.
+    message has `links`, the same words as in a `Network`. A `setting` is an `ask` with a range.
     """
 
     kind: str
@@ -793,6 +801,7 @@ class SignatureDeclaration(Struct, frozen=True):
     span: Span
     volatile: bool = False
     links: tuple[Name, ...] = ()
+    setting: SettingRange | None = None
 
 
 class ParameterDeclaration(Struct, frozen=True):
@@ -918,12 +927,16 @@ class VariableDeclaration(Struct, frozen=True):
     default: Expression | None = None  # of a shared constant
 
 
+Delay: TypeAlias = tuple[int | Name, int | Name]
+"""The ends of a range of delays: milliseconds, or the names of settings."""
+
+
 class TimerDeclaration(Struct, frozen=True):
     """`timer t(x: T) after 100 to 200`: the range of its delay, in milliseconds."""
 
     name: Name
     fields: tuple[Parameter, ...]
-    delay: tuple[int, int] | None
+    delay: Delay | None
     doc: str | None
     span: Span
 
@@ -942,7 +955,7 @@ class Event(Struct, frozen=True):
     sender: Name | None
     sender_role: Name | None
     span: Span
-    delay: tuple[int, int] | None = None
+    delay: Delay | None = None
 
 
 class Handler(Struct, frozen=True):

@@ -34,7 +34,7 @@ RESERVED = words(
 DECLARATION_WORDS = words(
     "opaque ordered counter enum record message request output ask parameter quorum "
     "byzantine fact definition ghost safety invariant possible eventually role scenario assume "
-    "function const import union network clocks object linearizable service"
+    "function const import union network clocks object linearizable service setting"
 )
 TASK_WORDS = words("async every operation")
 ROLE_WORDS = (*words("durable const ghost timer state on function procedure"), *TASK_WORDS)

@@ -17,6 +17,7 @@ from accordant.typecheck import (
     numerals,
     operations,
     python_hints,
+    settings,
     undefined,
     walk,
 )
@@ -89,6 +90,7 @@ def call(place: Context, node: tree.CallExpression) -> checked.Expression | None
         message = f"`{name}` reads the variables of another node"
         help_ = "a node reads only its own variables; send the value in a message"
         return place.error(Code.FOREIGN_VARIABLE, message, node.span, help_, label)
+    settings.check_place(place, function.body, node.span)
     arguments = _arguments(place, node, function)
     given = {p.number: a for p, a in zip(function.parameters, arguments, strict=True)}
     value = walk.substituted(function.body, given, subject if role is not None else None)

@@ -158,10 +158,22 @@ class Output(Placed, frozen=True):
     volatile: bool = False  # not delivered again after a crash; no step depends on it
 
 
+class Setting(Struct, frozen=True):
+    """The range of a `setting`, with both ends, and its default."""
+
+    low: int
+    high: int
+    default: int
+
+
+Tuned: TypeAlias = tuple[int | str, int | str]
+"""The ends of a delay as they are written: milliseconds, or the names of settings."""
+
+
 class Question(Placed, frozen=True):
     """`ask q(…): T`: a question to the application; it holds no set or map.
 
-    A `fresh` one stands for `fresh T`, and the driver answers it.
+    A `fresh` one stands for `fresh T`, and the driver answers it. So it does for a `setting`.
     """
 
     name: str
@@ -170,10 +182,14 @@ class Question(Placed, frozen=True):
     doc: str | None
     span: Span
     fresh: bool = False
+    setting: Setting | None = None
 
 
 class Timer(Placed, frozen=True):
-    """`timer t(…) after LOW to HIGH`: milliseconds; fields hold no set or map."""
+    """`timer t(…) after LOW to HIGH`: milliseconds; fields hold no set or map.
+
+    If the delay is `tuned` by settings, `delay` allows for all their values.
+    """
 
     name: str
     role: RoleType
@@ -181,6 +197,7 @@ class Timer(Placed, frozen=True):
     delay: tuple[int, int]
     doc: str | None
     span: Span
+    tuned: Tuned | None = None
 
 
 class Variable(Placed, frozen=True):

@@ -206,6 +206,8 @@ def kind_of(declaration: Declared) -> str:
             return "a request"
         case tree.SignatureDeclaration(kind="output"):
             return "an output"
+        case tree.SignatureDeclaration(setting=tree.SettingRange()):
+            return "a setting"
         case tree.SignatureDeclaration():
             return "a question"
         case tree.ParameterDeclaration():

@@ -31,6 +31,7 @@ from accordant.typecheck import (
     operators,
     patterns,
     python_hints,
+    settings,
 )
 from accordant.typecheck.context import Context, all_of
 from accordant.typecheck.declarations import is_object, kind_of
@@ -327,6 +328,8 @@ class Expressions(Context):
                 return self._call(tree.CallExpression(node.name, (), node.span))
             case tree.FunctionDeclaration():
                 return calls.constant(self, node, declaration, hint)
+            case tree.SignatureDeclaration(setting=tree.SettingRange()):
+                return settings.read(self, declaration, node.span)
             case tree.ParameterDeclaration():
                 return checked.IntName("parameter", name, None, node.span)
             case tree.VariableDeclaration(parameters=(_, *_)):
@@ -524,6 +527,9 @@ class Expressions(Context):
                     f"write `votes includes {name}`, or `votes includes {name} of members` to "
                     "count only within a set",
                 )
+            case tree.SignatureDeclaration(setting=tree.SettingRange()):
+                message = f"`{name}` is a setting, not a function"
+                return self.error(Code.BAD_SETTING, message, node.span, f"write `{name}`")
             case tree.SignatureDeclaration(kind="ask"):
                 return self.error(
                     Code.UNKNOWN_NAME,
@@ -583,6 +589,9 @@ class Expressions(Context):
         question = self.symbols.question(node.question)
         if question is None:
             return failure(node.span)
+        if question.setting is not None:
+            message = f"`{question.name}` is a setting, not a question"
+            return self.error(Code.BAD_SETTING, message, node.span, f"write `{question.name}`")
         if not self.asks:
             self.error(
                 Code.NOT_EXECUTABLE,

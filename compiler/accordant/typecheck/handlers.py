@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Fix, Label, Span
 from accordant.syntax import tree
-from accordant.typecheck import checked
+from accordant.typecheck import checked, settings
 from accordant.typecheck.bindings import Scope
 from accordant.typecheck.channels import handlers
 from accordant.typecheck.choices import check_choices
@@ -217,13 +217,14 @@ class _HandlerCheck:
 
     def _every(self, node: tree.Event) -> checked.Event:
         assert node.delay is not None
-        if node.delay[0] > node.delay[1]:
+        delay, tuned = settings.delay(self.symbols, node.delay)
+        if not 0 <= delay[0] <= delay[1]:
             help_ = "both are milliseconds, and the minimum comes first"
             message = f"`{node.span.text}` is not a range of delays"
             self.symbols.diagnostics.error(Code.BAD_DELAY, message, node.span, help_)
         timers = self.symbols.timers[self.type.name]
         name, doc = numbered("every", timers), f"`{node.span.text}` starts its task."
-        timers[name] = checked.Timer(name, self.type, (), node.delay, doc, node.span)
+        timers[name] = checked.Timer(name, self.type, (), delay, doc, node.span, tuned)
         return checked.TimeoutEvent(timers[name], ())
 
     def _message(

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Diagnostics, Label, Source, Span
 from accordant.syntax import tree
-from accordant.typecheck import arithmetic, checked, clocks, links, objects, proofs
+from accordant.typecheck import arithmetic, checked, clocks, links, objects, proofs, settings
 from accordant.typecheck.active_domain import with_guards
 from accordant.typecheck.byzantine import check_speaks_of_correct_nodes, most_faulty, with_forgeries
 from accordant.typecheck.channels import Traffic, handling, senders, tellers
@@ -263,7 +263,7 @@ class _ProtocolCheck:
             facts=tuple(p for p in properties if p.kind == "fact"),
             definitions=definitions,
             ghosts=ghosts,
-            roles=rewrite.roles,
+            roles=tuple(settings.with_questions(self.symbols, role) for role in rewrite.roles),
             properties=tuple(p for p in properties if p.kind not in ("fact", "assume")),
             docs=self._docs(),
             span=self.protocol.span,
@@ -340,7 +340,10 @@ class _ProtocolCheck:
             if d.result is not None:
                 result = symbols.types.value(d.result, "an answer", collections=False)
             name = d.name.text
-            symbols.questions[name] = checked.Question(name, fields, result, d.doc, d.span)
+            setting = settings.declared(d, self.diagnostics)
+            symbols.questions[name] = checked.Question(
+                name, fields, result, d.doc, d.span, setting=setting
+            )
 
     # --- variables, timers, states ---
 
@@ -357,7 +360,7 @@ class _ProtocolCheck:
         timers: dict[str, checked.Timer] = {}
         for timer in role.timers:
             fields = self.symbols.types.fields(timer.fields, "a timer", compound=False)
-            delay = timer.delay or _DEFAULT_DELAY
+            delay, tuned = settings.delay(self.symbols, timer.delay or _DEFAULT_DELAY)
             if not 0 <= delay[0] <= delay[1]:
                 self.diagnostics.error(
                     Code.BAD_DELAY,
@@ -367,7 +370,7 @@ class _ProtocolCheck:
                 )
             timers.setdefault(
                 timer.name.text,
-                checked.Timer(timer.name.text, type_, fields, delay, timer.doc, timer.span),
+                checked.Timer(timer.name.text, type_, fields, delay, timer.doc, timer.span, tuned),
             )
         self.symbols.timers[name] = timers
         states: dict[str, checked.State] = {}
@@ -588,6 +591,7 @@ class _ProtocolCheck:
     def _object(self, declaration: tree.RoleDeclaration) -> checked.Role:
         mark = len(self.diagnostics.items)
         found = self._role(declaration)
+        settings.check_shared(found, self.diagnostics)
         if len(self.diagnostics.items) == mark and not self._routines.failed:
             objects.check_operations(found, self.diagnostics)
         return found

@@ -52,6 +52,7 @@ from accordant_runtime.membership import nodes as members_of
 from accordant_runtime.node import Node
 from accordant_runtime.payload_boundary import boundary_of
 from accordant_runtime.schedule import encode_step
+from accordant_runtime.settings import setting_values
 from accordant_runtime.simulation.clocks import Clocks
 from accordant_runtime.simulation.faults import Latency
 from accordant_runtime.simulation.links import InFlight
@@ -126,7 +127,8 @@ class SimulatedCluster:
         self._requests = Requests(self.module, roles)
         self._questions, self._fresh = Questions(self.module), Fresh()
         self._carry_out = carrier(self.module, self._world)
-        self._answers = {id: dict(decoded) for id in roles}
+        defaults = setting_values(self.module, {})
+        self._answers = {id: {**defaults, **decoded} for id in roles}
         self._nodes = self._world.nodes
 
     async def __aenter__(self) -> SimulatedCluster:

@@ -24,6 +24,7 @@ from accordant_runtime.host.host import DEFAULT_OPTIONS, Host, Options
 from accordant_runtime.host.logger import node_logger
 from accordant_runtime.load import ModuleLike, load
 from accordant_runtime.module_copies import counterpart
+from accordant_runtime.settings import declared_settings
 
 _T = TypeVar("_T")
 
@@ -40,6 +41,7 @@ def start(
     role: str | None = None,
     services: Mapping[str, object] | None = None,
     constants: Mapping[str, object] | None = None,
+    settings: Mapping[str, int] | None = None,
     answers: Mapping[Any, object] | None = None,
     serve_clients: bool = False,
     keep: int | None = KEEP,
@@ -51,7 +53,8 @@ def start(
     """Return a node of the cluster file that runs inside `async with`, with its state in `data`.
 
     A `role` that deals only with services needs no cluster file, and takes its `constants` from
-    here. `services` has the URL or the adapter of each.
+    here. `services` has the URL or the adapter of each, and `settings` the values of the spec's
+    settings that are not to be the defaults.
 
     `answers` has a value, or a function of the question, for each question by name or class. `keep`
     bounds the outputs that wait for a first iterator; None is no bound. `pause_on_stop`, formerly
@@ -67,6 +70,10 @@ def start(
         if not isinstance(services, Mapping):
             raise ConfigError('services: give each by its name, as in {"Table": "sqlite:///t.db"}')
         options = replace(options, services={**options.services, **services})
+    if settings is not None:
+        if not isinstance(settings, Mapping):
+            raise ConfigError('settings: give each by its name, as in {"lease": 5000}')
+        options = replace(options, settings={**options.settings, **settings})
     if keep is not None and (not isinstance(keep, int) or keep < 0):
         raise ConfigError(f"keep: {keep!r} is neither None nor a whole number, 0 or more")
     if log_level not in _LEVELS:
@@ -98,6 +105,8 @@ class _Program:
             if class_ not in self._names:
                 known = ", ".join(module.QUESTIONS) or "none"
                 raise ConfigError(f"answers: no question is called {key!r}; there are: {known}")
+            if self._names[class_] in declared_settings(module):
+                raise ConfigError(f"answers: `{self._names[class_]}` belongs in `settings`")
             if iscoroutinefunction(answer):
                 raise ConfigError(f"answers: {_AT_ONCE.format(self._names[class_])}")
             self._answers[class_] = answer

@@ -5,7 +5,7 @@ It unpacks the payloads in outputs and questions, and shows each output to the s
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, TypeAlias
 from uuid import uuid4
 
@@ -20,11 +20,14 @@ Where: TypeAlias = Callable[[Any], object]
 class Bridge:
     """The application as the steps see it. `listeners` get every output, still packed."""
 
-    def __init__(self, module: Module, application: Application) -> None:
+    def __init__(
+        self, module: Module, application: Application, settings: Mapping[str, int]
+    ) -> None:
         self.boundary = boundary_of(module)
         self.listeners: list[Callable[[Message], None]] = []
         self._application = application
         self._draws = {module.QUESTIONS[name] for name in draws(module)}
+        self._settings = {module.QUESTIONS[name]: value for name, value in settings.items()}
 
     async def start(self, node: Node) -> None:
         """Start the application."""
@@ -39,7 +42,9 @@ class Bridge:
         self._application.received(peer, body)
 
     def answer(self, question: Message) -> object:
-        """Return the application's answer, or a UUID for `fresh`."""
+        """Return the application's answer, a setting, or a UUID for `fresh`."""
+        if type(question) in self._settings:
+            return self._settings[type(question)]
         if type(question) in self._draws:
             return str(uuid4())
         return self._application.answer(self.boundary.unpack(question))

@@ -9,6 +9,8 @@ A TOML file that all nodes of a cluster share:
 
     [constants]                     # its shared constants, if it has any
 
+    [settings]                      # values for its settings, if not the defaults
+
     [tls]                           # optional; paths are relative to the file
     ca = "certs/ca.pem"
     directory = "certs"             # <node>.pem and <node>-key.pem of each node
@@ -22,6 +24,7 @@ A TOML file that all nodes of a cluster share:
     clients = "127.0.0.1:7201"      # for the application, optional
     metrics = "127.0.0.1:7301"      # for Prometheus, optional
     constants = {}                  # the node's `const` variables, encoded as in codec.py
+    settings = {}                   # those that differ from [settings]; optional
     join = true                     # it joins a running cluster, and never founds one; optional
     removed = true                  # it has left for ever; optional
 
@@ -52,6 +55,7 @@ from accordant_runtime.membership import ClusterError
 from accordant_runtime.payload_boundary import converted, pack_setting
 from accordant_runtime.payloads import PayloadError
 from accordant_runtime.roster import fixed_roles, refusal
+from accordant_runtime.settings import setting_values
 from accordant_runtime.shared import build_cluster, decode_shared, shared_constants
 from accordant_runtime.types import (
     ConstantShape,
@@ -72,8 +76,18 @@ _NAME: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,62}")
 _T = TypeVar("_T")
 _KEYS: Final = (
     *("protocol", "zero", "parameters", "tls", "nodes", "require_init", "constants", "services"),
+    "settings",
 )
-_NODE_KEYS: Final = ("role", "address", "clients", "metrics", "constants", "join", "removed")
+_NODE_KEYS: Final = (
+    "role",
+    "address",
+    "clients",
+    "metrics",
+    "constants",
+    "join",
+    "removed",
+    "settings",
+)
 
 
 class ConfigError(AccordantError):
@@ -123,6 +137,7 @@ class NodeConfig:
     metrics: Address | None = None
     constants: Mapping[str, Any] = field(default_factory=dict)
     join: bool = False
+    settings: Mapping[str, Any] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -147,6 +162,7 @@ class ClusterConfig:
     path: Path | None = field(default=None, compare=False)
     services: Mapping[str, str] = field(default_factory=dict, repr=False)
     alone: bool = False
+    settings: Mapping[str, Any] = field(default_factory=dict)
 
     @property
     def everyone(self) -> dict[NodeId, NodeConfig]:
@@ -220,6 +236,17 @@ class ClusterConfig:
         """Return the constants of a node, decoded; `ConfigError` if one is missing or unknown."""
         roles = {node.id: node.role for node in self.everyone.values()}
         return decode_constants(module, roles, id, self.everyone[id].constants)
+
+    def setting_values(
+        self, module: Module, id: NodeId, given: Mapping[str, object]
+    ) -> dict[str, int]:
+        """Return a node's settings: those `given`, else its own, the file's, or the defaults."""
+        if not isinstance(given, Mapping):
+            raise ConfigError('settings: give each by its name, as in {"lease": 5000}')
+        try:
+            return setting_values(module, {**self.settings, **self.nodes[id].settings, **given})
+        except ValueError as error:
+            raise ConfigError(str(error)) from None
 
 
 # --- constants -----------------------------------------------------------------------------------
@@ -447,6 +474,9 @@ def dump_config(config: ClusterConfig) -> str:
     if config.services:
         lines += ["", "[services]"]
         lines += [f"{json.dumps(name)} = {_toml(url)}" for name, url in config.services.items()]
+    if config.settings:
+        lines += ["", "[settings]"]
+        lines += [f"{json.dumps(name)} = {_toml(value)}" for name, value in config.settings.items()]
     if config.tls is not None:
         lines += ["", "[tls]", f"ca = {json.dumps(str(config.tls.ca))}"]
         lines.append(f"directory = {json.dumps(str(config.tls.directory))}")
@@ -457,9 +487,10 @@ def dump_config(config: ClusterConfig) -> str:
             lines.append(f"clients = {json.dumps(str(node.clients))}")
         if node.metrics is not None:
             lines.append(f"metrics = {json.dumps(str(node.metrics))}")
-        if node.constants:
-            pairs = (f"{json.dumps(k)} = {_toml(v)}" for k, v in node.constants.items())
-            lines.append(f"constants = {{ {', '.join(pairs)} }}")
+        for key, table in (("constants", node.constants), ("settings", node.settings)):
+            if table:
+                pairs = (f"{json.dumps(k)} = {_toml(v)}" for k, v in table.items())
+                lines.append(f"{key} = {{ {', '.join(pairs)} }}")
         lines += ["join = true"] if node.join else []
         lines += ["removed = true"] if node.id in config.removed else []
     return "\n".join(lines) + "\n"
@@ -523,7 +554,16 @@ def _config(data: Mapping[str, Any], base: Path) -> ClusterConfig:
         if not isinstance(url, str):
             raise ConfigError(f'[services]: `{name}` should be a URL, such as "sqlite:///data.db"')
     return ClusterConfig(
-        protocol, nodes, parameters, tls, zero, require_init, shared, removed, services=urls
+        protocol,
+        nodes,
+        parameters,
+        tls,
+        zero,
+        require_init,
+        shared,
+        removed,
+        services=urls,
+        settings=_table(data, "settings"),
     )
 
 
@@ -550,6 +590,7 @@ def _node(id: NodeId, data: object) -> NodeConfig:
         _optional(data, "metrics", id),
         constants,
         data.get("join", False),
+        _table(data, "settings"),
     )
 
 

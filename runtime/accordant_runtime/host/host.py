@@ -127,6 +127,7 @@ class Host:
         self.config = config.nodes[id]
         self.role = self.config.role
         self.options = options
+        self.settings = config.setting_values(module, id, options.settings)
         self.request_limit = options.message_limit // 2
         self.statistics = Statistics()
         self.registry = CollectorRegistry()
@@ -145,7 +146,7 @@ class Host:
         self._credentials: Credentials | None = None
         self._data = data
         self._application: Application = NoApplication() if application is None else application
-        self.bridge = Bridge(module, self._application)
+        self.bridge = Bridge(module, self._application, self.settings)
         self._sessions = Sessions(self, OPERATIONS, getattr(application, "operations", {}))
         self._listener = listener
         self._open_store = open_store

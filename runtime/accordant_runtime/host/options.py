@@ -30,7 +30,8 @@ class Options:
     adapters that go before those of the cluster file, and a call to one is unknown after
     `call_timeout` seconds. `rebind` has, by service, a recorded instance that is to be replaced by
     the one which this node is given. With `stop_on_older_state`, the node stops when a service has
-    gone back to a state older than one that it has seen.
+    gone back to a state older than one that it has seen. `settings` has values for the spec's
+    settings, which go before those of the cluster file.
     """
 
     insecure_listen: bool = False
@@ -50,6 +51,7 @@ class Options:
     call_timeout: float = 5.0
     rebind: Mapping[str, str] = field(default_factory=dict, repr=False, hash=False)
     stop_on_older_state: bool = False
+    settings: Mapping[str, int] = field(default_factory=dict, hash=False)
 
 
 DEFAULT_OPTIONS: Final = Options()

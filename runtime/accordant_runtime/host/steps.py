@@ -76,6 +76,7 @@ from accordant_runtime.host.timers import Timers
 from accordant_runtime.host.trace import Trace
 from accordant_runtime.host.violations import Violations
 from accordant_runtime.outbox import DISCARDED, Outbox
+from accordant_runtime.settings import tuned_delays
 from accordant_runtime.step import Deliver, Handled, Recover, Request, Start, Timeout, answered
 from accordant_runtime.storage.files import ValueFile
 from accordant_runtime.storage.store import NOTES, Store
@@ -92,6 +93,7 @@ class Stepped(Protocol):
     id: NodeId
     role: str
     module: Module
+    settings: dict[str, int]
     code: Role
     statistics: Statistics
     logger: Any
@@ -118,6 +120,7 @@ class Batch:
     __slots__ = (
         "callers",
         "calls",
+        "delays",
         "files",
         "inbox",
         "links",
@@ -154,6 +157,7 @@ class Batch:
         self.callers: Callers
         self.origin: Origin | None = None
         self.sites: Container[type] = ()
+        self.delays: Mapping[type, tuple[int, int]] = {}
         self.calls: list[tuple[int, Call]] = []
         self.inbox: list[Event] = []
         self.size = 0
@@ -199,9 +203,10 @@ class Batch:
         """Start a timer."""
         if if_idle(effect) and self.timers.is_armed(effect.timer):
             return
-        self.timers.arm(effect.timer, effect.low, effect.high)
+        low, high = self.delays.get(effect.timer.__class__) or (effect.low, effect.high)
+        self.timers.arm(effect.timer, low, high)
         if self.running is not None:
-            self.running.arm(effect.timer, effect.low, effect.high)
+            self.running.arm(effect.timer, low, high)
 
     def disarm(self, node: NodeId, effect: Disarm) -> None:
         """Stop a timer."""
@@ -282,6 +287,7 @@ class Steps:
         node.callers.begin(node.code, notes, self._batch.note, store.files.fingerprint)
         calls = node.service_calls.calls
         self._batch.sites = calls.sites
+        self._batch.delays = tuned_delays(node.module, node.settings)
         self._batch.open = self._open = OpenCalls(calls, node.id, notes, self._batch.note, pauses)
         for number, call in self._open.left():
             if beginning == "go on":

@@ -48,6 +48,13 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
         metavar="NAME=INSTANCE",
         help="replace this recorded instance of a service by the one that is given (repeatable)",
     )
+    add(
+        "--setting",
+        type=_pair,
+        action="append",
+        metavar="NAME=NUMBER",
+        help="this node's value for a setting of the spec (repeatable)",
+    )
     flag("--stop-on-older-state", "stop if a service has gone back to an older state")
     add("--role", metavar="ROLE", help="the node's role, if there is no cluster file")
     add(

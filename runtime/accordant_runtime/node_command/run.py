@@ -6,7 +6,7 @@ import argparse
 import asyncio
 import json
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from typing import Final, TypeAlias
@@ -69,6 +69,7 @@ def run(options: argparse.Namespace, check: StateCheck | None = None) -> int:
     if len(settings.rebind) < len(options.rebind or ()):
         raise ConfigError("--rebind names one service twice")
     settings = replace(settings, stop_on_older_state=options.stop_on_older_state)
+    settings = replace(settings, settings=_settings(options.setting or ()))
     if options.call_timeout is not None:
         settings = replace(settings, call_timeout=options.call_timeout)
     if options.outbox_limit is not None:
@@ -76,6 +77,19 @@ def run(options: argparse.Namespace, check: StateCheck | None = None) -> int:
     return run_node(
         module, options.id, config, options.data, options.app, settings, options.log_level
     )
+
+
+def _settings(pairs: Iterable[tuple[str, str]]) -> dict[str, int]:
+    """Return the values of `--setting`."""
+    values: dict[str, int] = {}
+    for name, text in pairs:
+        if name in values:
+            raise ConfigError(f"--setting names `{name}` twice")
+        try:
+            values[name] = int(text)
+        except ValueError:
+            raise ConfigError(f"--setting {name}: {text!r} is not a whole number") from None
+    return values
 
 
 def _config(module: Module, options: argparse.Namespace) -> ClusterConfig:

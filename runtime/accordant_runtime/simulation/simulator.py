@@ -12,6 +12,7 @@ they relate to what was proved, is told in docs/testing.md.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -38,6 +39,7 @@ from accordant_runtime.membership import ClusterError, nodes
 from accordant_runtime.node import Node
 from accordant_runtime.payload_boundary import boundary_of, pack_constants, pack_simulated
 from accordant_runtime.schedule import Schedule, schedule_for
+from accordant_runtime.settings import RandomSettings
 from accordant_runtime.shared import check_shared
 from accordant_runtime.simulation.byzantine import Adversary
 from accordant_runtime.simulation.calling import Calling
@@ -89,6 +91,9 @@ Told = TimedOutput  # its former name
 
 _PUT_OFF: Final = (10_000, 50_000)
 """How long an event waits that may not happen yet, in microseconds."""
+
+_PROCESS_LIFETIME: Final = 1_000_000
+"""Microseconds after which a node that does not crash gets new settings."""
 
 _TRIES: Final = 100
 """How often the application is asked, until it answers what the spec assumes that it does."""
@@ -237,6 +242,8 @@ class Simulation:
             stopping(module),
         )
         self._draws, self._fresh = draws(module), Fresh()
+        self._settings = RandomSettings(module, seed)
+        self._restarts = Counter[NodeId]()
         self._calling: Calling | None = None
         if (calls := Calls(module)).sites:
             services, random = service_nodes(module, cluster), Random(f"{seed}:calls")
@@ -382,6 +389,7 @@ class Simulation:
             return Start(node.id)
         if kind == RESTART:
             node.boot()
+            self._restarts[node.id] += 1
             self._world.tell_again(node)
             self._world.release()
             self._witness.after(self._world.now, Restart(node.id), node.code, ())
@@ -435,6 +443,12 @@ class Simulation:
         world.schedule(later, kind, node, content, about)
         return False
 
+    def _process(self, node: Node) -> tuple[NodeId, int]:
+        """Return what tells a node's processes apart. Where a restart is a pause, time does."""
+        if node.role in self._module.NEVER_CRASHES or node.role in stopping(self._module):
+            return node.id, self._world.now // _PROCESS_LIFETIME
+        return node.id, self._restarts[node.id]
+
     def _schedule_request(self) -> None:
         arrival = self._workload.next(self._clients)
         if arrival is not None:
@@ -459,6 +473,8 @@ class Simulation:
         def answer(name: str, question: Message) -> object:
             if name in self._draws:
                 return boundary.pack_answer(name, self._fresh(self._draws[name]))
+            if name in self._settings:
+                return self._settings.value(self._process(node), name)
             # Under the bare name, the answer counts for the questions that have none yet.
             for _ in range(_TRIES):
                 given = self._application.answer(

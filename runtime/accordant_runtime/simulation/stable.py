@@ -42,6 +42,7 @@ from accordant_runtime.membership import by_role
 from accordant_runtime.node import Node
 from accordant_runtime.random_values import Pool, drawer
 from accordant_runtime.schedule import Schedule
+from accordant_runtime.settings import RandomSettings
 from accordant_runtime.simulation.byzantine import collect_values
 from accordant_runtime.simulation.open_calls import Awaited, Fresh
 from accordant_runtime.simulation.replay import Player, Unanswered
@@ -242,6 +243,7 @@ class StablePhase:
         self._requests: list[Request] = []
         self._offered_at = -1
         self._draws, self.fresh = draws(module), Fresh(schedule.steps)
+        self._settings = RandomSettings(module, self._seed)
         self._calls: dict[Call, _Timing] = {}
         down = (node for node in player.nodes.values() if not node.up)
         self.stopped = [
@@ -441,6 +443,9 @@ class StablePhase:
             name = question_of(key)
             if name in self._draws:
                 yield key, self.fresh(self._draws[name])
+                continue
+            if name in self._settings:
+                yield key, self._settings.value(node, name)
                 continue
             same = self._steady and name not in self._fairness.fair
             random = Random(f"{self._seed}:{node}:{key}:{attempt}") if same else self._random

@@ -46,6 +46,7 @@ class Sleep(Waiting, frozen=True, kw_only=True):
     """`await sleep(low, high)`."""
 
     delay: tuple[int, int]
+    tuned: checked.Tuned | None = None
 
 
 class Inline(Waiting, frozen=True, kw_only=True):

@@ -366,7 +366,9 @@ class TaskRewrite:
         node, timers = site.node, self._symbols.timers[self._role.name]
         assert isinstance(node, control.Sleep)
         name, doc = self._labels[site], self._doc(site, "ends")
-        timer = checked.Timer(name, self._role, self._fields(site), node.delay, doc, node.span)
+        timer = checked.Timer(
+            name, self._role, self._fields(site), node.delay, doc, node.span, node.tuned
+        )
         return timers.setdefault(name, timer)
 
     def _resume(self, one: _Resumed) -> checked.Handler:

@@ -10,7 +10,7 @@ from msgspec import structs
 
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
-from accordant.typecheck import checked, formulas, integers, lists, terms, walk
+from accordant.typecheck import checked, formulas, integers, lists, settings, terms, walk
 from accordant.typecheck.declarations import is_service, kind_of
 from accordant.typecheck.error_type import ERROR, broken
 from accordant.typecheck.loops import resolve_loops
@@ -250,11 +250,17 @@ class Sequential(Statements):
         )
 
     def _sleep(self, node: tree.AwaitExpression, call: tree.CallExpression) -> checked.Statement:
-        delays = [integers.constant(self.code.check(one, INT)) for one in call.arguments]
+        values = [self.code.check(one, INT) for one in call.arguments]
+        delays = [settings.name_of(value) or integers.constant(value) for value in values]
         known = [delay for delay in delays if delay is not None]
-        if known == delays and len(known) in (1, 2) and 0 <= known[0] <= known[-1]:
-            return control.Sleep((), node.span, delay=(known[0], known[-1]))
-        help_ = "write constant milliseconds, the minimum first: `await sleep(50, 100)`"
+        if known == delays and len(known) in (1, 2):
+            delay, tuned = settings.widest(self.code.symbols, (known[0], known[-1]))
+            if 0 <= delay[0] <= delay[1]:
+                return control.Sleep((), node.span, delay=delay, tuned=tuned)
+        help_ = (
+            "write constant milliseconds or the name of a `setting`, the minimum first: "
+            "`await sleep(50, 100)`. For a computed time, loop: `while now < end: await sleep(50)`"
+        )
         self.code.error(Code.BAD_DELAY, "this is not a range of delays", call.span, help_)
         return control.Broken((), node.span)
 

@@ -10,8 +10,8 @@ const WORDS = new Set(`
   includes inductive initial invariant is leads let linearizable list map meanwhile message most
   network never none not object of on opaque operation option or ordered output owned parameter pick
   possible procedure proof protocol quorum record recover reply request requested require return
-  role safety scenario send sent service set shrinks single some start state stops survives timeout
-  timer to total true try union unreachable violation volatile when where while with without`.trim().split(/\s+/));
+  role safety scenario send sent service set setting shrinks single some start state stops survives
+  timeout timer to total true try union unreachable violation volatile when where while with without`.trim().split(/\s+/));
 
 /** How the names of what leans on a region begin. */
 const LEANING = {
