@@ -14,9 +14,11 @@ from accordant_runtime.host.config import read_config
 from accordant_runtime.settings import RandomSettings, tuned_delays
 
 from tests.features.live_upgrades.versions import build
+from tests.fuzz.services import examine
 from tests.manual import read
 from tests.upgrade.verified import edited
 
+SEEDS = (3, 4, 5)
 SECTION = read("docs/language.md#settings")
 LEASES = SECTION.partition("```accord\n")[2].partition("```")[0]
 
@@ -101,6 +103,23 @@ def test_the_independent_checks_and_the_simulator_accept_every_use(tmp_path):
         done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
     assert "Validated: yes" in (tmp_path / "generated/limits.py").read_text()
+
+
+@pytest.mark.ci
+def test_the_engines_agree_on_random_specs():
+    for seed in SEEDS:
+        outcome = examine(seed, ["code"], settings=True)
+        assert not outcome.findings, "\n".join([outcome.text, *outcome.findings])
+
+
+@pytest.mark.ci
+def test_an_upgrade_is_proved_for_the_ranges_of_both_versions(tmp_path):
+    old = tmp_path / "old.accord"
+    old.write_text(LEASES)
+    narrower = edited(LEASES, ("1000 to 60000", "1000 to 9000"))
+    assert verified(tmp_path, narrower, previous=old, mode="rolling").ok
+    stricter = edited(narrower, ("now + 60000", "now + 9000"))
+    assert verified(tmp_path, stricter, previous=old, mode="rolling").status == "refuted"
 
 
 def test_the_range_is_part_of_the_version_and_the_default_is_not():
@@ -199,8 +218,8 @@ def test_each_simulated_process_has_its_own_value(limits):
         ("sleep(pause)", "sleep(2 * pause)", "this is not a range of delays"),
         ("1 to 600000", "-1 to 600000", "this is not a range of delays"),
         (
-            "role Node",
-            "service Store:\n    operation get(): int = capped(5)\n\nrole Node",
+            "        arm alarm\n",
+            "        await Store.get()\nservice Store:\n    operation get(): int = capped(5)\n",
             "a service can't read the setting `limit`",
         ),
     ],

@@ -1,6 +1,6 @@
 """Compare the engines on tiny random specs with services, tasks and sequential loops:
 
-    python -m tests.fuzz.services FIRST COUNT [--outlines | --data | --choices]
+    python -m tests.fuzz.services FIRST COUNT [--outlines | --data | --choices | --settings]
 
 Model and code come from one rewrite of the tasks, and the interpreter runs them as written. For
 each seed, the interpreter and the model checker's transition relation take random executions in
@@ -14,6 +14,7 @@ seeds get further checks, as `SHARES` says:
 
 With `--outlines` the specs have true and false outlines, which must also leave the code as it is.
 With `--data` they have the constructs of `data_specs`, and with `--choices` also `first`.
+With `--settings` their roles read settings.
 
 The exit code is 1 if there is a finding.
 """
@@ -59,6 +60,7 @@ from tests.fuzz.outline_specs import OutlinedSpec
 from tests.fuzz.proofs import Quick, hasty
 from tests.fuzz.service_specs import ServiceSpec, Stuck
 from tests.fuzz.service_steps import Values, Walk, differences
+from tests.fuzz.setting_specs import SettingSpec
 
 SHARES = {"code": 3, "prover": 16, "search": 5, "validator": 31}
 """Each check is made if this number divides the seed."""
@@ -215,6 +217,7 @@ def examine(
     outlines: bool = False,
     data: bool = False,
     first: bool = False,
+    settings: bool = False,
 ) -> Outcome:
     """Return the outcome of a seed, with its share of the further checks or with these."""
     outcome = Outcome(seed)
@@ -226,6 +229,8 @@ def examine(
             kind = DataSpec if data else ServiceSpec
             if first:
                 kind = FirstSpec
+            if settings:
+                kind = SettingSpec
             spec = spec_of_seed(seed, outcome.counts, OutlinedSpec if outlines else kind)
         outcome.text, comparison = spec.source.text, Comparison(spec, outcome)
         for name in ("lockstep", *checks):
@@ -251,11 +256,18 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("--outlines", action="store_true", help="give the specs outlines")
     parser.add_argument("--data", action="store_true", help="give the specs tables and products")
     parser.add_argument("--choices", action="store_true", help="let the specs choose with `first`")
+    parser.add_argument("--settings", action="store_true", help="let the roles read settings")
     given, counts = parser.parse_args(arguments), Counter[str]()
     for done, seed in enumerate(range(given.first, given.first + given.count), 1):
         outcome = Outcome(seed, counts=Counter({"given up": 1}))
         with suppress(TimeoutError), limited(_LONGEST):  # the limit can strike after the end
-            outcome = examine(seed, outlines=given.outlines, data=given.data, first=given.choices)
+            outcome = examine(
+                seed,
+                outlines=given.outlines,
+                data=given.data,
+                first=given.choices,
+                settings=given.settings,
+            )
         counts.update({**outcome.counts, "specs": 1, "findings": len(outcome.findings)})
         counts.update(
             f"with {f}" for f, re_ in FEATURES.items() if re.search(re_, outcome.text, re.M)

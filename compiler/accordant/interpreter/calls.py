@@ -295,13 +295,18 @@ def _aggregate(node: tree.AggregateExpression, scope: Scope, expected: Type) -> 
 
 
 def setting(name: str, declared: tree.SettingRange) -> Code:
-    """Return a setting: any value of its range, which stays the same during a step."""
+    """Return a setting: any value of its range, which stays the same during a step.
+
+    A search is offered the default and the values at the ends. A given execution may have any.
+    """
+    near = (declared.low, declared.low + 1, declared.default, declared.high - 1, declared.high)
+    offered = sorted({value for value in near if declared.low <= value <= declared.high})
 
     def run(frame: Frame) -> Value:
         assert frame.activation is not None
         answers = frame.activation.answers
         if name not in answers:
-            answers[name] = frame.choose(f"ask {name}", INT, ())
+            answers[name] = frame.choose(f"ask {name}", INT, offered)
         return max(declared.low, min(answers[name], declared.high))
 
     return Code(INT, run)
