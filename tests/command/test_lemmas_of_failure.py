@@ -8,7 +8,8 @@ import accordant
 import pytest
 from accordant.frontend import compile_file
 from accordant.inference.declaration import Declaration
-from accordant.inference.find import STALLED, Found, Options, find
+from accordant.inference.find import Found, Options, find
+from accordant.inference.patience import STALLED
 from accordant.pipeline import derived_selection, lemmas, unfinished
 from accordant.pipeline.declarations import extended
 

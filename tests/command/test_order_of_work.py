@@ -5,6 +5,7 @@ import sys
 import tomllib
 from dataclasses import dataclass
 from pathlib import Path
+from types import SimpleNamespace
 
 import accordant
 import pytest
@@ -16,6 +17,7 @@ from accordant.inference.first_try import first_try
 from accordant.inference.source import Options
 from accordant.options.settings import VerifySettings
 from accordant.pipeline import derived_selection, last_run, lemmas
+from accordant.pipeline.claims import VerifyOptions
 from accordant.pipeline.guesses import Guesses
 from accordant.pipeline.proof import infer_seconds
 
@@ -243,6 +245,31 @@ def test_a_stalled_proof_stops_both_searches_and_says_so(verify, monkeypatch):
     result = verify(REGISTRATION, timeout=3000)
     assert result.status == "not inductive"
     assert "nothing had improved for a while" in result.text
+
+
+@pytest.mark.parametrize(("work", "attempts"), [(1.0, 3), (10.0, 2), (20.0, 1)])
+def test_attempts_with_other_seeds_share_one_patience(monkeypatch, work, attempts):
+    seeds = []
+
+    def exhausted(one, options, *rest):
+        seeds.append(options.seed)
+        return find.Found((), False, "no candidates", exhausted=True, work=work)
+
+    monkeypatch.setattr(lemmas, "find_beside", exhausted)
+    search = SimpleNamespace(has_ended=False)
+    lemmas._attempts(None, VerifyOptions(timeout=300), search, None, 300, {"safe"}, False)
+    assert len(set(seeds)) == attempts
+
+
+@pytest.mark.ci
+@pytest.mark.usefixtures("without_derived_lemmas")
+def test_a_search_for_bugs_that_is_stopped_after_the_last_candidate_says_so(verify, monkeypatch):
+    exhausted = find.Found((), False, "no candidates", exhausted=True)
+    monkeypatch.setattr(lemmas, "patience_for", lambda seconds: 0.01)
+    monkeypatch.setattr(lemmas, "_attempts", lambda *_: exhausted)
+    monkeypatch.setattr(Guesses, "first_try", lambda self: None)
+    result = verify(REGISTRATION, timeout=3000)
+    assert "no candidates; nothing had improved for a while" in result.text
 
 
 @pytest.mark.ci

@@ -23,7 +23,7 @@ from dataclasses import replace
 from functools import partial
 
 from accordant.deadline import OutOfTime, limited, meter, time_left
-from accordant.inference.patience import Progress, UntilStalled
+from accordant.inference.patience import STALLED, Progress, UntilStalled
 from accordant.inference.printing.formulas import Inexpressible
 from accordant.inference.sampling import sizes
 from accordant.inference.schedule import scheduled
@@ -32,8 +32,6 @@ from accordant.inference.source import Found as Found
 from accordant.inference.source import Options as Options
 from accordant.model.system import Assertion, Model, Property
 from accordant.turns import in_turns
-
-STALLED = "nothing had improved for a while, so the search was stopped early"
 
 _LIKELY = 1000
 """The most candidates in `Found.likely`."""

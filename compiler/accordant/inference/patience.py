@@ -16,6 +16,8 @@ _PATIENCE = 60.0
 _USUAL_SECONDS = 300.0
 """A longer time limit than this raises the patience in proportion."""
 
+STALLED = "nothing had improved for a while, so the search was stopped early"
+
 
 def patience_for(seconds: float) -> float:
     """Return the work without an improvement after which a search with a time limit ends."""

@@ -22,7 +22,7 @@ from accordant.describe.infer import exhausted_note, postponed_notes
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled
 from accordant.inference.declaration import Declaration
-from accordant.inference.patience import patience_for
+from accordant.inference.patience import STALLED, patience_for
 from accordant.model.claims import selects_all
 from accordant.model.system import Model
 from accordant.modelcheck.background import Beside, Question
@@ -74,6 +74,9 @@ _SCENARIO_SHARE = 0.25
 
 _RETRIES = 2
 """Inference that has run out of candidates gets so many further seeds."""
+
+_RETRY_PATIENCE = 0.25
+"""No further seed is tried once the attempts so far have spent this share of the patience."""
 
 _USUAL_ACTIONS = 12
 """With so many actions, the search for executions has the same patience as inference."""
@@ -231,6 +234,9 @@ def _verify_with_found(
                     announce(exhausted_note(open_ - {*found.proved}, left))
                 progress(0, 1, "searching for a counterexample to the unproved properties")
                 search.wait(until.remaining, max(0.0, more))
+                if found.exhausted and not search.has_ended and until.remaining > 0:
+                    reason = f"{inferred.reason}; {STALLED}"
+                    inferred = structs.replace(inferred, reason=reason, stalled=True)
             report = _with_answers(report, search.answers)
     if unproved and is_hurried and not options.quick and report.status != "refuted":
         report = _with_liveness_again(report, options, progress)
@@ -342,17 +348,20 @@ def _attempts(
 ) -> Found | None:
     """Infer with one seed after another while `search` runs; return the best result.
 
-    Which lemmas come first is a matter of luck, and some lead nowhere. See also `find_beside`.
+    Which lemmas come first is a matter of luck, and some lead nowhere. The attempts share one
+    patience, so only a short one is repeated. See also `find_beside`.
     """
     deadline = Deadline(seconds)
     best = find_beside(one, options, search, progress, seconds, simplify)
     first = max(LEAST_SECONDS, seconds - deadline.remaining)
+    work = 0.0 if best is None else best.work
     for retries in count():
         if best is None or best.complete or wanted <= {*best.proved}:
             break
         if (
             search.has_ended
             or best.stalled
+            or work > _RETRY_PATIENCE * patience_for(options.timeout)
             or deadline.remaining < first
             or (best.exhausted and retries >= _RETRIES)
         ):
@@ -362,6 +371,7 @@ def _attempts(
         found = find_beside(one, options, search, progress, deadline.remaining, simplify)
         if found is None or found.complete or len(found.proved) > len(best.proved):
             best = found
+        work += 0.0 if found is None else found.work
     return best
 
 
