@@ -90,6 +90,14 @@ def variables():
 
 
 @cache
+def locking():
+    """Return `variables` as an earlier release has built it, so that `now` locks the service."""
+    service = declared(module_of(compile_spec(VARIABLES).protocol))
+    del service.module.Store._INDEXES
+    return service
+
+
+@cache
 def of_text(text=COUNTER, name="Store", **sizes):
     return declared(module_of(compile_text(text).protocol), name, **sizes)
 
@@ -327,11 +335,11 @@ def test_only_the_operations_that_build_names_scan(tmp_path, monkeypatch):
 
 
 def test_build_prints_the_scans(tmp_path):
-    spec = ROOT / "specs" / "job_queue.accord"
+    spec = ROOT / "tests" / "services" / "specs" / "searches.accord"
     result = accordant.build(spec, output=tmp_path, unproved=True)
-    [note] = (note for note in result.data["notes"] if note["kind"] == "scan")
-    assert "job in open" in spec.read_text().splitlines()[note["line"] - 1]
-    assert f"{note['line']}: note: `Database.claim` scans `open`" in result.text
+    [note, *_] = (note for note in result.data["notes"] if note["kind"] == "scan")
+    assert "due := {}" in spec.read_text().splitlines()[note["line"] - 1]
+    assert f"{note['line']}: note: `Store.reset` scans `due`" in result.text
     assert "in memory" not in result.text
 
 
@@ -408,7 +416,7 @@ def test_now_never_decreases(url):
     """The second connection's clock is an hour behind, and the first call writes no variable."""
 
     async def main():
-        async with opened(variables(), url) as one, opened(variables(), url) as late:
+        async with opened(locking(), url) as one, opened(locking(), url) as late:
             own = re.sub(r' FROM (?=["$])', " - 3600000000 FROM ", late._database.sql["rows"])
             late._database.sql = {**late._database.sql, "rows": own}
             gate, before = Gate(one), time.time() * 1000
@@ -492,7 +500,7 @@ def test_a_paused_client_loses_its_locks():
     hasty = f"{url}?options=-c%20idle_in_transaction_session_timeout%3D500"
 
     async def main():
-        async with opened(variables(), hasty) as paused, opened(variables(), url) as other:
+        async with opened(locking(), hasty) as paused, opened(locking(), url) as other:
             show = [("SHOW idle_in_transaction_session_timeout", ())]
             assert await other._ask(lambda: other._database.run(show)) == [[("5s",)]]
             gate = Gate(paused)
@@ -586,8 +594,8 @@ def test_other_state_is_refused(url):
     sql(url, "DROP TABLE tally__store__left")
     with pytest.raises(ServiceError, match="tally__store__left"):
         call(service, url, "go_right")
-    sql(url, """UPDATE tally__store SET value = replace(value, '"format":1', '"format":3')""")
-    with pytest.raises(ServiceError, match="has the format 3"):
+    sql(url, """UPDATE tally__store SET value = replace(value, '"format":1', '"format":9')""")
+    with pytest.raises(ServiceError, match="has the format 9"):
         call(service, url, "add")
     sql(url, "DROP TABLE tally__store")
     with pytest.raises(ServiceError, match="already exists"):

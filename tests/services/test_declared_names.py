@@ -15,7 +15,8 @@ from tests.compiling import compile_text
 from tests.services.test_databases import call, of_text, sql, url  # noqa: F401
 
 NAMES = """_outputs outputs __outputs _Outputs _outputs_ identity clock records objects keys id key
-    _loader loader _choose _pick _sets _lists cluster step mro VARIABLES log _log_items __class__"""
+    _loader loader _choose _pick _index _INDEXES _entry_0
+    _sets _lists cluster step mro VARIABLES log _log_items __class__"""
 
 STOCK = """protocol Shop
 request Take

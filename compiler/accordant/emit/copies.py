@@ -69,14 +69,14 @@ def _inlined(let: object, rest: Statements) -> Statements | None:
         for node in nodes
     ):
         return None
-    if _used_after_write(rest, number, variables_read((value,))):
+    if is_used_after_write(rest, number, variables_read((value,))):
         return None
     return rewritten(
         rest, lambda n: value if isinstance(n, checked.Local) and n.binding.number == number else n
     )
 
 
-def _used_after_write(statements: Statements, number: int, read: frozenset[str]) -> bool:
+def is_used_after_write(statements: Statements, number: int, read: frozenset[str]) -> bool:
     """Whether the local `number` may be used after one of the variables `read` has changed."""
     for index, statement in enumerate(statements):
         if not any(
@@ -87,7 +87,7 @@ def _used_after_write(statements: Statements, number: int, read: frozenset[str])
         after = statements[index + 1 :]
         if isinstance(statement, checked.If):
             bodies = (*(branch.body for branch in statement.branches), statement.otherwise)
-            if any(_used_after_write(body, number, read) for body in bodies):
+            if any(is_used_after_write(body, number, read) for body in bodies):
                 return True
         elif not isinstance(statement, checked.Assign):
             after = (statement, *after)

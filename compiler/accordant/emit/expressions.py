@@ -8,9 +8,9 @@ embeds it knows whether parentheses are due.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Literal, TypeAlias, assert_never
+from typing import Any, Literal, TypeAlias, assert_never
 
 from accordant.emit import types
 from accordant.emit.precedence import Strength
@@ -89,6 +89,8 @@ class Expressions:
     locals: dict[int, str] = field(default_factory=dict)
     cluster: str = "self.cluster"
     keys: Mapping[str, str] = field(default_factory=dict)  # of answers; see `answer_keys`
+    narrowed: Callable[[Expressions, Any], Any] | None = None  # in a service; see `Indexes`
+    searches: dict[int, Code] = field(default_factory=dict)  # for the locals that `narrowed` makes
 
     def text(self, node: checked.Expression) -> str:
         """Return the text of an expression that stands alone."""
@@ -127,10 +129,11 @@ class Expressions:
 
     def code(self, node: checked.Expression) -> Code:
         """Return an expression."""
+        if self.narrowed is not None and not isinstance(node, checked.Compare):
+            node = self.narrowed(self, node)
         match node:
             case checked.Local(binding=binding):
-                text = self.locals[binding.number]
-                return Code(text)
+                return self.searches.get(binding.number) or Code(self.locals[binding.number])
             case checked.SelfNode():
                 return Code("self.id")
             case checked.SingleNode(type=role):
@@ -570,6 +573,8 @@ class Expressions:
 
     def compare(self, node: checked.Compare) -> Code:
         """Return a comparison, with a constant on its right."""
+        if self.narrowed is not None:
+            node = self.narrowed(self, node)
         operator, left, right = node.operator, node.left, node.right
         if is_constant(left) and not is_constant(right):
             operator, left, right = _MIRRORED[operator], right, left

@@ -10,6 +10,7 @@ from accordant.emit.copies import without_copies
 from accordant.emit.effects import durability
 from accordant.emit.expressions import Expressions
 from accordant.emit.frame import Lines
+from accordant.emit.indexes import Indexes
 from accordant.emit.names import Scope
 from accordant.emit.scopes import Names
 from accordant.emit.simplify import executable
@@ -42,6 +43,7 @@ class HandlerWriter:
         self.place = place
         self._initial = {(role.type.name, v.name): v.initial for v in role.variables}
         self._keys = answer_keys(role)
+        self.indexes: Indexes | None = None  # set while the methods of a service are written
 
     def reads_clock(self, handler: checked.Handler) -> bool:
         """Whether the method of a handler takes `now`."""
@@ -54,6 +56,7 @@ class HandlerWriter:
             self.role.type,
             {quorum.type.name: quorum for quorum in self.protocol.quorums},
             self._initial,
+            narrowed=None if self.indexes is None else self.indexes.narrowed,
         )
 
     def write(self, handler: checked.Handler) -> list[str]:

@@ -57,7 +57,7 @@ _IMPORTS = {
 _PRIVATE_IMPORTS = {
     "collections.abc": ("Callable", "Sequence"),
     "dataclasses": ("field",),
-    "typing": ("Protocol", "TypeVar", "no_type_check"),
+    "typing": ("Any", "Protocol", "TypeVar", "no_type_check"),
     "warnings": ("warn",),
 }
 """Imported with a leading underscore, so that a spec may use these names."""
@@ -246,7 +246,7 @@ class ModuleWriter:
         if driven and ("if not choices" in text or "assert False" in text):
             lines.append("# A `pick` that can't be refused asserts that it has a candidate.")
             lines.append("# ruff: noqa: B011, PT015, RET501")
-        if "def _defined(" in text:
+        if "def _defined(" in text or "_index.find(" in text:
             lines += ["# Each lambda is called at once.", "# ruff: noqa: B023"]
         return [*lines, ""] if lines else []
 

@@ -7,6 +7,7 @@ from accordant.emit.effects import durability
 from accordant.emit.expressions import Expressions
 from accordant.emit.frame import Lines
 from accordant.emit.handlers import HandlerWriter, rendered
+from accordant.emit.indexes import Indexes
 from accordant.emit.lists import holds_lists
 from accordant.emit.opaque import check_opaques
 from accordant.emit.routines import methods
@@ -64,11 +65,22 @@ class RoleWriter:
             lines += ["", *method()]
         for handler in self.role.handlers:
             lines += ["", *self.handlers.write(handler)]
-        lines += methods(self.handlers)
+        if events and self.role.service:
+            lines += self.operations()
+        else:
+            lines += methods(self.handlers)
         if any("self._pick(" in line for line in lines):
             lines += ["", "    def _pick(self, choices: _Sequence[_V]) -> _V:"]
             lines += docstring("Return what a `pick` takes. The simulator tries others.", " " * 8)
             lines += ["        return choices[0]"]
+        return lines
+
+    def operations(self) -> list[str]:
+        """Return the routines of a service, and its indexes if it has any or reads `now`."""
+        indexes = self.handlers.indexes = Indexes(self.role, self.names, self.handlers.expressions)
+        lines = methods(self.handlers)
+        if indexes.searches or any(map(self.handlers.reads_clock, self.role.handlers)):
+            lines += indexes.members()
         return lines
 
     # --- state ---

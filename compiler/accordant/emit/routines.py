@@ -9,6 +9,7 @@ from accordant.emit.effects import durability
 from accordant.emit.frame import Frame, Lines
 from accordant.emit.handlers import HandlerWriter, rendered
 from accordant.emit.names import Scope
+from accordant.emit.scans import has_search, service_code
 from accordant.emit.scopes import Names
 from accordant.emit.simplify import called, executable, walk
 from accordant.emit.statements import Body
@@ -59,11 +60,17 @@ def _function(writer: HandlerWriter, function: checked.Function) -> list[str]:
 def _procedure(writer: HandlerWriter, procedure: checked.Procedure) -> list[str]:
     kept = durability(writer.protocol, writer.role)
     statements = without_copies(executable(procedure.body))
+    if writer.indexes is not None:
+        statements = service_code(writer.names, executable(procedure.body))
     scope = Scope(python_names.HANDLER, writer.names.globals)
     body = Body(writer.expressions(), scope, kept, None, statements)
     parameters = ["self", *_parameters(body, procedure)]
     parameters += [f"{name}: {name.capitalize()}" for name in kept.lists(statements)]
     parameters += ["now: int"] if needs_now(executable(procedure.body)) else []
+    searches = writer.indexes is not None and has_search(writer.names, statements)
+    if searches and "writes" in kept.lists(statements):
+        body.lines.add("if self._index:")
+        body.lines.items.append((1, "self._index.track(writes)"))
     name = writer.names.routine(writer.role.type, procedure.name)
     head = f"def {name}({', '.join(parameters)}) -> None:"
     return _definition(writer, procedure, head, body.write_procedure(), 4)

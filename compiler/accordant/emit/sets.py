@@ -106,7 +106,11 @@ def order_helper(protocol: checked.Protocol) -> str | None:
     return ORDER_HELPER if protocol.integers else None
 
 
+def order_of(element: Type) -> str:
+    """Return the name of the function by which `in_order` sorts."""
+    return "_order" if has_integer(element) or has_collection(element) else "repr"
+
+
 def in_order(values: str, element: Type) -> str:
     """Return code that lists `values` in an order that does not depend on hashes."""
-    key = "_order" if has_integer(element) or has_collection(element) else "repr"
-    return f"sorted({values}, key={key})"
+    return f"sorted({values}, key={order_of(element)})"

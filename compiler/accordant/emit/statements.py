@@ -549,7 +549,9 @@ class Body(Conditions):
         if statement.parts is not None:
             self.refer(statement.parts, name)  # in the condition
         choices = self.temporary("choices")
-        domain = self.expressions.in_order(statement.domain)
+        narrowed = self.expressions.narrowed
+        searched = statement if narrowed is None else narrowed(self.expressions, statement)
+        domain = self.expressions.in_order(searched.domain)
         if statement.condition is not None:
             condition = self.expressions.operand(statement.condition)
             domain = f"[{name} for {name} in {domain} if {condition}]"

@@ -230,6 +230,9 @@ class Interpreter(Machine):
                     return self._defined(self.part(subject, name), name)
                 if name in class_.getters:
                     return self._run(class_.getters[name], Arguments(()), subject)
+                match class_.attributes.get(name):  # no accepted code assigns to a class
+                    case ast.Constant(value=None):
+                        return NONE
             case Product(class_=Class() as class_):
                 if name in class_.fields:
                     return self.narrowed(content.parts[list(class_.fields).index(name)])

@@ -12,7 +12,6 @@ by which callers notice a restored backup. An entry does the same on every repli
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from hashlib import sha256
 from itertools import chain, count
@@ -30,6 +29,7 @@ from accordant_runtime.replicated.batch import (
     read_commands,
 )
 from accordant_runtime.replicated.declared_commands import REQUESTS, About, Nodes
+from accordant_runtime.replicated.declared_indexes import MemoryIndexes, pick_rank
 from accordant_runtime.replicated.declared_rows import NewerValue, Rows, View, decoded, encoded
 from accordant_runtime.replicated.errors import ReplicaError, described
 from accordant_runtime.services.declaration import Declaration, declared_with
@@ -63,6 +63,7 @@ class Machine:
         self.previous_nodes: Nodes | None = None
         self.declaration: Declaration
         self._view: View
+        self._indexes: MemoryIndexes  # of the newest version; the previous one scans
         self._previous: View | None = None
         self._code: Role | None = None  # None after a write by the previous version
         self._calls_without_code = 0
@@ -88,7 +89,9 @@ class Machine:
                 previous.own[write.variable, write.keys] = write.value
             else:
                 dormant.append(row)
-        self._code = _code_of(declaration, own)
+        code = _code_of(declaration, own)
+        self._indexes = MemoryIndexes(declaration, code, own)
+        self._code = code
         self._view = View(declaration, declaration, own)
         self._previous = previous
         self.about = about
@@ -229,7 +232,7 @@ class Machine:
         touched = False
 
         def pick(choices: Sequence[Any]) -> Any:
-            return min(choices, key=lambda c: c if type(c) is str else json.dumps(codec.encode(c)))
+            return min(choices, key=lambda candidate: pick_rank(codec, candidate))
 
         try:
             name, given = call
@@ -239,10 +242,11 @@ class Machine:
                 return commands.Failed(f"`{name}` must go through the log")
             shapes = zip(operation.parameters.values(), given, strict=True)
             arguments = tuple([codec.decode(shape, value) for shape, value in shapes])
-            touched = operation.changes and code is not None
-            ran = declaration.run(
-                code or view.code(), name, arguments, now=self.time, pick=pick, fresh=fresh
-            )
+            running = code or view.code()
+            if view is self._view:
+                self._indexes.attach(running)
+                touched = operation.changes
+            ran = declaration.run(running, name, arguments, now=self.time, pick=pick, fresh=fresh)
             result = codec.encode(ran.result)
             if keep and (record := declaration.record(name, arguments, self.time, ran)):
                 self.outputs += [*map(codec.encode_message, ran.outputs), {RECORD: record}]
@@ -252,12 +256,16 @@ class Machine:
             return commands.Refused(str(error))
         except Exception as error:
             if touched:  # the rows are as before the call
-                self._code = _code_of(declaration, self.rows)
+                self._code = code and _code_of(declaration, self.rows)
+                self._indexes.undo(self._code or view.code())
             return commands.Failed(f"it raised {described(error)}")
         if code is not None:
             self._store(ran.writes)
+            self._indexes.finish(ran.writes)
         elif ran.writes:
-            view.store(ran.writes)
+            stored = view.store(ran.writes)
+            self._indexes.attach(self._view.code())
+            self._indexes.finish(stored)
             if view is self._previous:
                 self._code = None
                 self._calls_without_code = 0

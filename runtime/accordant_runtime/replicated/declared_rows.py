@@ -92,8 +92,9 @@ class View:
         """Return the version's code for one call."""
         return Loader(self.declaration, by_variable(self.declaration, self._tables), self).code
 
-    def store(self, writes: Iterable[Write]) -> None:
-        """Apply the writes of a call."""
+    def store(self, writes: Iterable[Write]) -> list[Write]:
+        """Apply the writes of a call; return them with the keys that the rows have."""
+        stored = []
         for write in writes:
             if (variable := self._variables.get(write.variable)) is None:
                 continue  # the keys of a bucket follow from its objects
@@ -102,6 +103,8 @@ class View:
                 variable.rows.pop(at, None)
             else:
                 variable.rows[at] = variable.up.value(write.value)
+            stored.append(self.declaration.module.Write(*at, write.value, write.initial))
+        return stored
 
     def entry(self, table: Table, keys: Keys) -> Any:
         """Return the value of a row, or `ABSENT`."""

@@ -4,13 +4,14 @@ A thread runs all calls that wait in one transaction, one after the other, and a
 the commit. Each of them was open during all of it, so they are linearizable if transactions are.
 
 A transaction first locks the service's own table, which has its identity and clock. The lock is
-shared, except for a migration, for a repetition after a conflict, which therefore ends, and for
-operations that read `now`. These store the time that they have used even if they write nothing
-else, so `now` never decreases in the order of the transactions. And since no other transaction
-overlaps theirs, they can be said to take effect at the moment when the clock was read.
+shared, except for a migration, and for the last repetition after a conflict, which therefore ends.
+Operations that read `now` store the time that they have used even if they write nothing else, so it
+never decreases. They must take effect at the moment when the clock was read. In PostgreSQL,
+overlaps.py sees to that once a module has started that was built for it. Until then they lock the
+whole service, as all transactions do in SQLite.
 
-outcomes.py decides when a transaction is repeated, marks.py notices a state that has gone back, and
-records.py keeps the calls of traced nodes.
+outcomes.py decides when a transaction is repeated, marks.py notices a state that has gone back,
+index_upkeep.py keeps the indexes right, and records.py keeps the calls of traced nodes.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from __future__ import annotations
 import asyncio
 import threading
 import time
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
@@ -32,14 +33,18 @@ from accordant_runtime.calls import Values
 from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.contract import clock_drift
 from accordant_runtime.plain_json import PlainCodec
-from accordant_runtime.services import records
+from accordant_runtime.services import overlaps, records
 from accordant_runtime.services.connection import Caller, ServiceError, State, Unknown
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.identity import Identity, admit, stored_variables
+from accordant_runtime.services.identity import INDEXED_FORMAT, Identity, admit, stored_variables
+from accordant_runtime.services.index_rows import Behind, IndexRows, columns
+from accordant_runtime.services.index_upkeep import IndexUpkeep
+from accordant_runtime.services.indexes import Change, Searcher
 from accordant_runtime.services.lazy import Loader
 from accordant_runtime.services.marks import Marks, Seen
-from accordant_runtime.services.migration import migration_changes
+from accordant_runtime.services.migration import has_migration, migration_changes
 from accordant_runtime.services.outcomes import Committed, Draft, MaybeCommitted, commit
+from accordant_runtime.services.overlaps import Footprint, Turns, Way
 from accordant_runtime.services.tables import (
     Table,
     by_variable,
@@ -52,9 +57,11 @@ from accordant_runtime.services.tables import (
 )
 from accordant_runtime.services.transaction import (
     Changes,
+    Conflict,
     Database,
     Failure,
     Read,
+    Result,
     Statement,
     Transaction,
     Unusable,
@@ -95,7 +102,8 @@ class _Task(NamedTuple):
 class _Begun(NamedTuple):
     """An open transaction, with rows of the service's `own` table and the database's `clock` in µs.
 
-    `marks` are all of them, if the transaction has read them.
+    `marks` are all of them, and `work` is what remains for the indexes, if it has read these. If it
+    must be compared with later commits, `since` is the number of the last one before it.
     """
 
     rows: Transaction
@@ -103,15 +111,24 @@ class _Begun(NamedTuple):
     clock: int
     exclusive: bool
     marks: Seen | None
+    since: str | None
+    work: Result | None
 
 
 class _Effects(NamedTuple):
-    """What calls have returned and written, and their outputs and records if these are kept."""
+    """What calls have returned and written, and their outputs and records if these are kept.
+
+    `entries` has the changes of the module's indexes, unless it could not keep them right.
+    `footprint` has what was read of them in either case.
+    """
 
     results: list[object]
     changes: Changes
     outputs: list[tuple[str, str]]
     records: list[Json]
+    written: list[Change]
+    footprint: Footprint
+    entries: IndexRows | None = None
 
 
 def table_names(declaration: Declaration) -> list[str]:
@@ -137,6 +154,12 @@ class DatabaseConnection:
         timed = clock_drift(declaration.module) is not None
         self._timed = {name for name, one in declaration.operations.items() if timed and one.clock}
         self._identity = ""
+        self._upkeep = IndexUpkeep(database, declaration)
+        self._searching: set[str] = set()  # the operations that have searched an index
+        self._commits = table_name(declaration, "commits$")
+        self._turns = Turns()
+        self._compares = False  # whether overlaps.py applies
+        self._overlaps_timed = False
         # What each operation has read last time, with the positions of its arguments as keys.
         self._habits: dict[str, set[Read]] = {}
         self._queue: SimpleQueue[_Call | _Task] = SimpleQueue()
@@ -152,7 +175,7 @@ class DatabaseConnection:
     async def opened(self) -> DatabaseConnection:
         """Create, migrate or check the stored state. Raises `ServiceError`."""
         try:
-            self._adopt(await self._ask(partial(self._commit, lambda _: self._start())))
+            await self._ask(self._open_state)
         except BaseException as error:
             await self.close()
             raise ServiceError(str(error)) if isinstance(error, Unknown) else error from None
@@ -195,12 +218,39 @@ class DatabaseConnection:
         finally:
             self._open.discard(job.future)
 
-    def _adopt(self, identity: Identity) -> None:
-        self.instance, self._identity = identity.instance, identity.text
-        self._stored = tables_of(self._declaration, identity)
-        self._tables = by_variable(self._declaration, self._stored)
-
     # --- the thread ---
+
+    def _open_state(self) -> None:
+        identity = self._commit(lambda _: self._start())
+        self.instance = identity.instance
+        self._follow(identity, identity.text)
+        self._stored = tables_of(self._declaration, identity)
+        self._tables = self._upkeep.layout.tables = by_variable(self._declaration, self._stored)
+        self._habits = {}
+        self._upkeep.layout.usual.clear()
+        while self._upkeep.are_listed and self._commit(lambda _: self._index_work()):
+            pass
+
+    def _follow(self, identity: Identity, text: str) -> None:
+        self._identity = text
+        self._upkeep.adopt(identity)
+        self._compares = identity.format == INDEXED_FORMAT and not self._takes_turns
+        self._overlaps_timed = self._compares and identity.timed is True
+
+    def _index_work(self) -> _Draft[bool]:
+        """Do some of the work that remains for the indexes; return whether there was any."""
+        begun = self._begin(iter(()), (), Way.ALONE, changes=False)
+        statements = self._upkeep.next_work(begun.rows) if self._upkeep.are_listed else []
+        return Draft((bool(statements), self._marks.seen), statements)
+
+    def _drop_abandoned_indexes(self) -> None:
+        def find(_: bool) -> _Draft[list[str]]:
+            self._database.run([self._sql("setup")])
+            return Draft((self._upkeep.abandoned(), self._marks.seen))
+
+        with suppress(Exception):  # the next call meets the same problem, and reports it
+            if self._commit(find):
+                self._commit(lambda _: self._change_identity(self._upkeep.without_abandoned))
 
     def _serve(self) -> None:
         limit = _BATCH
@@ -212,6 +262,8 @@ class DatabaseConnection:
                 jobs.append(self._queue.get())
             if calls := [job for job in jobs if isinstance(job, _Call)]:
                 self._answer(self._run_calls(calls))
+                if self._upkeep.is_check_due():
+                    self._drop_abandoned_indexes()
             # Many long scans in one transaction would look like a paused client.
             slow = time.thread_time() - began > 1
             limit = max(len(jobs) // 2, 1) if slow else min(limit + 1, _BATCH)
@@ -223,8 +275,14 @@ class DatabaseConnection:
                         return
 
     def _run_calls(self, calls: Sequence[_Call]) -> _Answers:
+        transact = partial(self._transact, calls)
         try:
-            return self._commit(partial(self._transact, calls))
+            for _ in range(2):
+                with suppress(Behind):
+                    return self._commit(transact)
+                self._open_state()
+            self._upkeep.pause()
+            return self._commit(transact)
         except Exception as error:
             return [(call.future, self._public(error)) for call in calls]
 
@@ -268,17 +326,26 @@ class DatabaseConnection:
         run, sql = self._database.run, self._sql
         *_, exists = run([sql("setup"), sql("alone"), sql("exists", "", self._own)])
         stored = self._stored_identity() if exists else None
+        if self._identity:  # a running node must not migrate
+            self._admit(stored)
         identity, is_new = admit(self._declaration, stored, self.instance)
+        before = msgspec.json.decode(stored, type=Identity) if stored else None
+        migrated = before is not None and has_migration(self._declaration, before, identity)
+        identity = self._with_overlaps(self._upkeep.with_own(identity, migrated=migrated))
         seen = self._marks.check(run([self._marks.query()])[0]) if exists else {}
         names = table_names(self._declaration)
-        if is_new:
-            before = msgspec.json.decode(stored, type=Identity) if stored else None
+        if is_new or identity != before:
             had = (*before.variables, *before.removed) if before else ()
             new = (one for one in stored_variables(self._declaration) if one not in had)
             added = [variable_table(self._declaration, one) for one in new]
             create = self._database.sql["create"].format
             run([sql("exclusive")] if exists else [])
             run([(create(name, digest(name)[:32]), ()) for name in (added if exists else names)])
+            run(self._upkeep.changed(before, identity, migrated=migrated))
+            was_indexed = before is not None and before.format == INDEXED_FORMAT
+            if identity.format == INDEXED_FORMAT and not was_indexed and not self._takes_turns:
+                create = self._database.sql["create_commits"].format
+                run([(create(self._commits, digest(self._commits)[:32]), ())])
             changes: Changes = {}
             if before is not None:
                 changes = migration_changes(self._database, self._declaration, before, identity)
@@ -289,8 +356,18 @@ class DatabaseConnection:
                 ]
             )
         # These change nothing, but fail if a table or a right is missing.
+        if identity.format == INDEXED_FORMAT:
+            names.append(self._upkeep.layout.table)
+            run([] if self._takes_turns else [sql("check_commits", self._commits)])
         run([s for name in names for s in (sql("put", name, [], [], []), sql("delete", name, []))])
         return Draft((identity, seen))
+
+    def _with_overlaps(self, identity: Identity) -> Identity:
+        """Return an identity under which this module's operations with `now` overlap others."""
+        if self._takes_turns or not self._timed or not self._upkeep.indexes.are_described:
+            return identity
+        indexes = identity.listed_indexes
+        return msgspec.structs.replace(identity, format=INDEXED_FORMAT, indexes=indexes, timed=True)
 
     def _stored_identity(self) -> str:
         [rows] = self._database.run([self._sql("rows", "", ["identity"])])
@@ -302,44 +379,75 @@ class DatabaseConnection:
         old = self._admit(self._stored_identity())
         new = change(old)
         put = self._sql("put", "", ["identity"], ["null"], [new.text])
-        return Draft((None, self._marks.seen), [] if new == old else [put])
+        statements = [] if new == old else [*self._upkeep.changed(old, new), put]
+        return Draft((None, self._marks.seen), statements)
 
     def _admit(self, stored: str | None) -> Identity:
         """Return the stored identity, if this running node may still use it."""
         identity, is_new = admit(self._declaration, stored, self.instance)
         if is_new:
             raise Unusable("its state has gone back to an earlier version; restart this node")
-        self._identity = stored or identity.text
+        self._follow(identity, stored or identity.text)
         return identity
 
     def _begin(
-        self, reads: Iterator[Read], own: Sequence[str], *, exclusive: bool, changes: bool
+        self,
+        reads: Iterator[Read],
+        own: Sequence[str],
+        way: Way,
+        *,
+        changes: bool,
+        compared: bool = False,
+        searches: bool = False,
     ) -> _Begun:
         """Begin a transaction, which `changes` variables or not; check the identity and the marks.
 
-        It reads only the rows of the service's `own` table that it needs. Given more than two,
-        PostgreSQL would watch their whole page, on which every writer's mark changes.
+        It is serializable unless it is `compared` with others (overlaps.py). It reads only the rows
+        of the service's `own` table that it needs. Given more than two, PostgreSQL would watch
+        their whole page, on which every writer's mark changes.
         """
         marks = self._marks
         sql = self._sql
-        exclusive = exclusive or self._takes_turns or marks.crowded
+        exclusive = way is Way.ALONE or self._takes_turns or marks.crowded
         # Writers that overlap would conflict if each read the others' marks in its transaction.
         all_inside = not changes or marks.crowded or (exclusive and not marks.own_suffices)
         all_before = not all_inside and not marks.own_suffices
         first = [sql("setup"), marks.query(), sql("commit")] if all_before else []
-        first += [sql("begin"), sql("exclusive" if exclusive else "shared")]
+        first.append(sql("setup" if compared else "begin"))
+        in_turn = way is Way.IN_TURN and not exclusive
+        first += [sql("turn", self._commits)] if in_turn else []
+        first.append(sql("exclusive" if exclusive else "shared"))
+        since = sql("since", self._commits) if compared and not exclusive else None
+        work = self._upkeep.layout.work_query() if searches else None
+        first += filter(None, (since, work))  # `since` must precede all other reads
         first += [marks.query()] if all_inside else []
         first += [sql("rows", "", ["identity", marks.row, *own])]
         transaction = Transaction(self._database)
-        results = transaction.read(reads, first)
+        try:
+            results = transaction.read(reads, first)
+        except Conflict:
+            if in_turn:
+                self._turns.missed()
+            raise
         rows = {name: value for name, value, _ in results[-1]}
         if (stored := rows.get("identity")) != self._identity:
+            rules = self._compares, self._overlaps_timed
             self._admit(stored)
+            if rules != (self._compares, self._overlaps_timed):
+                raise Conflict("its format has changed")
         if all_before:
             marks.check(results[1])
         found = marks.check(results[-2]) if all_inside else None
         marks.check_own(rows.get(marks.row))
-        return _Begun(transaction, rows, int(results[-1][0][2]), exclusive, found)
+        return _Begun(
+            transaction,
+            rows,
+            int(results[-1][0][2]),
+            exclusive,
+            found,
+            None if since is None else results[first.index(since)][0][0],
+            None if work is None else results[first.index(work)],
+        )
 
     def _transact(self, calls: Sequence[_Call], again: bool) -> _Draft[_Answers]:
         calls = [call for call in calls if not call.future.done()]
@@ -359,21 +467,67 @@ class DatabaseConnection:
         own = ["clock"] if timed else []
         own += ["records"] if self._keeps_outputs else []
         may_change = any(operations[name].changes for name in by_operation)
-        begun = self._begin(reads, own, exclusive=timed or again, changes=may_change)
+        way = self._way(again=again, timed=timed, changes=may_change)
+        searches = self._upkeep.are_listed and not self._searching.isdisjoint(by_operation)
+        begun = self._begin(
+            reads, own, way, changes=may_change, compared=self._compares, searches=searches
+        )
+        if self._upkeep.indexes and not (self._upkeep.are_listed or self._upkeep.are_paused):
+            raise Behind("its indexes were dropped")
         for name, several in by_operation.items():
             begun.rows.see([*operations[name].parameters.values()], several)
         before = int(begun.own.get("clock", 0))
         now = max(before, begun.clock // 1000)
         failed = dict[int, Unknown]()
-        while (effects := self._run(begun.rows, calls, now, failed)) is None:
+        reserves = may_change and way is Way.FREELY and begun.since is not None
+        while (effects := self._run(begun, calls, now, failed, reserves=reserves)) is None:
             pass
         changes: Changes = defaultdict(dict, effects.changes)
+        entries, counters, footprint = self._index_changes(effects)
+        compare: list[Statement] = []
+        if begun.since is not None:
+            footprint.add_variables(begun.rows, changes)
+            compare = overlaps.comparison(
+                self._database,
+                self._commits,
+                begun.since,
+                footprint,
+                timed=timed,
+                announced=self._overlaps_timed,
+            )
         seen = self._mark(begun, changes)
-        if timed and now > before:
+        # Many transactions change the counters and the clock, so these follow the lock for commits.
+        last = counters
+        if timed and now > before and begun.since is not None:
+            last.append(self._sql("raise_clock", "", str(now)))
+        elif timed and now > before:
             changes[self._own]["clock"] = "null", str(now)
-        kept = self._keep(begun, effects, changes) if self._keeps_outputs else []
+        if self._keeps_outputs:
+            last += self._keep(begun, effects, changes, timed=timed)
+        stores = list(self._statements(changes))
+        if not stores and (entries or compare):  # those need not write to the log
+            last.append(self._sql("confirm"))
         answers = [(call.future, one) for call, one in zip(calls, effects.results, strict=True)]
-        return Draft((answers, seen), [*self._statements(changes), *kept])
+        return Draft((answers, seen), [*stores, *entries, *compare, *last])
+
+    def _way(self, *, again: bool, timed: bool, changes: bool) -> Way:
+        if timed and not self._overlaps_timed:
+            return Way.ALONE
+        if self._compares:
+            return self._turns.next(again=again, changes=changes)
+        return Way.ALONE if again else Way.FREELY
+
+    def _index_changes(
+        self, effects: _Effects
+    ) -> tuple[list[Statement], list[Statement], Footprint]:
+        """Return the statements for entries and work, those for counters, and their footprint."""
+        own = effects.entries
+        entries, counters = own.statements() if own else ([], [])
+        footprint = effects.footprint
+        if work := self._upkeep.work_for(effects.written, self._stored, also_own=own is None):
+            entries.append(self._upkeep.layout.sql("replace", *columns(work)))
+            footprint.writes.update(row[0] for row in work)
+        return entries, counters, footprint
 
     def _mark(self, begun: _Begun, changes: Changes) -> Seen:
         """Add marks to the changes of the variables; return what is seen after the commit."""
@@ -389,11 +543,17 @@ class DatabaseConnection:
             return marks.check(self._database.run([marks.query()])[0])
         return begun.marks
 
-    def _keep(self, begun: _Begun, effects: _Effects, changes: Changes) -> list[Statement]:
+    def _keep(
+        self, begun: _Begun, effects: _Effects, changes: Changes, *, timed: bool
+    ) -> list[Statement]:
         """Add outputs and records to the changes; return other statements that store them."""
         for number, row in enumerate(effects.outputs):
             changes[self._outputs][f"{begun.clock:019} {number:09} {uuid4().hex}"] = row
         count = int(begun.own.get("records", 0))
+        if self._compares:
+            moment = begun.clock if timed else None
+            store = records.store_at(self._database, self._outputs, effects.records, moment)
+            return [store] if effects.records else []
         if not self._takes_turns:
             reads, writes = records.touched(self._database, begun.rows, effects.changes)
             footprint = records.Footprint(count, begun.clock, effects.records, reads, writes)
@@ -411,24 +571,40 @@ class DatabaseConnection:
                 yield self._sql("put", table, *map(list, zip(*kept, strict=True)))
 
     def _run(
-        self, rows: Transaction, calls: Sequence[_Call], now: int, failed: dict[int, Unknown]
+        self,
+        begun: _Begun,
+        calls: Sequence[_Call],
+        now: int,
+        failed: dict[int, Unknown],
+        *,
+        reserves: bool,
     ) -> _Effects | None:
         """Run the calls that have not `failed`. If another one does, all must start again."""
         declaration = self._declaration
         plain = self._plain
         habits = dict[str, set[Read]]()
+        rows, upkeep = begun.rows, self._upkeep
         code = Loader(declaration, self._tables, rows).code
-        effects = _Effects([], defaultdict(dict), [], [])
+        entries = IndexRows(upkeep.layout, rows, begun.work, reserves=reserves)
+        searcher = Searcher(upkeep.indexes, entries, code)
+        searcher.failed = not upkeep.are_listed or upkeep.are_paused
+        effects = _Effects([], defaultdict(dict), [], [], [], entries.footprint)
+        left = Counter(call.operation for call in calls)
         for number, (_, name, arguments) in enumerate(calls):
             if number in failed:
                 effects.results.append(failed[number])
                 continue
+            entries.page = left[name]
+            left[name] -= 1
+            searches = entries.searches
             try:
                 ran = declaration.run(code, name, arguments, now=now)
+                searcher.finish(ran.writes)
                 for write in ran.writes:
                     if table := self._stored.get(write.variable):
                         row = None if write.initial else table.encode(write.keys, write.value)
                         effects.changes[table.name][table.id(write.keys)] = row
+                        effects.written.append((write.variable, write.keys))
                 if self._keeps_outputs:
                     for output in ran.outputs:
                         row = dumps(plain.name(output)), dumps(plain.encode_fields(output))
@@ -443,13 +619,16 @@ class DatabaseConnection:
                 return None
             effects.results.append(ran.result)
             habits.setdefault(name, set()).update(rows.habits(arguments))
+            if entries.searches > searches:
+                self._searching.add(name)
         self._habits |= habits
-        return effects
+        entries.learn()
+        return effects if searcher.failed else effects._replace(entries=entries)
 
     def _state(self, again: bool) -> _Draft[State]:
         module, tables = self._declaration.module, self._tables
         reads = (Read(table, ()) for table in tables.values())
-        begun = self._begin(reads, (), exclusive=again, changes=False)
+        begun = self._begin(reads, (), Way.ALONE if again else Way.FREELY, changes=False)
         writes = [
             module.Write(name, keys, value if name == table.variable else value is not None)
             for name, table in tables.items()

@@ -12,6 +12,14 @@ from accordant_runtime.services.transaction import Changes, Database, statement
 from accordant_runtime.versions import MigrationError, upgrade_from
 
 
+def has_migration(declaration: Declaration, before: Identity, after: Identity) -> bool:
+    """Whether an `on upgrade` of the service runs between two identities."""
+    upgrade = upgrade_from(declaration.module, before.versions[-1])
+    if upgrade is None or before.versions == after.versions:
+        return False
+    return upgrade.has_statements(declaration.name)
+
+
 def migration_changes(
     database: Database, declaration: Declaration, before: Identity, after: Identity
 ) -> Changes:
@@ -21,7 +29,7 @@ def migration_changes(
     """
     name, module, last = declaration.name, declaration.module, before.versions[-1]
     upgrade = upgrade_from(module, last)
-    if upgrade is None or before.versions == after.versions or not upgrade.has_statements(name):
+    if upgrade is None or not has_migration(declaration, before, after):
         return {}
     # A role that only the old version has needs some node in its cluster.
     nodes = {role: (role,) for role in upgrade.old.ROLES} | by_role(module, declaration.cluster)

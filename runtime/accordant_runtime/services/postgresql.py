@@ -27,6 +27,7 @@ from psycopg.pq.abc import PGconn, PGresult
 from accordant_runtime.services import database, postgresql_session
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
 from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.index_upkeep import index_table
 from accordant_runtime.services.tables import digest
 from accordant_runtime.services.transaction import (
     SQL,
@@ -37,7 +38,59 @@ from accordant_runtime.services.transaction import (
     Unusable,
 )
 
-_TEMPLATES: Final = SQL | {
+_OVERLAP: Final = "accordant: the transaction has overlapped another one, and is repeated"
+_MICROSECONDS: Final = "(extract(epoch FROM clock_timestamp()) * 1e6)::int8"
+_LOCKS: Final = "hashtext($literal || '.{0}')"
+
+_INDEXES: Final = {
+    "create_indexes": 'CREATE TABLE IF NOT EXISTS "{0}" (id text COLLATE "C" CONSTRAINT "id${1}" '
+    'PRIMARY KEY, key text COLLATE "C" NOT NULL, value text NOT NULL)',
+    "entries": 'SELECT id, key, value FROM "{0}" WHERE id = ANY ($1)',
+    "replace": 'INSERT INTO "{0}" SELECT * FROM unnest($1::text[], $2::text[], $3::text[]) '
+    "ON CONFLICT (id) DO UPDATE SET key = excluded.key, value = excluded.value",
+    "add": 'INSERT INTO "{0}" AS t SELECT * FROM unnest($1::text[], $2::text[], $3::text[]) '
+    "ON CONFLICT (id) DO UPDATE SET value = (t.value::int8 + excluded.value::int8)::text",
+    "delete_zero": "DELETE FROM \"{0}\" WHERE id = ANY ($1) AND value = '0'",
+    # Nobody waits for these locks. They only show which entries others are about to take.
+    "reserve": 'SELECT * FROM (SELECT id, key, value FROM "{0}" WHERE key >= $1 AND key < $2 '
+    f"ORDER BY key OFFSET 0) AS entries WHERE pg_try_advisory_xact_lock({_LOCKS}, hashtext(id)) "
+    "LIMIT $3",
+}
+
+_OVERLAPS: Final = {
+    # A crash empties the table, but it also ends all transactions that could need its rows.
+    "create_commits": 'CREATE UNLOGGED TABLE IF NOT EXISTS "{0}" (number int8 CONSTRAINT "id${1}" '
+    "PRIMARY KEY, reads text[], writes text[], starts text[], stops text[])",
+    "check_commits": 'WITH old AS (DELETE FROM "{0}" WHERE false) '
+    'INSERT INTO "{0}" SELECT * FROM "{0}" WHERE false',
+    "since": 'SELECT coalesce(max(number), 0) FROM "{0}"',
+    "commit_lock": f"SELECT pg_advisory_xact_lock({_LOCKS}, 0)",
+    "turn": "SELECT set_config('lock_timeout', usual, true) FROM ("
+    f"SELECT usual, pg_advisory_xact_lock({_LOCKS}, 1) FROM ("
+    "SELECT usual, set_config('lock_timeout', '250ms', true) FROM ("
+    "SELECT current_setting('lock_timeout') AS usual OFFSET 0) AS a OFFSET 0) AS b OFFSET 0) AS c",
+    # The parameters are reads, writes, starts, stops, since, timed and kept. The cast raises.
+    "compare": f"""SELECT (CASE WHEN count(*) FILTER (WHERE
+            number >= $5::int8 + $7::int8
+            OR EXISTS (SELECT unnest(writes) INTERSECT SELECT unnest($1::text[] || $2::text[]))
+            OR EXISTS (SELECT FROM unnest(writes) AS w, unnest($3::text[], $4::text[]) AS r(a, b)
+                WHERE w COLLATE "C" >= a AND w COLLATE "C" < b)
+            OR $6::bool AND (
+                EXISTS (SELECT unnest(reads) INTERSECT SELECT unnest($2::text[]))
+                OR EXISTS (SELECT FROM unnest($2::text[]) AS w, unnest(starts, stops) AS r(a, b)
+                    WHERE w COLLATE "C" >= a AND w COLLATE "C" < b))
+        ) > 0 THEN '{_OVERLAP}' ELSE '0' END)::int FROM "{{0}}" WHERE number > $5::int8""",
+    "announce": 'WITH last AS (SELECT coalesce(max(number), 0) AS n FROM "{0}"), '
+    'old AS (DELETE FROM "{0}" WHERE number = (SELECT n FROM last) - $5::int8) '
+    'INSERT INTO "{0}" SELECT n + 1, $1::text[], $2::text[], $3::text[], $4::text[] FROM last',
+    "raise_clock": "INSERT INTO \"{0}\" AS t VALUES ('clock', 'null', $1) ON CONFLICT (id) "
+    "DO UPDATE SET value = greatest(t.value::int8, excluded.value::int8)::text",
+    "moment": "INSERT INTO \"{0}\" VALUES ('~~~' || lpad(coalesce(nullif($1, ''), "
+    f"{_MICROSECONDS}::text), 19, '0') || ' ' || $2, 'null', $3)",
+}
+"""The statements of overlaps.py."""
+
+_VARIABLES: Final = {
     "begin": "BEGIN ISOLATION LEVEL SERIALIZABLE",
     # `LOCK` precedes the snapshot, which therefore has all that the lock's last holder wrote.
     "shared": 'LOCK "{0}" IN ROW SHARE MODE',
@@ -47,8 +100,7 @@ _TEMPLATES: Final = SQL | {
     "exists": "SELECT 1 FROM pg_catalog.pg_tables WHERE tablename = $1 AND schemaname = $literal",
     "create": 'CREATE TABLE "{0}" (id text COLLATE "C" CONSTRAINT "id${1}" PRIMARY KEY, '
     "key text NOT NULL, value text NOT NULL)",
-    "rows": "SELECT id, value, (extract(epoch FROM clock_timestamp()) * 1e6)::int8 "
-    'FROM "{0}" WHERE id = ANY ($1)',
+    "rows": f'SELECT id, value, {_MICROSECONDS} FROM "{{0}}" WHERE id = ANY ($1)',
     "get": 'SELECT key, value FROM "{0}" WHERE id = ANY ($1)',
     "along": 'SELECT key, value FROM "{0}" WHERE id = ANY (ARRAY(SELECT id FROM "{1}"))',
     "delete": 'DELETE FROM "{0}" WHERE id = ANY ($1)',
@@ -61,6 +113,7 @@ _TEMPLATES: Final = SQL | {
     "'server', extract(epoch FROM pg_postmaster_start_time()), "
     "'id', txid_current(), 'snapshot', txid_current_snapshot()::text)::text, $2)",
 }
+_TEMPLATES: Final = SQL | _VARIABLES | _INDEXES | _OVERLAPS
 _SQL: Final = {kind: re.sub(r'"{\d}"', r"$schema.\g<0>", text) for kind, text in _TEMPLATES.items()}
 """Each table is named with its schema, so that no search path and no temporary table can put
 another in its place. `$schema` and `$literal` stand for the schema as a name and as a string."""
@@ -70,7 +123,7 @@ _DENIED: Final = "42501"
 _RIGHTS: Final = (
     "the user needs USAGE on the schema, and SELECT, INSERT, UPDATE and DELETE on the service's "
     "tables, with no row-level security. The first start and an upgrade also need CREATE on the "
-    "schema"
+    "schema, as does the first start with indexes"
 )
 _CONNECTION_ADVICE: Final = {
     "unsupported startup parameter": "add it to `ignore_startup_parameters` in the pooler's "
@@ -98,7 +151,7 @@ async def connect(declaration: Declaration, place: str, caller: Caller) -> Conne
             f"{declaration.name}: its URL should be postgresql://USER:PASSWORD@HOST:PORT/DATABASE, "
             "with libpq's options if any; write @ / ? % in a password as %40 %2F %3F %25"
         )
-    server = _PostgreSQL(options, database.table_names(declaration))
+    server = _PostgreSQL(options, [*database.table_names(declaration), index_table(declaration)])
     return await database.DatabaseConnection(declaration, server, caller).opened()
 
 
@@ -267,7 +320,7 @@ class _PostgreSQL:
             return Failure(f"{text}; {_RIGHTS}")
         if code in _ADVICE:
             return Unusable(f"{text}; {_ADVICE[code]}")
-        return Conflict(text) if code in _CONFLICTS else Failure(text)
+        return Conflict(text) if code in _CONFLICTS or _OVERLAP in text else Failure(text)
 
     def _clean(self, text: str) -> str:
         for secret in filter(None, map(self._options.get, ("password", "sslpassword"))):

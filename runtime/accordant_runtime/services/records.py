@@ -11,6 +11,9 @@ state is read. It has two rules:
 If the database is serializable, the rules have no cycle, and any order that obeys them gives each
 call its real result and agrees with real time. `check-trace` does not trust the order: it repeats
 the calls in it.
+
+From the format 3 on, a transaction in PostgreSQL knows its moment (overlaps.py), and stores its
+records under that.
 """
 
 from __future__ import annotations
@@ -19,7 +22,7 @@ from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Sequence
 from graphlib import CycleError, TopologicalSorter
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 from uuid import uuid4
 
 from accordant_runtime.codec import Json
@@ -76,7 +79,7 @@ def touched(
     Deleting a row reads it, and writes it only if it exists. Asking for that locks no more than the
     deletion will.
     """
-    reads = [f"{table.name} {prefix}" for table, prefix in transaction.needed()]
+    reads = [f"{table.name} {prefix}" for table, prefix, _ in transaction.needed_rows()]
     writes = []
     for table, rows in changes.items():
         writes += [f"{table} {id}" for id, row in rows.items() if row is not None]
@@ -92,12 +95,21 @@ def store(database: Database, table: str, footprint: Footprint) -> Statement:
     return statement(database, "footprint", table, f"~~{uuid4().hex}", dumps(footprint._asdict()))
 
 
+def store_at(
+    database: Database, table: str, records: Sequence[Json], clock: int | None
+) -> Statement:
+    """Return the statement that stores records under their moment; None is that of the commit."""
+    moment = "" if clock is None else str(clock)
+    return statement(database, "moment", table, moment, uuid4().hex, dumps([*records]))
+
+
 def queries(database: Database, table: str) -> list[Statement]:
     """Return the statements whose results `ordered` needs."""
-    return [statement(database, "scan", table, *ids) for ids in (("~", "~~"), ("~~", "~~~"))]
+    ranges = ("~", "~~"), ("~~", "~~~"), ("~~~", "~~~~")
+    return [statement(database, "scan", table, *ids) for ids in ranges]
 
 
-def ordered(numbered: Result, footprints: Result) -> list[Any]:
+def ordered(numbered: Result, footprints: Result, by_moment: Result) -> list[Any]:
     """Return all records, in an order in which their calls can have taken effect."""
     # Ids of transactions can be compared only within one run of a server.
     runs = defaultdict[int, dict[object, list[_Stored]]](lambda: defaultdict(list))
@@ -109,6 +121,8 @@ def ordered(numbered: Result, footprints: Result) -> list[Any]:
             records += [record for one in _serialize(run) for record in one.footprint.records]
         if count < len(numbered):
             records.append(loads(numbered[count][1]))
+    for _, value in by_moment:
+        records += cast(list[Any], loads(value))
     return records
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import sqlite3
 import time
 from collections.abc import Mapping, Sequence
@@ -25,7 +26,7 @@ from accordant_runtime.services.transaction import (
 from accordant_runtime.storage.locations import Locations
 
 _BEGIN: Final = "BEGIN IMMEDIATE"
-_SQL: Final = {kind: text.replace("$1", "?").replace("$2", "?") for kind, text in SQL.items()} | {
+_SQL: Final = {kind: re.sub(r"\$\d", "?", text) for kind, text in SQL.items()} | {
     # Readers lock too: one that overtook a paused writer would make that writer's `now` stale.
     **dict.fromkeys(("begin", "setup"), _BEGIN),
     **dict.fromkeys(("shared", "exclusive", "alone"), ""),
@@ -39,6 +40,15 @@ _SQL: Final = {kind: text.replace("$1", "?").replace("$2", "?") for kind, text i
     "delete": 'DELETE FROM "{0}" WHERE id IN (SELECT value FROM json_each(?))',
     "put": 'INSERT INTO "{0}" VALUES (?, ?, ?) '
     "ON CONFLICT (id) DO UPDATE SET value = excluded.value",
+    # The table of the indexes.
+    "create_indexes": 'CREATE TABLE IF NOT EXISTS "{0}" '
+    "(id TEXT PRIMARY KEY, key TEXT NOT NULL, value TEXT NOT NULL) WITHOUT ROWID",
+    "entries": 'SELECT id, key, value FROM "{0}" WHERE id IN (SELECT value FROM json_each(?))',
+    "replace": 'INSERT OR REPLACE INTO "{0}" VALUES (?, ?, ?)',
+    "add": 'INSERT INTO "{0}" VALUES (?, ?, ?) '
+    "ON CONFLICT (id) DO UPDATE SET value = value + excluded.value",
+    "delete_zero": 'DELETE FROM "{0}" WHERE id IN (SELECT value FROM json_each(?)) '
+    "AND value = '0'",
 }
 _INTACT: Final = (
     "it must be an intact SQLite file, or a new one, and this user needs permission to read and "

@@ -14,6 +14,13 @@ class Fields(msgspec.Struct, frozen=True):
     added: dict[str, Any]
 
 
+class StoredIndexes(msgspec.Struct, frozen=True):
+    """The indexes of one module: its `version` of the spec, and the `variables` that they read."""
+
+    version: str
+    variables: tuple[str, ...]
+
+
 class Identity(msgspec.Struct, frozen=True):
     """What is stored beside a service's state.
 
@@ -21,7 +28,8 @@ class Identity(msgspec.Struct, frozen=True):
     `Declaration.settings` of those that may use it now. `variables` are those of the newest one,
     and `removed` those that only earlier ones had. `founding` has that of all its callers,
     and the record of the services that it belongs with. `records` exists from format 2 on, and has
-    the changed records of each variable (stored_values.py).
+    the changed records of each variable (stored_values.py). The format 3 has `indexes` by their
+    names (index_upkeep.py), and is `timed` once transactions that read `now` overlap others.
     """
 
     format: int
@@ -34,10 +42,17 @@ class Identity(msgspec.Struct, frozen=True):
     removed: tuple[str, ...] = ()
     founding: dict[str, str] = {}
     records: dict[str, dict[str, Fields]] | msgspec.UnsetType = msgspec.UNSET
+    indexes: dict[str, StoredIndexes] | msgspec.UnsetType = msgspec.UNSET
+    timed: bool | msgspec.UnsetType = msgspec.UNSET
 
     def records_of(self, variable: str) -> dict[str, Fields]:
         """Return the changed records of a variable, by their paths."""
         return {} if self.records is msgspec.UNSET else self.records.get(variable, {})
+
+    @property
+    def listed_indexes(self) -> dict[str, StoredIndexes]:
+        """The `indexes`, in any format."""
+        return {} if self.indexes is msgspec.UNSET else self.indexes
 
     @property
     def text(self) -> str:

@@ -106,22 +106,27 @@ class Table:
         The first keys of a row give a prefix of its id, and of no other row's: each part is a whole
         JSON value or a hash, and ends with a space. Positions in a list sort by their number.
         """
-        parts = [dumps(k if type(k) is str else self._codec.encode(_normal(k))) for k in keys]
+        parts = [dumps(k if type(k) is str else self._codec.encode(normal(k))) for k in keys]
         if self.is_list and len(keys) > self.depth:
             parts[-1] = parts[-1].zfill(19)
         return "".join(f"{p} " if len(p) < 66 and p.isascii() else f"#{digest(p)} " for p in parts)
 
     def encode(self, keys: Keys, value: object) -> tuple[str, str]:
         """Return the columns `key` and `value`. Raises `CodecError`."""
-        key = keys[0] if len(self.keys) == 1 else keys
-        return self._text(self._key, key), self._text(self.value, value)
+        return self.encode_keys(keys), self._text(self.value, value)
+
+    def encode_keys(self, keys: Keys) -> str:
+        """Return the column `key`. Raises `CodecError`."""
+        return self._text(self._key, keys[0] if len(self.keys) == 1 else keys)
 
     def decode(self, key: str, value: str) -> tuple[Keys, Any]:
         """Undo `encode`. Raises `CodecError` or `ValueError`."""
+        return self.decode_keys(key), self._plain.decode(self.value, loads(value))
+
+    def decode_keys(self, key: str) -> Keys:
+        """Undo `encode_keys`. Raises `CodecError` or `ValueError`."""
         keys = self._plain.decode(self._key, loads(key))
-        return (keys,) if len(self.keys) == 1 else keys, self._plain.decode(
-            self.value, loads(value)
-        )
+        return (keys,) if len(self.keys) == 1 else keys
 
     def _text(self, shape: Shape, value: object) -> str:
         """Nothing is stored that would not be read back. Few values need the positional form."""
@@ -148,18 +153,18 @@ def by_variable(declaration: Declaration, stored: Mapping[str, Table]) -> dict[s
     return {name: stored.get(name) or stored["objects"] for name in declaration.variables}
 
 
-def _normal(value: Any) -> Any:
+def normal(value: Any) -> Any:
     """Return the same one of all values that are equal, such as `1`, `1.0` and `True`."""
     if isinstance(value, str | bytes):
         return value
     if isinstance(value, int) or (isinstance(value, float) and value.is_integer()):
         return int(value)
     if isinstance(value, tuple):
-        return tuple(map(_normal, value))
+        return tuple(map(normal, value))
     if isinstance(value, frozenset):
-        return frozenset(map(_normal, value))
+        return frozenset(map(normal, value))
     if isinstance(value, dict):
-        return type(value)(map(_normal, value.items()))
+        return type(value)(map(normal, value.items()))
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        return type(value)(*(_normal(getattr(value, f.name)) for f in dataclasses.fields(value)))
+        return type(value)(*(normal(getattr(value, f.name)) for f in dataclasses.fields(value)))
     return value

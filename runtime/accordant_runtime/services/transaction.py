@@ -16,7 +16,7 @@ from accordant_runtime.calls import Values
 from accordant_runtime.codec import CodecError
 from accordant_runtime.services.lazy import ABSENT
 from accordant_runtime.services.tables import Keys, Table
-from accordant_runtime.types import Shape, components
+from accordant_runtime.types import Shape, components, inside
 
 Statement: TypeAlias = tuple[str, Sequence[str | list[str]]]
 """SQL and its parameters."""
@@ -31,6 +31,12 @@ SQL: Final = {
     "commit": "COMMIT",
     "scan": 'SELECT key, value FROM "{0}" WHERE id >= $1 AND id < $2 ORDER BY id',
     "ends": 'SELECT (SELECT min(id) FROM "{0}"), (SELECT max(id) FROM "{0}")',
+    # The table of the indexes.
+    "some": 'SELECT id, key, value FROM "{0}" WHERE id >= $1 AND id < $2 ORDER BY id LIMIT $3',
+    "page": 'SELECT id, key, value FROM "{0}" WHERE key >= $1 AND key < $2 ORDER BY key LIMIT $3',
+    "beyond": 'SELECT 1 FROM "{0}" WHERE id >= $1 AND id < $2 LIMIT 1 OFFSET $3',
+    "delete_range": 'DELETE FROM "{0}" WHERE id >= $1 AND id < $2',
+    "create_positions": 'CREATE INDEX IF NOT EXISTS "key${1}" ON "{0}" (key)',
 }
 """The statements that all dialects share."""
 
@@ -45,6 +51,10 @@ class Conflict(Failure):
 
 class Unusable(Failure):
     """Trying again will not help."""
+
+
+class Unreadable(Unusable):
+    """A row cannot be decoded. The transaction is intact."""
 
 
 class Database(Protocol):
@@ -86,7 +96,7 @@ class _Cache:
         self.scanned: set[Keys] = set()
         self.below: dict[Keys, dict[Keys, Any]] = defaultdict(dict)
         self.asked = self.guessed = 0
-        self.unreadable: Unusable | None = None
+        self.unreadable: Unreadable | None = None
 
     def has(self, keys: Keys) -> bool:
         return keys in self.values or any(keys[:n] in self.scanned for n in range(len(keys) + 1))
@@ -128,14 +138,18 @@ class Transaction:
             raise error
         return [row for row in self._caches[table].values.items() if row[1] is not ABSENT]
 
-    def needed(self) -> Iterator[tuple[Table, str]]:
-        """Yield the ids, or the beginnings of the ids, of all rows that calls have asked for."""
-        for table, keys, _ in self._used.union(*self._used_earlier):
-            yield table, table.id(keys)
+    def asked(self) -> set[Read]:
+        """Return the rows, and the beginnings of keys, that calls have asked for."""
+        return self._used.union(*self._used_earlier)
+
+    def needed_rows(self) -> Iterator[tuple[Table, str, bool]]:
+        """Yield the id of each row that calls depend on, with True, or the beginning of many."""
+        for table, keys, _ in self.asked():
+            yield table, table.id(keys), len(keys) == len(table.keys)
         for table, span in self._spans.items():
             ends = [(span.start - 1,), (span.start,), (span.stop - 1,), (span.stop,)]
             for keys in ends if span else [()]:
-                yield table, table.id(keys)
+                yield table, table.id(keys), bool(span)
 
     def habits(self, arguments: Values) -> set[Read]:
         """Return what to read at once for the next such call, and forget what this one has used.
@@ -206,7 +220,7 @@ class Transaction:
             try:
                 rows.append(table.decode(key, value))
             except (CodecError, ValueError, TypeError) as error:
-                self._caches[table].unreadable = Unusable(
+                self._caches[table].unreadable = Unreadable(
                     f"a row of {table.name} is damaged ({error}); restore it, or use the newer "
                     "version of the spec if one has written it"
                 )
@@ -229,17 +243,24 @@ class Transaction:
                 raise cache.unreadable
         return cache
 
+    def seen_with(self, value: object, shape: Shape | None = None) -> list[Any]:
+        """Return the largest group of values of a shape, or of any, that a value was seen in."""
+        near: list[Any] = []
+        for shapes, rows, found in reversed(self._seen[-16:]):
+            for one in [shape] if shape else {part for own in shapes for part in inside(own)}:
+                if one not in found:
+                    parts = (part for row in rows for part in zip(shapes, row, strict=True))
+                    found[one] = set(_within(parts, one))
+                if value in found[one] and len(found[one]) > max(len(near), 1):
+                    near = list(found[one])
+        return near
+
     def _likely(self, table: Table, keys: Keys) -> list[Keys]:
         """Guess what a loop will look up next: values seen with a key, or the next integers."""
         cache = self._caches[table]
         for at in reversed(range(len(keys))):
-            shape, key, near = table.keys[at], keys[at], list[Any]()
-            for shapes, rows, found in reversed(self._seen[-16:]):
-                if shape not in found:
-                    parts = (part for row in rows for part in zip(shapes, row, strict=True))
-                    found[shape] = set(_within(parts, shape))
-                if key in found[shape] and len(found[shape]) > max(len(near), 1):
-                    near = list(found[shape])
+            key = keys[at]
+            near = self.seen_with(key, table.keys[at])
             if type(key) is int and not near and cache.has((*keys[:at], key - 1, *keys[at + 1 :])):
                 near = list(range(key, key + cache.asked))
             if near:

@@ -1,0 +1,166 @@
+"""Transactions that overlap in PostgreSQL although they read `now` or search an index.
+
+Serializability does not suffice for `now`: a transaction must also take effect at the moment whose
+time it uses. So a service with the format 3 compares transactions itself. Each reads committed rows
+without locking them. It then stores its writes, takes the lock for commits, and compares its
+`Footprint` with those of all transactions that have committed since it began. It is repeated if
+
+1. one of them has written a row that it has read or written, or a position in a range that it has
+   read, or
+2. it reads `now`, and has written such a row or position of one of them.
+
+Otherwise it adds its footprint to theirs and commits. Why the model allows every such history:
+
+Give a transaction that reads `now` the moment at which it has read the clock, and any other that
+of its commit. Both lie within its calls. Take two transactions of which A commits first, and of
+which one writes what the other reads or writes. If A has committed before B began, its moment
+precedes B's, and B has seen its writes. Otherwise B does not read `now`, by 1 and 2, so its moment
+is the later one again; and by 1 it has only written what A has read. So running all transactions
+at their moments gives each the rows that it has read. One that is repeated or lost has no effect,
+and nobody has relied on it.
+
+`now` is the clock at that moment. If the clock steps back, `now` is the stored one, which each
+commit raises. A transaction that must follow one with `now`, directly or through others, and reads
+`now` itself, has begun after that one's commit. So some valid order has `now` ascending even then.
+
+A search reads the entry that it finds. `first`, `min` and `max` also read the range before it, and
+a search that finds nothing, or counts, reads its whole range. So nobody skips the least entry:
+two transactions that want it conflict. Reservations and turns only make conflicts rarer.
+
+A transaction that locks the whole service overlaps no other, and needs none of this. One that only
+reads needs no footprint, and no lock, unless rule 2 can apply to it.
+"""
+
+from __future__ import annotations
+
+import time
+from dataclasses import dataclass, field
+from enum import Enum
+from typing import Final
+
+from accordant_runtime.services.index_positions import END, Range, beginning_with
+from accordant_runtime.services.transaction import (
+    Changes,
+    Database,
+    Statement,
+    Transaction,
+    statement,
+)
+
+KEPT = 256
+"""So many footprints are kept. A transaction that has overlapped more is repeated."""
+
+LONGEST: Final = 400
+"""Positions are cut to so many characters, since PostgreSQL limits the size of a key."""
+
+_MOST_ATTEMPTS: Final = 8
+_SLOW: Final = 1.0
+_MOST_TURNS: Final = 64
+_WITHOUT_TURNS: Final = 5.0
+
+
+def widened(within: Range) -> Range:
+    """Return a range that has the positions of another, also after they are cut."""
+    start, stop = within
+    if start[LONGEST:] != END:  # which is above all positions that are cut to the same text
+        start = start[:LONGEST]
+    return Range(start, stop if len(stop) < LONGEST else stop[:LONGEST] + END)
+
+
+@dataclass(slots=True)
+class Footprint:
+    """The names of the rows and positions that a transaction has read and written."""
+
+    reads: set[str] = field(default_factory=set)
+    ranges: set[Range] = field(default_factory=set)
+    writes: set[str] = field(default_factory=set)
+
+    def add_variables(self, rows: Transaction, changes: Changes) -> None:
+        """Add what has been read and changed in the tables of the variables."""
+        for table, at, is_row in rows.needed_rows():
+            if is_row:
+                self.reads.add(f"{table.name} {at}")
+            else:
+                self.ranges.add(beginning_with(f"{table.name} {at}"))
+        self.writes.update(f"{table} {at}" for table, rows in changes.items() for at in rows)
+
+    def merged_ranges(self) -> list[Range]:
+        """Return few ranges that have all that were read."""
+        merged: list[Range] = []
+        for start, stop in sorted(map(widened, self.ranges)):
+            if merged and start <= merged[-1].stop:
+                merged[-1] = Range(merged[-1].start, max(stop, merged[-1].stop))
+            else:
+                merged.append(Range(start, stop))
+        return merged
+
+
+def comparison(
+    database: Database, table: str, since: str, own: Footprint, *, timed: bool, announced: bool
+) -> list[Statement]:
+    """Return the statements that fail with a `Conflict` unless a transaction may commit.
+
+    `since` is the number of the last commit before it began. It is `timed` if it reads `now`, and
+    `announced` if it must leave its footprint even without writes.
+    """
+    ranges = own.merged_ranges()
+    starts, stops = [one.start for one in ranges], [one.stop for one in ranges]
+    writes = {name[:LONGEST] for name in own.writes}
+    reads = [*({name[:LONGEST] for name in own.reads} - writes)]
+    given = reads, [*writes], starts, stops
+    compare = statement(database, "compare", table, *given, since, str(timed), str(KEPT))
+    if not writes and not announced:
+        return [compare]
+    announce = statement(database, "announce", table, *given, str(KEPT))
+    return [statement(database, "commit_lock", table), compare, announce]
+
+
+class Way(Enum):
+    """How a transaction begins."""
+
+    FREELY = "beside any others"
+    IN_TURN = "after the others that take turns"
+    ALONE = "with the service locked"
+
+
+class Turns:
+    """Chooses how a connection's transactions begin, by their recent conflicts.
+
+    Transactions that keep wanting the same rows waste less if they take turns. Nobody waits long
+    for a turn, so a paused client does not hold up the others. Repeating ends with `Way.ALONE`.
+    """
+
+    def __init__(self) -> None:
+        self._attempts = 0
+        self._began = 0.0
+        self._last = Way.FREELY
+        self._turns = 0  # how many to take after the next conflict
+        self._left = 0
+        self._resume_at = 0.0
+
+    def next(self, *, again: bool, changes: bool) -> Way:
+        """Return the way of an attempt, which is the first of its transaction or not."""
+        now = time.monotonic()
+        if again:
+            self._attempts += 1
+            if self._last is Way.FREELY:
+                self._left = self._turns = min(2 * self._turns + 1, _MOST_TURNS)
+            way = Way.IN_TURN
+        else:
+            self._attempts = 1
+            self._began = now
+            way = Way.IN_TURN if changes and self._left else Way.FREELY
+            if way is Way.IN_TURN:
+                self._left -= 1
+            elif changes:
+                self._turns = max(self._turns - 1, 0)
+        if now < self._resume_at:
+            way = Way.FREELY
+        if self._attempts > _MOST_ATTEMPTS or (self._attempts > 3 and now > self._began + _SLOW):
+            way = Way.ALONE
+        self._last = way
+        return way
+
+    def missed(self) -> None:
+        """Note that the turn did not come in time."""
+        self._resume_at = time.monotonic() + _WITHOUT_TURNS
