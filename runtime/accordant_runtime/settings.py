@@ -5,11 +5,11 @@ A step asks for a setting like for any answer, and the driver gives it. Nothing 
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping
+from collections.abc import Callable, Hashable, Mapping
 from dataclasses import dataclass
 from random import Random
 
-from accordant_runtime.contract import Module, optional_table
+from accordant_runtime.contract import Arm, Message, Module, if_idle, optional_table
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,17 +48,39 @@ def setting_values(module: Module, given: Mapping[str, object]) -> dict[str, int
     return values
 
 
-def tuned_delays(module: Module, values: Mapping[str, int]) -> dict[type, tuple[int, int]]:
-    """Return the delays of the timers that depend on settings, by class.
+class TunedTimers:
+    """The timers whose delays depend on settings. Their `Arm` allows for all values."""
 
-    Each lies within the range of the timer's `Arm`, which allows for all values.
-    """
-    delays = {}
-    for (role, timer), class_ in module.TIMERS.items():
-        if ends := (optional_table(module, "TUNED_TIMERS") or {}).get(f"{role}.{timer}"):
-            low, high = (values[end] if isinstance(end, str) else end for end in ends)
-            delays[class_] = (low, max(low, high))
-    return delays
+    def __init__(self, module: Module) -> None:
+        table = optional_table(module, "TUNED_TIMERS") or {}
+        self._arm = module.Arm
+        self._ends: dict[type, list[int | str]] = {
+            class_: table[f"{role}.{timer}"]
+            for (role, timer), class_ in module.TIMERS.items()
+            if f"{role}.{timer}" in table
+        }
+
+    def __bool__(self) -> bool:
+        return bool(self._ends)
+
+    def delay(
+        self, timer: Message, low: int, high: int, value_of: Callable[[str], int]
+    ) -> tuple[int, int]:
+        """Return the part of a range of delays that a node's settings leave to a timer."""
+        ends = self._ends.get(type(timer))
+        if ends is None:
+            return low, high
+        first, last = (value_of(end) if isinstance(end, str) else end for end in ends)
+        least = max(low, min(first, high))
+        return least, max(least, min(last, high))
+
+    def narrowed(self, effect: Arm, value_of: Callable[[str], int]) -> Arm:
+        """Return an effect with the delay that a node's settings give."""
+        if type(effect.timer) not in self._ends:
+            return effect
+        low, high = self.delay(effect.timer, effect.low, effect.high, value_of)
+        narrower: Arm = self._arm(effect.timer, low, high, if_idle(effect))
+        return narrower
 
 
 class RandomSettings:

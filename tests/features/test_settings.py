@@ -10,8 +10,11 @@ from accordant.diagnostics import Source, SpecError
 from accordant.emit.identity import spec_hash
 from accordant.frontend import compile_source
 from accordant_runtime import ConfigError, start
+from accordant_runtime.cluster.simulated import SimulatedCluster
 from accordant_runtime.host.config import read_config
-from accordant_runtime.settings import RandomSettings, tuned_delays
+from accordant_runtime.settings import RandomSettings, TunedTimers
+from accordant_runtime.simulation.faults import NO_FAULTS
+from accordant_runtime.simulation.simulator import simulate
 
 from tests.features.live_upgrades.versions import build
 from tests.fuzz.services import examine
@@ -51,6 +54,57 @@ role Node never crashes:
         arm alarm
 
 safety within_the_range: forall n: Node: n.last <= 9
+"""
+
+TICKS = """\
+protocol Ticks
+
+setting period: 1 to 600000 default 20
+
+output Ticked(milliseconds: int)
+
+role Node:
+    every period: output Ticked(period)
+"""
+
+RACE = """\
+protocol Race
+
+setting patience: 100 to 1000 default 100
+setting head_start: 10 to 50 default 50
+
+role Node single never crashes:
+    done: bool
+    timer slow after 100 to 1000
+    timer kick after 50 to 50
+    timer fast after 60 to 60
+
+    on start:
+        arm slow
+        arm kick
+    on timeout slow:
+        arm slow
+        arm kick
+        disarm fast
+    on timeout kick: arm fast
+    on timeout fast: done := true
+
+eventually finishes when stable: true leads to Node.done
+"""
+
+TWICE = """\
+protocol Twice
+
+setting mode: 0 to 1 default 0
+
+role Node single never crashes:
+    last: int = 2
+    done: bool
+    every 10:
+        if last = mode: done := true
+        last := mode
+
+eventually finishes: true leads to Node.done
 """
 
 
@@ -157,8 +211,8 @@ def test_guards_procedures_and_delays_use_the_value(limits, tmp_path):
 
 def test_a_delay_stays_within_what_the_model_allows(tmp_path):
     module = build(tmp_path, "crossed", edited(EVERYWHERE, ("1 to pause", "limit to pause")))
-    delays = tuned_delays(module, {"limit": 9, "pause": 1})
-    assert delays[module.TIMERS["Node", "alarm"]] == (9, 9)
+    alarm = module.TIMERS["Node", "alarm"]()
+    assert TunedTimers(module).delay(alarm, 2, 600000, {"limit": 9, "pause": 1}.get) == (9, 9)
 
 
 def test_an_option_goes_before_the_node_and_the_node_before_the_file(limits, tmp_path):
@@ -194,6 +248,68 @@ def test_the_command_refuses_a_wrong_value(limits, tmp_path, given, message):
     done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
     assert done.returncode == 2
     assert message in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("edits", "status"),
+    [
+        ((), "holds"),
+        # With the default, `slow` fires at 100 ms every time, and `fast` is due at 110 ms.
+        ((("slow after 100 to 1000", "slow after patience"),), "refuted"),
+        ((("slow after 100 to 1000", "slow after 100 to patience"),), "unknown"),
+        (
+            (
+                ("slow after 100 to 1000", "slow after 100 to 105"),
+                ("after 50 to 50", "after head_start"),
+            ),
+            "unknown",
+        ),
+    ],
+)
+def test_a_race_is_not_won_by_a_value_that_the_operator_may_not_choose(tmp_path, edits, status):
+    assert verified(tmp_path, edited(RACE, *edits)).claim("finishes").status == status
+
+
+def test_a_cycle_in_which_a_setting_changes_says_so(tmp_path):
+    note = "The setting `mode` keeps changing"
+    assert note in " ".join(str(verified(tmp_path, TWICE)).split())
+    stuck = verified(tmp_path, edited(TWICE, ("last = mode", "mode = 1")))
+    assert stuck.status == "refuted"
+    assert note not in " ".join(str(stuck).split())
+
+
+@pytest.mark.parametrize("clocks", ["", "clocks drift 0\n"])
+def test_simulated_timers_have_the_delay_of_their_node(tmp_path, clocks):
+    module = build(tmp_path, "ticks", TICKS + clocks)
+    for seed in range(4):
+        run = simulate(module, module.Cluster(("n",)), seed, steps=8, faults=NO_FAULTS)
+        first, second = run.outputs[:2]
+        period = 1000 * first.output.milliseconds
+        assert 0.8 * period - 1000 <= second.time - first.time <= 1.25 * period + 1000
+
+    async def ticks():
+        async with SimulatedCluster(module, 1, answers={"period": 300}) as cluster:
+            await cluster.sleep(1)
+            return len(cluster.outputs)
+
+    assert asyncio.run(ticks()) == 3
+
+
+def test_the_first_delay_after_an_upgrade_uses_the_setting(tmp_path):
+    text = edited(TICKS, ("role Node:", "role Node never crashes:"), ("600000", "6000000000"))
+    old = build(tmp_path, "old", text)
+    new = build(tmp_path, "new", edited(text, ("Ticked(period)", "Ticked(0)")), "old")
+    cluster = cluster_file(tmp_path)
+    cluster.write_text(cluster.read_text().replace("Limits", "Ticks"))
+
+    async def run():
+        for module, last in ((old, old.Ticked(20)), (new, new.Ticked(0))):
+            async with start(module, "n", cluster, tmp_path / "n") as node:
+                async for output in node.outputs():
+                    if output == last:
+                        break
+
+    asyncio.run(asyncio.wait_for(run(), 60))
 
 
 def test_each_simulated_process_has_its_own_value(limits):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Any
+from typing import Any, cast
 
 from msgspec import convert, structs
 
@@ -48,6 +48,7 @@ from accordant.verdict import (
     Result,
     ScenarioResult,
     Skipped,
+    Step,
     Unknown,
     report_so_far,
 )
@@ -522,9 +523,29 @@ def lasso_of(model: Model, found: Reachable, endless: Endless) -> doc.Lasso:
     if reason is not None:
         stable = f"after step {endless.again}" if endless.again else "from the start"
         text = f"{what} {due}, the network is stable {stable}, and {ending}; {reason}"
+    if changing := _changing_setting(model, found.trace.steps[cuts[1] :]):
+        text += (
+            f". The setting `{changing}` keeps changing on one node, as the model allows; "
+            "if the code needs one value, keep it in a variable"
+        )
     marks = endless.since, endless.again
     losses = [doc.Loss(numbers[step], name, to) for step, name, to in lost(model, found)]
     return doc.Lasso(*marks, values, list(endless.raised), text, endless.stable, reason, losses)
+
+
+def _changing_setting(model: Model, cycle: Iterable[Step]) -> str | None:
+    """Return a setting that has two values on one node in some steps."""
+    ranges = dict(model.settings)
+    seen: dict[tuple[str, object, object], int] = {}
+    for step in cycle:
+        for choice in step.action.choices:
+            if choice.kind == "ask" and choice.name in ranges:
+                low, high = ranges[choice.name]
+                value = max(low, min(cast("int", step.arguments[choice.variables[0]]), high))
+                where = choice.name, step.action.role, step.arguments[step.action.node]
+                if seen.setdefault(where, value) != value:
+                    return choice.name
+    return None
 
 
 def _scenario(model: Model, result: ScenarioResult) -> doc.Scenario:

@@ -391,7 +391,11 @@ class _Timers:
             shapes = tuple(self._storage.shapes.of(field.type) for field in timer.fields)
             columns = (leaf for shape in shapes for leaf in leaves(shape))
             armed = armed_symbol(sort, timer.name, columns)
-            found.append(system.TimerLayout(timer.name, sort, armed, crashes, shapes, timer.delay))
+            found.append(
+                system.TimerLayout(
+                    timer.name, sort, armed, crashes, shapes, timer.delay, timer.tuned
+                )
+            )
         return tuple(found)
 
     def named(self, names: set[str]) -> list[system.TimerLayout]:

@@ -318,7 +318,7 @@ def _stable_network(model: Model, claim: Eventuality, proved: bool) -> Iterator[
     yield "assumes a stable network: faults end, messages precede timeouts, timers keep delays"
     yield "assumes instant steps: that hides livelocks in which two timers always fire together"
     timers = model.timers
-    if not proved and any(a.delay[1] < b.delay[0] < b.delay[1] for a in timers for b in timers):
+    if not proved and any(b.is_random and a.delay[1] < b.delay[0] for a in timers for b in timers):
         yield "assumes random delays: a slower timer does not win the same race for ever"
 
 

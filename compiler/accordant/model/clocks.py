@@ -49,7 +49,8 @@ class TimerLayout(Struct, frozen=True):
 
     Without clocks a timer can fire at any time, so this symbol is not among the model's own.
     `crashes`: whether nodes of the role can crash, and so lose their timers. `fields` are the
-    shapes of its fields. `delay`: the least and the greatest delay, in milliseconds.
+    shapes of its fields. `delay`: the least and the greatest delay, in milliseconds. If settings
+    decide it, that covers all their values, and `tuned` has its ends as they are written.
     """
 
     name: str
@@ -58,6 +59,13 @@ class TimerLayout(Struct, frozen=True):
     crashes: bool
     fields: tuple[Flat, ...] = ()
     delay: tuple[int, int] = (0, 0)
+    tuned: tuple[int | str, int | str] | None = None
+
+    @property
+    def is_random(self) -> bool:
+        """Whether a node may draw the delay from a range. That of `after lease` is fixed."""
+        low, high = self.delay
+        return low < high and (self.tuned is None or self.tuned[0] != self.tuned[1])
 
 
 def armed_symbol(role: Sort, timer: str, columns: Iterable[Sort]) -> Symbol:

@@ -52,7 +52,7 @@ from accordant_runtime.membership import nodes as members_of
 from accordant_runtime.node import Node
 from accordant_runtime.payload_boundary import boundary_of
 from accordant_runtime.schedule import encode_step
-from accordant_runtime.settings import setting_values
+from accordant_runtime.settings import TunedTimers, setting_values
 from accordant_runtime.simulation.clocks import Clocks
 from accordant_runtime.simulation.faults import Latency
 from accordant_runtime.simulation.links import InFlight
@@ -128,7 +128,7 @@ class SimulatedCluster:
         self._questions, self._fresh = Questions(self.module), Fresh()
         self._carry_out = carrier(self.module, self._world)
         defaults = setting_values(self.module, {})
-        self._answers = {id: {**defaults, **decoded} for id in roles}
+        self._answers = self._world.answers = {id: {**defaults, **decoded} for id in roles}
         self._nodes = self._world.nodes
 
     async def __aenter__(self) -> SimulatedCluster:
@@ -370,6 +370,8 @@ class _World:
         self.in_flight = InFlight(module)
         self.waiting: list[Deliver] = []
         self.clocks: Clocks | None = None
+        self.answers: dict[NodeId, dict[str, Any]] = {}  # with each node's settings
+        self._tuned = TunedTimers(module)
         self._deadlines: dict[tuple[NodeId, Message], int] = {}
         self._unpack = boundary_of(module).unpack
         self._services = services(module)
@@ -430,6 +432,7 @@ class _World:
         """Have a timer fire later."""
         if if_idle(effect) and effect.timer in node.timers:
             return
+        effect = self._tuned.narrowed(effect, self.answers[node.id].__getitem__)
         if self.clocks is None:
             delay = effect.low + (effect.high - effect.low) * self._random.random()
             due = self.time + int(delay * 1000)

@@ -76,7 +76,7 @@ from accordant_runtime.host.timers import Timers
 from accordant_runtime.host.trace import Trace
 from accordant_runtime.host.violations import Violations
 from accordant_runtime.outbox import DISCARDED, Outbox
-from accordant_runtime.settings import tuned_delays
+from accordant_runtime.settings import TunedTimers
 from accordant_runtime.step import Deliver, Handled, Recover, Request, Start, Timeout, answered
 from accordant_runtime.storage.files import ValueFile
 from accordant_runtime.storage.store import NOTES, Store
@@ -120,7 +120,6 @@ class Batch:
     __slots__ = (
         "callers",
         "calls",
-        "delays",
         "files",
         "inbox",
         "links",
@@ -131,9 +130,11 @@ class Batch:
         "requests",
         "running",
         "sends",
+        "settings",
         "sites",
         "size",
         "timers",
+        "tuned",
         "write",
         "writes",
     )
@@ -157,7 +158,8 @@ class Batch:
         self.callers: Callers
         self.origin: Origin | None = None
         self.sites: Container[type] = ()
-        self.delays: Mapping[type, tuple[int, int]] = {}
+        self.tuned: TunedTimers | None = None
+        self.settings: Mapping[str, int] = {}
         self.calls: list[tuple[int, Call]] = []
         self.inbox: list[Event] = []
         self.size = 0
@@ -203,10 +205,11 @@ class Batch:
         """Start a timer."""
         if if_idle(effect) and self.timers.is_armed(effect.timer):
             return
-        low, high = self.delays.get(effect.timer.__class__) or (effect.low, effect.high)
-        self.timers.arm(effect.timer, low, high)
+        if self.tuned is not None:
+            effect = self.tuned.narrowed(effect, self.settings.__getitem__)
+        self.timers.arm(effect.timer, effect.low, effect.high)
         if self.running is not None:
-            self.running.arm(effect.timer, low, high)
+            self.running.arm(effect.timer, effect.low, effect.high)
 
     def disarm(self, node: NodeId, effect: Disarm) -> None:
         """Stop a timer."""
@@ -287,7 +290,8 @@ class Steps:
         node.callers.begin(node.code, notes, self._batch.note, store.files.fingerprint)
         calls = node.service_calls.calls
         self._batch.sites = calls.sites
-        self._batch.delays = tuned_delays(node.module, node.settings)
+        self._batch.tuned = TunedTimers(node.module) or None
+        self._batch.settings = node.settings
         self._batch.open = self._open = OpenCalls(calls, node.id, notes, self._batch.note, pauses)
         for number, call in self._open.left():
             if beginning == "go on":
@@ -326,8 +330,10 @@ class Steps:
         Before it the application is told again what it has not taken before the node went down.
         Timers that ran when a node paused start anew.
         """
+        tuned = TunedTimers(self._node.module)  # an upgrade arms them for all values
         for timer, (low, high) in self._paused.items():
-            self._timers.resume(timer, low, high)
+            delay = tuned.delay(timer, low, high, self._node.settings.__getitem__)
+            self._timers.resume(timer, *delay)
         self._loop.call_soon(self._begin)
 
     def _begin(self) -> None:

@@ -237,9 +237,8 @@ class DeclaredWorld(VirtualWorld):
         if self.clocks is None:
             super().arm(node, effect)
         elif not (if_idle(effect) and effect.timer in node.timers):
-            deadline = self._deadlines[node.id, effect.timer] = self.clocks.deadline(
-                node.id, effect
-            )
+            tuned = effect if self.tune is None else self.tune(node, effect)
+            deadline = self._deadlines[node.id, effect.timer] = self.clocks.deadline(node.id, tuned)
             self._limits.arm(node.id, effect, self.clocks.now(node.id))
             number = node.timers[effect.timer] = self._ticket()
             time = self.now + self.clocks.until(node.id, deadline)

@@ -23,6 +23,7 @@ from typing import Any, Final
 from accordant_runtime.calls import Calls, draws
 from accordant_runtime.constants import draw_constants
 from accordant_runtime.contract import (
+    Arm,
     Effects,
     Message,
     Module,
@@ -39,7 +40,7 @@ from accordant_runtime.membership import ClusterError, nodes
 from accordant_runtime.node import Node
 from accordant_runtime.payload_boundary import boundary_of, pack_constants, pack_simulated
 from accordant_runtime.schedule import Schedule, schedule_for
-from accordant_runtime.settings import RandomSettings
+from accordant_runtime.settings import RandomSettings, TunedTimers
 from accordant_runtime.shared import check_shared
 from accordant_runtime.simulation.byzantine import Adversary
 from accordant_runtime.simulation.calling import Calling
@@ -244,6 +245,9 @@ class Simulation:
         self._draws, self._fresh = draws(module), Fresh()
         self._settings = RandomSettings(module, seed)
         self._restarts = Counter[NodeId]()
+        self._tuned_timers = TunedTimers(module)
+        if self._tuned_timers:
+            world.tune = self._tuned
         self._calling: Calling | None = None
         if (calls := Calls(module)).sites:
             services, random = service_nodes(module, cluster), Random(f"{seed}:calls")
@@ -442,6 +446,10 @@ class Simulation:
             about = True
         world.schedule(later, kind, node, content, about)
         return False
+
+    def _tuned(self, node: Node, effect: Arm) -> Arm:
+        value_of = partial(self._settings.value, self._process(node))
+        return self._tuned_timers.narrowed(effect, value_of)
 
     def _process(self, node: Node) -> tuple[NodeId, int]:
         """Return what tells a node's processes apart. Where a restart is a pause, time does."""

@@ -20,6 +20,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
+from functools import partial
 from random import Random
 from typing import Final
 
@@ -42,7 +43,7 @@ from accordant_runtime.membership import by_role
 from accordant_runtime.node import Node
 from accordant_runtime.random_values import Pool, drawer
 from accordant_runtime.schedule import Schedule
-from accordant_runtime.settings import RandomSettings
+from accordant_runtime.settings import RandomSettings, TunedTimers
 from accordant_runtime.simulation.byzantine import collect_values
 from accordant_runtime.simulation.open_calls import Awaited, Fresh
 from accordant_runtime.simulation.replay import Player, Unanswered
@@ -244,6 +245,7 @@ class StablePhase:
         self._offered_at = -1
         self._draws, self.fresh = draws(module), Fresh(schedule.steps)
         self._settings = RandomSettings(module, self._seed)
+        self._tuned = TunedTimers(module)
         self._calls: dict[Call, _Timing] = {}
         down = (node for node in player.nodes.values() if not node.up)
         self.stopped = [
@@ -414,7 +416,10 @@ class StablePhase:
         player, delays, share = self._player, self.delays, self._random.random()
         if delays.biased:
             share = (share + self._halves[timer.name]) / 2
-        delay = timer.low + round(share * (timer.high - timer.low))
+        low, high = self._tuned.delay(
+            content, timer.low, timer.high, partial(self._settings.value, node)
+        )
+        delay = low + round(share * (high - low))
         if timer.ticket < self._first_new:
             delay = round(self._random.random() * delay)
         if delays.faster not in (None, timer.name):

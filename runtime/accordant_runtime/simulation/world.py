@@ -9,7 +9,7 @@ All draws come from `network`, in the order of the effects: so a run depends on 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from heapq import heapify, heappush
 from itertools import count
@@ -59,7 +59,8 @@ class VirtualWorld:
     """A `World` in virtual time; `now` is in microseconds. `counts` are of faults, by kind.
 
     `stores` is whether outputs are stored. If not, a crash may swallow one; the witness sees that.
-    The same goes for outputs of the `volatile` classes.
+    The same goes for outputs of the `volatile` classes. `tune` gives a timer the delay of its
+    node's settings.
     """
 
     __slots__ = (
@@ -76,6 +77,7 @@ class VirtualWorld:
         "outputs",
         "stalled",
         "stores",
+        "tune",
         "volatile",
         "witness",
     )
@@ -92,6 +94,7 @@ class VirtualWorld:
     ) -> None:
         self.stores = stores
         self.volatile = volatile
+        self.tune: Callable[[Node, Arm], Arm] | None = None
         self.nodes = nodes
         self.now = 0
         self.stalled = 0  # the part of the time in which no node ran
@@ -200,6 +203,8 @@ class VirtualWorld:
         """Have a timer fire later, by the node's own clock."""
         if if_idle(effect) and effect.timer in node.timers:
             return
+        if self.tune is not None:
+            effect = self.tune(node, effect)
         low = effect.low * 1000
         delay = low + int(self._random() * (effect.high * 1000 - low))
         number, timer = self._ticket(), effect.timer

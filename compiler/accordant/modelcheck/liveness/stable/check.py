@@ -205,6 +205,12 @@ class StableNetwork(Survey):
                 return self._refuted(instance, scope, row, stall, _faster(search, stall))
             if (drifted and search.livelock(drifted)) or search.doubtful:
                 return SPURIOUS
+            if search.tuned is not None:
+                return Unknown(
+                    "a cycle ends only if a timer wins a race against a random delay, and whether "
+                    f"it can may depend on the setting in the delay of `{search.tuned.name}`; "
+                    "write that delay out, or make the timer win every time"
+                )
             self._blocked |= search.is_blocked()
             goals = {mark.after >> number & 1 for mark in kinds if mark.before >> number & 1}
             self._due |= {scope} if goals else set()
@@ -417,8 +423,8 @@ class StableNetwork(Survey):
             state = instance.layout.unpack(space.states[source])
             armed = [t.delay[1] for t in timers if state.relations[t.armed]]
             name = action.trigger.timer if isinstance(action.trigger, TimedOut) else None
-            fired = (t.delay for t in timers if (t.role, t.name) == (action.node.sort, name))
-            if any(min(armed) < low < high for low, high in fired):
+            fired = (t for t in timers if (t.role, t.name) == (action.node.sort, name))
+            if any(timer.is_random and min(armed) < timer.delay[0] for timer in fired):
                 return True
         return False
 

@@ -100,8 +100,10 @@ class Search:
     `limit`: the most nodes, with or without zones. Beyond it `TooLarge` is raised, except that
     further nodes of an incomplete instance are left out. `doubtful`: whether a race excludes a
     cycle with comparisons of readings. These do not depend on the delays here, so the faster timer
-    may be able to win only in executions that are not real. `renewals`: for each such action, what
-    becomes of the events that it renames (see `new_values`).
+    may be able to win only in executions that are not real. `tuned`: a timer whose delay is
+    a setting, if a race excludes a cycle in which it runs. The faster timer may be able to win only
+    with some values. `renewals`: for each such action, what becomes of the events that it renames
+    (see `new_values`).
     """
 
     def __init__(
@@ -143,6 +145,7 @@ class Search:
             if labels.always or not marks[state].after >> row & 1
         ]
         self.roots, self.comes, self.doubtful = len(self._nodes), False, False
+        self.tuned: TimerLayout | None = None
         self._can, self._missing = list[int](), list[int]()
         self._moves: list[list[Move]] = []
         self._parents: list[tuple[int, Move] | None] = [None] * self.roots
@@ -359,8 +362,9 @@ class Search:
 
         def faster(node: int, timer: int) -> list[int]:
             """Return the timers that are faster than one whose own delay is random."""
-            low, high = self._delays(node, {})[timer - 1] if timer else (0, 0)
-            return zones.faster(delays[node], timer) if low < high else []
+            if timer and self._timers[self._armed(node)[timer - 1]][2].is_random:
+                return zones.faster(delays[node], timer)
+            return []
 
         def graph_with(races: Mapping[tuple[int, int], int]) -> Graph:
             """Return the graph in which races, given by a node and a fast timer, are events.
@@ -408,6 +412,9 @@ class Search:
         if (part := fair_part(graph, recurring, graph.can)) is None:
             kinds = {m.step[2] for n in recurring for _, one in edges[n] for m in one.moves}
             self.doubtful |= any(self._kinds[k].action in self._comparing for k in kinds)
+            if self.tuned is None:
+                running = (self._timers[b][2] for n in recurring for b in self._armed(timed[n][0]))
+                self.tuned = next((timer for timer in running if timer.tuned), None)
             return None
         first = min(part.states, key=lambda n: (timed[n][0], -sum(map(sum, timed[n][1]))))
         cycle = [edges[n][at][1] for n, at in _places(graph, loop(graph, part, first, graph.can))]
