@@ -1,0 +1,264 @@
+"""Calls that overlap in PostgreSQL wait only for what they need, and make a history of the model."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import time
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from fractions import Fraction
+from itertools import count
+from random import Random
+from types import SimpleNamespace
+
+import pytest
+from accordant.interpreter import Machine, tasks
+from accordant.interpreter.spec import Spec
+from accordant.interpreter.state import CLOCK, Frame, Instance
+from accordant.interpreter.values import NONE
+from accordant.syntax.parser import source_of
+from accordant_runtime.services import overlaps
+from accordant_runtime.services.connection import Unknown
+from accordant_runtime.services.transaction import Failure
+
+from tests.servers.postgresql import shared
+from tests.services.test_databases import Gate, of_text, opened
+
+pytestmark = pytest.mark.ci
+
+QUEUE = """protocol Work
+clocks drift 1 percent
+request Go(n: int)
+service Store:
+    open: set int
+    due: map int to int
+    operation add(call: int, job: int, delay: int): int:
+        open += job
+        due[job] := now + delay
+        return now
+    operation claim(call: int, lease: int): option int:
+        let next = first job in open where due[job] <= now by due[job]
+        if next is some job: due[job] := now + lease
+        return next
+    operation take(call: int, lease: int): option int:
+        if all(due[job] > now for job in open): return none
+        pick job in open where due[job] <= now
+        due[job] := now + lease
+        return some job
+    operation finish(call: int, job: int): bool:
+        let was_open = job in open
+        open -= job
+        return was_open
+    operation overdue(call: int): int = size({job in open where due[job] < now})
+    operation due_of(job: int): int = due[job]
+role Client:
+    async on request Go(n):
+        await Store.add(n, n, n)
+        await Store.claim(n, n)
+        await Store.take(n, n)
+        await Store.finish(n, n)
+        await Store.overdue(n)
+        await Store.due_of(n)
+"""
+
+HOUR = 3_600_000
+
+
+@asynccontextmanager
+async def workers(number=2, url=None, jobs=(1, 2, 3), **options):
+    """Yield connections to a queue whose jobs are due, the least one first."""
+    url = url or shared().database()
+    # A paused client keeps its session, so that a call that waited for it would never end.
+    url += "?options=-c%20idle_in_transaction_session_timeout%3D0"
+    async with AsyncExitStack() as stack:
+        found = [
+            await stack.enter_async_context(opened(of_text(QUEUE), url, **options))
+            for _ in range(number)
+        ]
+        for job in jobs:
+            await found[0].call("add", (0, job, (job - 10) * HOUR))
+        yield found
+
+
+async def overtaken(connection, paused, meanwhile):
+    """Return the results of a call that pauses before its commit, and of what runs meanwhile.
+
+    The third result says whether the call was repeated.
+    """
+    gate, run, commits = Gate(connection), connection._database.run, count()
+
+    def counting(statements):
+        if statements and statements[-1][0] == "COMMIT" and len(statements) > 1:
+            next(commits)
+        return run(statements)
+
+    connection._database.run = counting
+    waiting = asyncio.ensure_future(connection.call(*paused))
+    await gate.wait()
+    try:
+        other = await meanwhile
+    finally:
+        gate.open.set()
+    return await waiting, other, next(commits) > 1
+
+
+def outcome(paused, *meanwhile):
+    async def calls(connection):
+        return [await connection.call(*one) for one in meanwhile]
+
+    async def main():
+        async with workers() as (one, other):
+            return await overtaken(one, paused, calls(other))
+
+    return asyncio.run(main())
+
+
+def test_workers_pick_different_jobs_at_once():
+    assert outcome(("take", (0, HOUR)), ("take", (0, HOUR))) == (1, [2], False)
+
+
+def test_a_paused_claim_holds_up_nothing_that_concerns_other_jobs():
+    others = ("add", (0, 4, 0)), ("finish", (0, 3)), ("due_of", (2,))
+    job, _, repeated = outcome(("claim", (0, HOUR)), *others)
+    assert (job, repeated) == (1, False)
+
+
+def test_the_least_job_is_not_skipped_for_a_claim_that_may_never_commit():
+    assert outcome(("claim", (0, HOUR)), ("claim", (0, HOUR))) == (2, [1], True)
+
+
+def test_a_claim_sees_an_earlier_job_that_was_added_meanwhile():
+    job, _, repeated = outcome(("claim", (0, HOUR)), ("add", (0, 4, -20 * HOUR)))
+    assert (job, repeated) == (4, True)
+
+
+@pytest.mark.parametrize("reader", [("due_of", (4,)), ("overdue", (0,))], ids=["row", "count"])
+def test_a_call_takes_a_later_time_than_a_reader_that_has_missed_it(reader):
+    async def later(connection):
+        await asyncio.sleep(0.005)
+        began = int(time.time() * 1000)
+        await connection.call(*reader)
+        return began
+
+    async def main():
+        async with workers() as (one, other):
+            now, began, _ = await overtaken(one, ("add", (0, 4, -HOUR)), later(other))
+            assert now >= began
+
+    asyncio.run(main())
+
+
+def test_a_call_is_repeated_if_the_footprints_that_it_needs_are_gone(monkeypatch):
+    monkeypatch.setattr(overlaps, "KEPT", 2)
+    others = [("add", (0, job, HOUR)) for job in (4, 5)]
+    assert outcome(("claim", (0, HOUR)), ("claim", (0, HOUR)), *others)[0] == 2
+
+
+def test_a_paused_worker_loses_its_turn():
+    async def main():
+        async with workers() as (one, other):
+            one._turns._left = other._turns._left = 5
+            found = await overtaken(one, ("claim", (0, HOUR)), other.call("claim", (0, HOUR)))
+            assert found == (2, 1, True)
+
+    asyncio.run(main())
+
+
+def test_now_does_not_follow_a_clock_that_steps_back():
+    async def main():
+        async with workers() as (one, late):
+            own = re.sub(r' FROM (?=["$])', " - 3600000000 FROM ", late._database.sql["rows"])
+            late._database.sql = {**late._database.sql, "rows": own}
+            # The call that commits last has the earlier time, and must not lower the stored one.
+            first, second, _ = await overtaken(late, ("add", (0, 4, 0)), one.call("add", (0, 5, 0)))
+            assert first <= second == await late.call("add", (0, 6, 0))
+
+    asyncio.run(main())
+
+
+# --- random histories ---
+
+
+def interpreted(records):
+    """Yield the result that the reference interpreter gives each record, in their order."""
+    spec = Spec(source_of("work.accord", QUEUE))
+    machine = Machine(spec)
+    state = machine.initial(Instance({"Store": (0,), "Client": (1,)}, {}))
+    for name, arguments, now, picked, _ in records:
+        declared = machine.tasks.operations["Store", name]
+        body, scope = tasks._routine(spec, spec.roles["Store"], declared)
+
+        def choose(word, type_, options, picked=picked):
+            return picked[0] if word == "pick" else min(options)
+
+        state.put(0, CLOCK, Fraction(now))
+        names = dict(zip(scope.names, arguments, strict=True))
+        activation = SimpleNamespace(choose=choose, stack=[], loops=())
+        result = tasks._returned(body, Frame(state, 0, names, activation))
+        if isinstance(result, tuple):
+            result = None if result == NONE else result[1]
+        yield result
+
+
+def disturb(connection, random):
+    """Let a connection dawdle before some commits, and lose others."""
+    run = connection._database.run
+
+    def disturbed(statements):
+        if len(statements) > 1 and statements[-1][0] == "COMMIT":
+            time.sleep(random.choice((0, 0, 0.002, 0.01)))
+            if random.random() < 0.05:
+                raise Failure("the connection is lost")
+        return run(statements)
+
+    connection._database.run = disturbed
+
+
+def history(calls, seed=0):
+    random, numbers, made = Random(seed), count(1), {}
+
+    async def worker(connection):
+        for _ in range(calls):
+            job, time_ = random.randrange(8), random.randrange(-5, 20)
+            name, *arguments = random.choice(
+                [("add", job, time_), ("claim", time_), ("take", time_), ("finish", job), ("overdue",)]
+            )
+            number, began = next(numbers), time.time() * 1000
+            with suppress(Unknown):
+                result = await connection.call(name, (number, *arguments))
+                made[number] = result, began, time.time() * 1000
+
+    async def main():
+        async with workers(4, jobs=(), keep_outputs=True) as connections:
+            for connection in connections:
+                disturb(connection, Random(random.random()))
+            await asyncio.gather(*map(worker, connections * 2))
+            del connections[0]._database.run
+            return (await connections[0].state()).records
+
+    return asyncio.run(main()), made
+
+
+def check(records, made):
+    assert sorted(arguments[0] for _, arguments, *_ in records) == sorted(made)
+    moment = 0.0  # the earliest at which the next call can have taken effect
+    for record, expected in zip(records, interpreted(records), strict=True):
+        name, (number, *_), now, *_ = record
+        result, began, ended = made[number]
+        assert result == expected, record
+        moment = max(moment, began, 0 if name == "finish" else now)
+        assert moment <= ended, record
+        assert name == "finish" or moment < now + 1, record
+
+
+@pytest.mark.parametrize("calls", [40, pytest.param(600, marks=pytest.mark.slow)])
+def test_concurrent_workers_make_a_history_that_the_interpreter_repeats(calls):
+    records, made = history(calls)
+    assert len(records) > 6 * calls
+    check(records, made)
+
+
+def test_a_history_without_the_comparison_is_refused(monkeypatch):
+    monkeypatch.setattr(overlaps, "comparison", lambda *_, **__: [])
+    with pytest.raises(Exception, match=r"assert|Disabled"):
+        check(*history(25))
