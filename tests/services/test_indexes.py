@@ -10,6 +10,7 @@ from collections import Counter
 from contextlib import AsyncExitStack
 from random import Random
 
+import accordant
 import pytest
 from accordant.emit.scans import scans
 from accordant_runtime.replicated import counted_tree
@@ -176,6 +177,28 @@ def test_a_version_that_cannot_read_a_newer_row_never_answers_without_it(url):
                 await old.call("put", ("a",))
                 await old.call("put", ("b",))
                 assert await old.call("waiting", ()) == await new.call("waiting", ()) == 2
+
+    asyncio.run(main())
+
+
+def test_rows_that_are_written_by_hand_reach_the_indexes(url):
+    table = "small__store__stage"
+    everything = "DELETE FROM" if url.startswith("sqlite") else "TRUNCATE"
+
+    async def main():
+        async with opened(of_text(SMALL), url) as connection:
+            await connection.call("put", ("a",))
+            indexes = connection._upkeep.layout.table
+            assert sql(url, f"""SELECT id FROM "{indexes}" WHERE id LIKE '%?%'""") == []
+            for change, waiting in (
+                (f"""INSERT INTO {table} VALUES ('"b" ', '"b"', '"Waiting"')""", 2),
+                (f"""INSERT INTO {table} VALUES ('"c" ', '"c"', '"Waiting"')""", 3),
+                (f"""UPDATE {table} SET value = '"Done"' WHERE key = '"a"'""", 2),
+                (f"""DELETE FROM {table} WHERE key = '"b"'""", 1),
+                (f"{everything} {table}", 0),
+            ):
+                sql(url, change)
+                assert await connection.call("waiting", ()) == waiting
 
     asyncio.run(main())
 
@@ -379,3 +402,23 @@ def test_build_names_only_the_scans_that_remain():
 )
 def test_the_validator_confirms_code_with_searches(text):
     assert validation(text) == "validated"
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("old", "new", "status"),
+    [
+        ("", "", "validated"),
+        ('[("<=", n)]', '[("<", n)]', "unknown"),
+        ("return [[], [self.due.get(_element, 0)]]", "return [[], [0]]", "unknown"),
+        ('"ascending"', '"descending"', "unknown"),
+    ],
+    ids=["unchanged", "query", "entry", "table"],
+)
+def test_an_edit_that_only_an_index_sees_is_not_validated(old, new, status, tmp_path):
+    spec, module = tmp_path / "p.accord", tmp_path / "p.py"
+    spec.write_text(with_operation("any(due[k] <= n for k in open)"))
+    accordant.build(spec, output=tmp_path, unproved=True)
+    assert old in module.read_text()
+    module.write_text(module.read_text().replace(old, new))
+    assert accordant.validate(module).status == status

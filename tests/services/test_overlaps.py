@@ -1,4 +1,4 @@
-"""Calls that overlap in PostgreSQL wait only for what they need, and make a history of the model."""
+"""Calls that overlap in PostgreSQL wait for little, and make a history of the model."""
 
 from __future__ import annotations
 
@@ -221,7 +221,13 @@ def history(calls, seed=0):
         for _ in range(calls):
             job, time_ = random.randrange(8), random.randrange(-5, 20)
             name, *arguments = random.choice(
-                [("add", job, time_), ("claim", time_), ("take", time_), ("finish", job), ("overdue",)]
+                [
+                    ("add", job, time_),
+                    ("claim", time_),
+                    ("take", time_),
+                    ("finish", job),
+                    ("overdue",),
+                ]
             )
             number, began = next(numbers), time.time() * 1000
             with suppress(Unknown):

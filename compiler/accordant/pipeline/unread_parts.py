@@ -3,7 +3,8 @@
 The validator reads the methods of the roles, the constructors of values, and the functions that
 these call. Everything else must have the syntax tree that `build` gives it: imports, tables, the
 fields of classes, `Cluster`, the upgrade code, and every function that one of these mentions.
-Comments, docstrings, formatting and the order of definitions do not count.
+So must the indexes of a service and the methods that search them, since the validator sees only
+their scans. Comments, docstrings, formatting and the order of definitions do not count.
 
 The validator itself refuses a module that defines a name twice or too late, has a statement that
 defines nothing, or gives a class special methods.
@@ -40,6 +41,7 @@ OPTIONAL: Final = (
 """What the runtime looks for in a module, and only some modules have."""
 
 _UPGRADE_CODE: Final = re.compile(r"UPGRADES_*|_(version|migration)_[0-9a-f]{8}")
+_INDEX_MEMBER: Final = re.compile(r"_INDEXES|_index|_entry_\d+")
 _UNCOVERED: Final = "and not covered by validation"
 
 _Definitions = dict[str, ast.AST]
@@ -118,6 +120,11 @@ def _differences(text: str, emitted: str, *, upgrades_known: bool) -> Iterator[_
     tree = _normalized(text)
     mentioned = _mentioned([tree])
     actual, expected = _definitions(tree, roles), _definitions(reference, roles)
+    for name in roles & actual.keys():
+        role = expected[name]
+        if isinstance(role, ast.ClassDef) and not _concerns_indexes(actual[name]):
+            # An earlier release has built it, and it always scans.
+            role.body = [member for member in role.body if not _concerns_indexes(member)]
     if not upgrades_known:
         unknown = [name for name in actual if _UPGRADE_CODE.fullmatch(name)]
         lines = [_line(actual.pop(name)) for name in unknown if name not in expected]
@@ -176,7 +183,14 @@ def _definitions(tree: ast.Module, roles: set[str]) -> _Definitions:
 def _is_read(member: ast.stmt, class_: str, roles: set[str]) -> bool:
     if not isinstance(member, ast.FunctionDef) or class_ == "Cluster":
         return False
-    return class_ in roles or member.name == "__post_init__"
+    return (class_ in roles or member.name == "__post_init__") and not _concerns_indexes(member)
+
+
+def _concerns_indexes(node: ast.AST) -> bool:
+    names = (
+        getattr(part, field, None) for part in ast.walk(node) for field in ("id", "attr", "name")
+    )
+    return any(isinstance(name, str) and _INDEX_MEMBER.fullmatch(name) for name in names)
 
 
 def _unread(definitions: _Definitions) -> set[str]:

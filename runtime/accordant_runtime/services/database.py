@@ -38,7 +38,7 @@ from accordant_runtime.services.connection import Caller, ServiceError, State, U
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import INDEXED_FORMAT, Identity, admit, stored_variables
 from accordant_runtime.services.index_rows import Behind, IndexRows, columns
-from accordant_runtime.services.index_upkeep import IndexUpkeep
+from accordant_runtime.services.index_upkeep import IndexChanges, IndexUpkeep
 from accordant_runtime.services.indexes import Change, Searcher
 from accordant_runtime.services.lazy import Loader
 from accordant_runtime.services.marks import Marks, Seen
@@ -228,7 +228,7 @@ class DatabaseConnection:
         self._tables = self._upkeep.layout.tables = by_variable(self._declaration, self._stored)
         self._habits = {}
         self._upkeep.layout.usual.clear()
-        while self._upkeep.are_listed and self._commit(lambda _: self._index_work()):
+        while self._upkeep.are_listed and self._commit(self._index_work):
             pass
 
     def _follow(self, identity: Identity, text: str) -> None:
@@ -237,11 +237,15 @@ class DatabaseConnection:
         self._compares = identity.format == INDEXED_FORMAT and not self._takes_turns
         self._overlaps_timed = self._compares and identity.timed is True
 
-    def _index_work(self) -> _Draft[bool]:
+    def _index_work(self, again: bool) -> _Draft[bool]:
         """Do some of the work that remains for the indexes; return whether there was any."""
-        begun = self._begin(iter(()), (), Way.ALONE, changes=False)
-        statements = self._upkeep.next_work(begun.rows) if self._upkeep.are_listed else []
-        return Draft((bool(statements), self._marks.seen), statements)
+        way = Way.ALONE if again else Way.FOR_INDEXES
+        begun = self._begin(iter(()), (), way, changes=False, compared=self._compares)
+        work = self._upkeep.next_work(begun.rows) if self._upkeep.are_listed else None
+        if work is None:
+            return Draft((False, self._marks.seen))
+        compare = self._comparison(begun, work.footprint, {}, timed=False)
+        return Draft((True, self._marks.seen), [*work.entries, *compare, *work.counters])
 
     def _drop_abandoned_indexes(self) -> None:
         def find(_: bool) -> _Draft[list[str]]:
@@ -342,6 +346,7 @@ class DatabaseConnection:
             run([sql("exclusive")] if exists else [])
             run([(create(name, digest(name)[:32]), ()) for name in (added if exists else names)])
             run(self._upkeep.changed(before, identity, migrated=migrated))
+            run(self._upkeep.triggers(identity))
             was_indexed = before is not None and before.format == INDEXED_FORMAT
             if identity.format == INDEXED_FORMAT and not was_indexed and not self._takes_turns:
                 create = self._database.sql["create_commits"].format
@@ -416,6 +421,8 @@ class DatabaseConnection:
         first.append(sql("setup" if compared else "begin"))
         in_turn = way is Way.IN_TURN and not exclusive
         first += [sql("turn", self._commits)] if in_turn else []
+        if way is Way.FOR_INDEXES and compared:
+            first.append(sql("work_lock", self._commits))
         first.append(sql("exclusive" if exclusive else "shared"))
         since = sql("since", self._commits) if compared and not exclusive else None
         work = self._upkeep.layout.work_query() if searches else None
@@ -484,17 +491,7 @@ class DatabaseConnection:
             pass
         changes: Changes = defaultdict(dict, effects.changes)
         entries, counters, footprint = self._index_changes(effects)
-        compare: list[Statement] = []
-        if begun.since is not None:
-            footprint.add_variables(begun.rows, changes)
-            compare = overlaps.comparison(
-                self._database,
-                self._commits,
-                begun.since,
-                footprint,
-                timed=timed,
-                announced=self._overlaps_timed,
-            )
+        compare = self._comparison(begun, footprint, changes, timed=timed)
         seen = self._mark(begun, changes)
         # Many transactions change the counters and the clock, so these follow the lock for commits.
         last = counters
@@ -510,6 +507,21 @@ class DatabaseConnection:
         answers = [(call.future, one) for call, one in zip(calls, effects.results, strict=True)]
         return Draft((answers, seen), [*stores, *entries, *compare, *last])
 
+    def _comparison(
+        self, begun: _Begun, footprint: Footprint, changes: Changes, *, timed: bool
+    ) -> list[Statement]:
+        if begun.since is None:
+            return []
+        footprint.add_variables(begun.rows, changes)
+        return overlaps.comparison(
+            self._database,
+            self._commits,
+            begun.since,
+            footprint,
+            timed=timed,
+            announced=self._overlaps_timed,
+        )
+
     def _way(self, *, again: bool, timed: bool, changes: bool) -> Way:
         if timed and not self._overlaps_timed:
             return Way.ALONE
@@ -517,17 +529,14 @@ class DatabaseConnection:
             return self._turns.next(again=again, changes=changes)
         return Way.ALONE if again else Way.FREELY
 
-    def _index_changes(
-        self, effects: _Effects
-    ) -> tuple[list[Statement], list[Statement], Footprint]:
-        """Return the statements for entries and work, those for counters, and their footprint."""
+    def _index_changes(self, effects: _Effects) -> IndexChanges:
         own = effects.entries
         entries, counters = own.statements() if own else ([], [])
         footprint = effects.footprint
         if work := self._upkeep.work_for(effects.written, self._stored, also_own=own is None):
             entries.append(self._upkeep.layout.sql("replace", *columns(work)))
             footprint.writes.update(row[0] for row in work)
-        return entries, counters, footprint
+        return IndexChanges(entries, counters, footprint)
 
     def _mark(self, begun: _Begun, changes: Changes) -> Seen:
         """Add marks to the changes of the variables; return what is seen after the commit."""

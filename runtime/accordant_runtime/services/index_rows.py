@@ -1,6 +1,6 @@
 """The entries of a module's indexes in an SQL table, as one transaction reads and changes them.
 
-All ids begin with the name of the indexes. The table has three kinds of rows:
+The rows of the indexes have ids that begin with their name, and are of three kinds:
 
 - An entry. Its `key` is its position, on which the database has an index of its own.
 - A counter, with the number of entries whose positions begin with a group, or with a group and some

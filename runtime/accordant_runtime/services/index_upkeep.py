@@ -6,8 +6,10 @@ to those variables, and whoever searches them does that work first. New indexes 
 work: to go through all rows of their sources. So this always holds: an entry differs from what the
 variables say only if a row of work leads to it.
 
-A runtime that knows nothing of this is kept out by the identity's format. Indexes whose work piles
-up are dropped, since their module seems to be gone. If it is not, it builds them again.
+A runtime that knows nothing of this is kept out by the identity's format. For rows that are written
+by hand, triggers leave the work; a row `!TABLE NAME` tells them which indexes read a table. Indexes
+whose work piles up are dropped, since their module seems to be gone. If it is not, it builds them
+again.
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import msgspec
 
@@ -27,8 +29,9 @@ from accordant_runtime.services.index_positions import END, beginning_with
 from accordant_runtime.services.index_rows import IndexRows, Layout, columns
 from accordant_runtime.services.indexes import Change, Indexes, Searcher
 from accordant_runtime.services.lazy import Loader
+from accordant_runtime.services.overlaps import Footprint
 from accordant_runtime.services.stored_identity import Identity, StoredIndexes
-from accordant_runtime.services.tables import Table, digest, loads, table_name
+from accordant_runtime.services.tables import Table, digest, loads, table_name, variable_table
 from accordant_runtime.services.transaction import Database, Statement, Transaction, statement
 
 MOST_WORK = 10_000
@@ -36,6 +39,14 @@ MOST_WORK = 10_000
 
 _PAUSE: Final = 10.0
 """For so many seconds a connection scans after it could not bring its indexes up to date."""
+
+
+class IndexChanges(NamedTuple):
+    """The statements for `entries` and work, those for `counters`, and what they depend on."""
+
+    entries: list[Statement]
+    counters: list[Statement]
+    footprint: Footprint
 
 
 def index_table(declaration: Declaration) -> str:
@@ -108,11 +119,36 @@ class IndexUpkeep:
         # A restored dump can have left rows that its identity does not list.
         for one in sorted((had - kept) | ({name} if is_new else set())):
             statements.append(layout.sql("delete_range", *beginning_with(one)))
+        if is_new or had != kept:
+            statements.append(layout.sql("delete_range", *beginning_with("!")))
+            readers = [
+                (f"!{variable_table(self._declaration, variable)} {reader}", "", reader)
+                for reader, one in after.listed_indexes.items()
+                for variable in one.variables
+            ]
+            statements += [layout.sql("replace", *columns(readers))] if readers else []
         if is_new:
             sources = sorted({one.source for one in self.indexes})
             work = [index_rows.building_row(name, source, "") for source in sources]
             statements.append(layout.sql("replace", *columns(work)))
         return statements
+
+    def triggers(self, identity: Identity) -> list[Statement]:
+        """Return the statements that create the missing triggers, in an open transaction."""
+        database, own = self.layout.database, identity.listed_indexes.get(self.indexes.name)
+        tables = (
+            {one: variable_table(self._declaration, one) for one in own.variables} if own else {}
+        )
+        queries = [self.layout.sql("is_noted", table) for table in tables.values()]
+        found = database.run(queries) if queries else []
+        templates = [text for kind, text in database.sql.items() if kind.startswith("note_")]
+        triggers: list[Statement] = [
+            (text.format(self.layout.table, table, f"'{variable}'"), ())
+            for (variable, table), exists in zip(tables.items(), found, strict=True)
+            for text in templates
+            if not exists
+        ]
+        return [self.layout.sql("create_noting"), *triggers] if triggers else []
 
     def without_abandoned(self, identity: Identity) -> Identity:
         """Return an identity without the indexes that have too much work."""
@@ -153,20 +189,22 @@ class IndexUpkeep:
         queries = [layout.sql("beyond", *index_rows.work_of(n), str(MOST_WORK)) for n in names]
         return [n for n, rows in zip(names, layout.database.run(queries), strict=True) if rows]
 
-    def next_work(self, rows: Transaction) -> list[Statement]:
-        """Return the statements that do some of the remaining work, with the service locked.
+    def next_work(self, rows: Transaction) -> IndexChanges | None:
+        """Return the changes that do some of the remaining work, in an open transaction.
 
-        There are none if it is all done, or if it cannot be done. Then searches are paused.
+        There are none if it is all done, or if it cannot be done. Then searches are paused. A row
+        that others add meanwhile need not be seen, since they update its entries or leave work.
         """
         layout = self.layout
         [work] = layout.database.run([layout.work_query()])
         if not work:
-            return []
+            return None
         code = Loader(self._declaration, layout.tables, rows).code
         store = IndexRows(layout, rows, [], reserves=False)
         searcher = Searcher(self.indexes, store, code)
         with suppress(CodecError, ValueError, TypeError):  # a row of a newer version
             if index_rows.is_building(work[0]):
+                del work[1:]
                 changes, rest = self._next_rows(code, work[0])
             else:
                 changes = index_rows.written_changes(layout.tables, work)
@@ -174,9 +212,10 @@ class IndexUpkeep:
             searcher.update(changes)
             if not searcher.failed:
                 entries, counters = store.statements()
-                return [*entries, *counters, rest]
+                store.footprint.writes.update(row[0] for row in work)
+                return IndexChanges([*entries, rest], counters, store.footprint)
         self.pause()
-        return []
+        return None
 
     def _next_rows(self, code: Any, building: Sequence[str]) -> tuple[list[Change], Statement]:
         """Return the next rows of a source, and the statement that records how far they go."""

@@ -120,6 +120,7 @@ class Way(Enum):
 
     FREELY = "beside any others"
     IN_TURN = "after the others that take turns"
+    FOR_INDEXES = "after the others that do the indexes' remaining work"
     ALONE = "with the service locked"
 
 

@@ -51,6 +51,31 @@ _INDEXES: Final = {
     "add": 'INSERT INTO "{0}" AS t SELECT * FROM unnest($1::text[], $2::text[], $3::text[]) '
     "ON CONFLICT (id) DO UPDATE SET value = (t.value::int8 + excluded.value::int8)::text",
     "delete_zero": "DELETE FROM \"{0}\" WHERE id = ANY ($1) AND value = '0'",
+    # {0} is the table of the indexes, {1} that of a variable, and {2} the variable as a string.
+    "create_noting": """CREATE OR REPLACE FUNCTION "{0}"() RETURNS trigger LANGUAGE plpgsql AS $$
+        DECLARE
+            written text[];
+        BEGIN
+            IF TG_OP = 'TRUNCATE' THEN
+                EXECUTE format('SELECT array_agg(key) FROM %s', TG_RELID::regclass) INTO written;
+            ELSE
+                written := array_remove(ARRAY[NULLIF(OLD.key, NEW.key), NEW.key], NULL);
+            END IF;
+            INSERT INTO "{0}"
+            SELECT value || '?write ' || txid_current() || ' ' || left(one, 40) || md5(one), '',
+                json_build_array(TG_ARGV[0], one)::text
+            FROM "{0}", unnest(written) AS one
+            WHERE id >= '!' || TG_TABLE_NAME || ' ' AND id < '!' || TG_TABLE_NAME || '!'
+            ON CONFLICT DO NOTHING;
+            RETURN NULL;
+        END $$""",
+    "note_rows": 'CREATE TRIGGER "work$" AFTER INSERT OR UPDATE OR DELETE ON "{1}" FOR EACH ROW '
+    f"WHEN (current_setting('{postgresql_session.IS_NODE}', true) IS DISTINCT FROM 'on') "
+    'EXECUTE FUNCTION "{0}"({2})',
+    "note_truncate": 'CREATE TRIGGER "work$all" BEFORE TRUNCATE ON "{1}" '
+    'EXECUTE FUNCTION "{0}"({2})',
+    "is_noted": "SELECT 1 FROM pg_catalog.pg_trigger WHERE tgname = 'work$' "
+    "AND tgrelid = format('%I.%I', $literal::text, $1::text)::regclass",
     # Nobody waits for these locks. They only show which entries others are about to take.
     "reserve": 'SELECT * FROM (SELECT id, key, value FROM "{0}" WHERE key >= $1 AND key < $2 '
     f"ORDER BY key OFFSET 0) AS entries WHERE pg_try_advisory_xact_lock({_LOCKS}, hashtext(id)) "
@@ -65,6 +90,7 @@ _OVERLAPS: Final = {
     'INSERT INTO "{0}" SELECT * FROM "{0}" WHERE false',
     "since": 'SELECT coalesce(max(number), 0) FROM "{0}"',
     "commit_lock": f"SELECT pg_advisory_xact_lock({_LOCKS}, 0)",
+    "work_lock": f"SELECT pg_advisory_xact_lock({_LOCKS}, 2)",
     "turn": "SELECT set_config('lock_timeout', usual, true) FROM ("
     f"SELECT usual, pg_advisory_xact_lock({_LOCKS}, 1) FROM ("
     "SELECT usual, set_config('lock_timeout', '250ms', true) FROM ("

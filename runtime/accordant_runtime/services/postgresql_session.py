@@ -30,7 +30,11 @@ _PREFERRED: Final = {
 }
 """The URL can give other values for these."""
 
+IS_NODE: Final = "accordant.keeps_indexes"
+"""With this setting, writes do not fire the triggers that leave work for the indexes."""
+
 _REQUIRED: Final = {
+    IS_NODE: "on",
     "synchronous_commit": "on",
     "row_security": "off",  # a query fails if a policy applies to it, so no row is ever hidden
     "client_min_messages": "warning",  # only a warning says that the wait for a standby was cut off

@@ -26,6 +26,20 @@ from accordant_runtime.services.transaction import (
 from accordant_runtime.storage.locations import Locations
 
 _BEGIN: Final = "BEGIN IMMEDIATE"
+_TRIGGER: Final = "work$"
+
+
+def _trigger(event: str, *rows: str) -> str:
+    """Return a trigger on the table {1} of the variable {2}, which leaves work in the table {0}."""
+    inserts = (
+        """INSERT INTO "{0}" SELECT value || '?write ' || hex(randomblob(16)), '', """
+        f"""json_array({{2}}, {row}.key) FROM "{{0}}" WHERE id >= '!{{1}} ' AND id < '!{{1}}!';"""
+        for row in rows
+    )
+    head = f'CREATE TRIGGER "{_TRIGGER}{event} {{1}}" AFTER {event} ON "{{1}}"'
+    return f"{head} BEGIN {' '.join(inserts)} END"
+
+
 _SQL: Final = {kind: re.sub(r"\$\d", "?", text) for kind, text in SQL.items()} | {
     # Readers lock too: one that overtook a paused writer would make that writer's `now` stale.
     **dict.fromkeys(("begin", "setup"), _BEGIN),
@@ -43,6 +57,12 @@ _SQL: Final = {kind: re.sub(r"\$\d", "?", text) for kind, text in SQL.items()} |
     # The table of the indexes.
     "create_indexes": 'CREATE TABLE IF NOT EXISTS "{0}" '
     "(id TEXT PRIMARY KEY, key TEXT NOT NULL, value TEXT NOT NULL) WITHOUT ROWID",
+    "note_insert": _trigger("INSERT", "NEW"),
+    "note_update": _trigger("UPDATE", "OLD", "NEW"),
+    "note_delete": _trigger("DELETE", "OLD"),
+    "create_noting": "",
+    "is_noted": "SELECT 1 FROM sqlite_master "
+    f"WHERE type = 'trigger' AND tbl_name = ? AND name LIKE '{_TRIGGER}%'",
     "entries": 'SELECT id, key, value FROM "{0}" WHERE id IN (SELECT value FROM json_each(?))',
     "replace": 'INSERT OR REPLACE INTO "{0}" VALUES (?, ?, ?)',
     "add": 'INSERT INTO "{0}" VALUES (?, ?, ?) '
@@ -81,6 +101,14 @@ async def connect(declaration: Declaration, place: str, caller: Caller) -> Conne
     return await DatabaseConnection(declaration, database, caller).opened()
 
 
+def _without_triggers(
+    action: int, _table: str | None, _column: str | None, _file: str | None, trigger: str | None
+) -> int:
+    """Skip the triggers that leave work for the indexes, since a node sees to those itself."""
+    leaves_work = action == sqlite3.SQLITE_INSERT and (trigger or "").startswith(_TRIGGER)
+    return sqlite3.SQLITE_IGNORE if leaves_work else sqlite3.SQLITE_OK
+
+
 class _SQLite:
     sql: Mapping[str, str] = _SQL
 
@@ -108,6 +136,7 @@ class _SQLite:
         self._check_locations()
         self._file = file = SharedFile(self._path)
         file.connection.create_function("microseconds", 0, lambda: time.time_ns() // 1000)
+        file.connection.set_authorizer(_without_triggers)
         return file
 
     def _execute(self, file: SharedFile, text: str, values: Sequence[str | list[str]]) -> Result:
