@@ -157,7 +157,9 @@ def test_a_call_is_repeated_if_the_footprints_that_it_needs_are_gone(monkeypatch
 def test_a_paused_worker_loses_its_turn():
     async def main():
         async with workers() as (one, other):
-            one._turns._left = other._turns._left = 5
+            for connection in (one, other):  # as after a conflict
+                connection._turns.next(again=False, changing={"claim"})
+                connection._turns.next(again=True, changing={"claim"})
             found = await overtaken(one, ("claim", (0, HOUR)), other.call("claim", (0, HOUR)))
             assert found == (2, 1, True)
 

@@ -227,13 +227,28 @@ class Handler:
 
     def guesses(self, choices: Sequence[tuple[str, Term, Value]]) -> list[Substitution]:
         """Return values of the code that may be the picks, the likeliest first."""
-        options = [
-            self._candidates(choice, choices)
+        picks = [
+            choice
             for choice in self.action.choices
             if choice.kind == "pick" and all(one in self._columns for one in choice.variables)
         ]
-        combinations = itertools.islice(itertools.product(*options), _GUESSES)
+        options = [self._candidates(pick, choices) for pick in picks]
+        combinations = [*itertools.islice(itertools.product(*options), _GUESSES)]
+        unnamed = [one for one in choices if not one[0]]
+        if len(picks) > 2 and len(unnamed) >= len(picks):  # too many to reach every combination
+            combinations.insert(0, self._in_order(picks, unnamed))
         return [{k: v for part in parts for k, v in part.items()} for parts in combinations]
+
+    def _in_order(
+        self, picks: Sequence[system.Choice], choices: Sequence[tuple[str, Term, Value]]
+    ) -> tuple[Substitution, ...]:
+        """Give each pick the next value of its type that the code has chosen."""
+        rest = iter(choices)
+        found = []
+        for pick in picks:
+            own = next((one for one in rest if self._row(pick, one[2]) is not None), None)
+            found.append(self._candidates(pick, [own] if own else [])[0])
+        return tuple(found)
 
     def _candidates(
         self, pick: system.Choice, choices: Sequence[tuple[str, Term, Value]]

@@ -72,6 +72,7 @@ PATIENCE = 15.0
 """For so many seconds a database may be locked or silent."""
 
 _BATCH: Final = 128
+_MANY_STEPS: Final = 5
 
 _Answers: TypeAlias = Sequence[tuple[asyncio.Future[Any], object]]
 """Futures, each with its result or exception."""
@@ -228,8 +229,12 @@ class DatabaseConnection:
         self._tables = self._upkeep.layout.tables = by_variable(self._declaration, self._stored)
         self._habits = {}
         self._upkeep.layout.usual.clear()
+        steps = 0
         while self._upkeep.are_listed and self._commit(self._index_work):
-            pass
+            steps += 1
+        if steps >= _MANY_STEPS:  # every search would pass the deleted work until the next vacuum
+            with suppress(Failure):
+                self._database.run([self._upkeep.layout.sql("vacuum")])
 
     def _follow(self, identity: Identity, text: str) -> None:
         self._identity = text
@@ -473,8 +478,9 @@ class DatabaseConnection:
         timed = not self._timed.isdisjoint(by_operation)
         own = ["clock"] if timed else []
         own += ["records"] if self._keeps_outputs else []
-        may_change = any(operations[name].changes for name in by_operation)
-        way = self._way(again=again, timed=timed, changes=may_change)
+        changing = {name for name in by_operation if operations[name].changes}
+        may_change = bool(changing)
+        way = self._way(changing, again=again, timed=timed)
         searches = self._upkeep.are_listed and not self._searching.isdisjoint(by_operation)
         begun = self._begin(
             reads, own, way, changes=may_change, compared=self._compares, searches=searches
@@ -522,11 +528,11 @@ class DatabaseConnection:
             announced=self._overlaps_timed,
         )
 
-    def _way(self, *, again: bool, timed: bool, changes: bool) -> Way:
+    def _way(self, changing: set[str], *, again: bool, timed: bool) -> Way:
         if timed and not self._overlaps_timed:
             return Way.ALONE
         if self._compares:
-            return self._turns.next(again=again, changes=changes)
+            return self._turns.next(again=again, changing=changing)
         return Way.ALONE if again else Way.FREELY
 
     def _index_changes(self, effects: _Effects) -> IndexChanges:

@@ -34,6 +34,7 @@ reads needs no footprint, and no lock, unless rule 2 can apply to it.
 from __future__ import annotations
 
 import time
+from collections.abc import Set
 from dataclasses import dataclass, field
 from enum import Enum
 from typing import Final
@@ -55,6 +56,7 @@ LONGEST: Final = 400
 
 _MOST_ATTEMPTS: Final = 8
 _SLOW: Final = 1.0
+_LEAST_TURNS: Final = 8
 _MOST_TURNS: Final = 64
 _WITHOUT_TURNS: Final = 5.0
 
@@ -135,25 +137,28 @@ class Turns:
         self._attempts = 0
         self._began = 0.0
         self._last = Way.FREELY
+        self._contended: set[str] = set()  # the operations of transactions that were repeated
         self._turns = 0  # how many to take after the next conflict
         self._left = 0
         self._resume_at = 0.0
 
-    def next(self, *, again: bool, changes: bool) -> Way:
-        """Return the way of an attempt, which is the first of its transaction or not."""
+    def next(self, *, again: bool, changing: Set[str]) -> Way:
+        """Return the way of an attempt, given those of its operations that may change the state."""
         now = time.monotonic()
         if again:
             self._attempts += 1
+            self._contended |= changing
             if self._last is Way.FREELY:
-                self._left = self._turns = min(2 * self._turns + 1, _MOST_TURNS)
+                self._left = self._turns = min(2 * self._turns + _LEAST_TURNS, _MOST_TURNS)
             way = Way.IN_TURN
         else:
             self._attempts = 1
             self._began = now
-            way = Way.IN_TURN if changes and self._left else Way.FREELY
+            contends = not self._contended.isdisjoint(changing)
+            way = Way.IN_TURN if contends and self._left else Way.FREELY
             if way is Way.IN_TURN:
                 self._left -= 1
-            elif changes:
+            elif contends:
                 self._turns = max(self._turns - 1, 0)
         if now < self._resume_at:
             way = Way.FREELY

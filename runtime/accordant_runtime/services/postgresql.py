@@ -50,6 +50,7 @@ _INDEXES: Final = {
     "ON CONFLICT (id) DO UPDATE SET key = excluded.key, value = excluded.value",
     "add": 'INSERT INTO "{0}" AS t SELECT * FROM unnest($1::text[], $2::text[], $3::text[]) '
     "ON CONFLICT (id) DO UPDATE SET value = (t.value::int8 + excluded.value::int8)::text",
+    "vacuum": 'VACUUM (SKIP_LOCKED, TRUNCATE false, INDEX_CLEANUP true) "{0}"',
     "delete_zero": "DELETE FROM \"{0}\" WHERE id = ANY ($1) AND value = '0'",
     # {0} is the table of the indexes, {1} that of a variable, and {2} the variable as a string.
     "create_noting": """CREATE OR REPLACE FUNCTION "{0}"() RETURNS trigger LANGUAGE plpgsql AS $$
