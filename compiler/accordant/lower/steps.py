@@ -46,7 +46,7 @@ from accordant.model.term import (
     never,
 )
 from accordant.typecheck import checked, types
-from accordant.typecheck.extremes import commits
+from accordant.typecheck.extremes import commits, is_first
 
 _PREDICATES = types.OptionType | types.SetType
 
@@ -207,7 +207,8 @@ class StepScope(Scope):
             name = found.variables[0].name
             self.choices.append(Choice("pick", name, found.variables, found.among, path=self._path))
         if commits(expression):
-            self.need(f"non-empty set for {expression.kind}", found.defined)
+            word = "first" if is_first(expression.span) else expression.kind
+            self.need(f"non-empty set for {word}", found.defined)
         return found.value
 
     def option_columns(self, shape: Variant, option: OptionValue) -> Columns:

@@ -515,7 +515,9 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         after: tree.Expression,
     ) -> _Progress:
         operator_span = self._span(leads).to(self._span(to))
-        body = tree.BinaryExpression("implies", before, after, operator_span, self._span(meta))
+        body = tree.BinaryExpression(
+            "implies", before, after, operator_span, self._span(meta), leads=True
+        )
         return _Progress(body, always is not None)
 
     def all_progress(self, meta: Meta, kind: Token, *parts: object) -> _Progress:

@@ -290,7 +290,8 @@ class BinaryExpression(Struct, frozen=True):
     """Two operands and one of
 
     `and or implies iff = != < <= > >= in` `not in` `+ - * // %`, `includes` and `before`.
-    `enclosed`: in parentheses. `base` is `s` in `votes includes Q of s`.
+    `enclosed`: in parentheses. `base` is `s` in `votes includes Q of s`. `leads`: an `implies`
+    that is written `leads to`, so that its right operand speaks of a later state.
     """
 
     operator: str
@@ -300,6 +301,7 @@ class BinaryExpression(Struct, frozen=True):
     span: Span
     enclosed: bool = False
     base: Expression | None = None
+    leads: bool = False
 
 
 class IsExpression(Struct, frozen=True):

@@ -127,6 +127,10 @@ class Scope:
         alias = self._aliases.get(binding.number)
         return checked.Local(binding, span) if alias is None else replace(alias, span=span)
 
+    def detach(self, binding: checked.Binding) -> None:
+        """Let an alias be a variable of its own from here on."""
+        del self._aliases[binding.number]
+
     def settle(self) -> list[checked.Let]:
         """Turn the aliases in scope into `let`s: later statements may change what they read."""
         return [

@@ -55,6 +55,8 @@ def operation(
             return checked.Not(place.check(operand, BOOL), node.span)
         case tree.UnaryExpression(operand=operand):
             return integers.negated(place.check(operand, INT), node)
+        case tree.BinaryExpression(leads=True):
+            return temporal.leads_to(place, node)
         case tree.BinaryExpression(operator="and" | "implies" as operator):
             with place.scope.nested():
                 left = place.matching(node.left)

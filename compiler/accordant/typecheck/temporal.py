@@ -1,4 +1,4 @@
-"""Formulas about more than one state: `old(e)`, `a before b` and `repeated(a)`."""
+"""Formulas about more than one state: `old(e)`, `a before b`, `repeated(a)` and `leads to`."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Diagnostics, Span
 from accordant.syntax import tree
-from accordant.typecheck import checked, walk
+from accordant.typecheck import checked, narrowing, terms, walk
 from accordant.typecheck.context import Context, all_of
 from accordant.typecheck.error_type import broken, failure
 from accordant.typecheck.mentions import names
-from accordant.typecheck.types import MapType, SetType, components
+from accordant.typecheck.types import BOOL, MapType, SetType, components
 
 
 def old(place: Context, argument: tree.Expression, span: Span) -> checked.Expression:
@@ -52,6 +52,30 @@ def _earlier(node: checked.Expression) -> checked.Expression:
         return replace(part, old=True) if isinstance(part, checked.Observed) else part
 
     return walk.rewritten(node, rule)
+
+
+def leads_to(place: Context, node: tree.BinaryExpression) -> checked.Expression:
+    """Return `P leads to Q` as an `implies`. The tests in `P` say nothing of the state of `Q`.
+
+    A name that a pattern in `P` takes from the state keeps that value, so it becomes a variable of
+    the claim if `Q` uses it.
+    """
+    scope = place.scope
+    variables: list[checked.Binding] = []
+    with scope.nested():
+        premises = [place.matching(node.left)]
+        for name in names(node.right):
+            if (binding := scope.find(name.text)) is None:
+                continue
+            value = scope.value_of(binding, binding.span)
+            if any(map(narrowing.reads_state, walk.everything(value))):
+                scope.detach(binding)
+                variables.append(binding)
+                premises.append(terms.equals(checked.Local(binding, binding.span), value))
+        with scope.knowing(scope.known.in_any_state()):
+            goal = place.check(node.right, BOOL)
+    claim = checked.Logical("implies", all_of(premises), goal, node.span)
+    return checked.Quantified("forall", tuple(variables), claim, node.span) if variables else claim
 
 
 def check_history(history: checked.Definition, diagnostics: Diagnostics) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from textwrap import indent
 
+import accordant
 import pytest
 
 from tests.compiling import compile_text
@@ -157,6 +158,37 @@ def test_old_has_tests_of_its_own():
     claim = "safety s: forall i: Id: {} implies old(Node.rows[i].n) >= 0"
     compile_text(COUNTERS + claim.format("old(Node.rows[i] is some)"))
     assert "E212" in error_of(COUNTERS + claim.format("Node.rows[i] is some"))
+
+
+def test_a_premise_shows_nothing_of_a_later_state():
+    claim = "eventually e: forall i: Id: i in Node.rows leads to {}Node.rows[i].n = 0"
+    compile_text(COUNTERS + claim.format("i in Node.rows and "))
+    assert "E212" in error_of(COUNTERS + claim.format(""))
+
+
+MOVING = """protocol Moving
+record Row(n: int)
+output Done(n: int)
+role Node single never crashes:
+    row: option Row = some Row(1)
+    every 10:
+        if row is some r:
+            output Done(r.n)
+            row := some Row(2) if r.n = 1 else none
+"""
+
+
+@pytest.mark.parametrize(
+    ("claim", "status"),
+    [
+        ("Node.row is some r and r.n = 1 leads to r.n = 2", "refuted"),
+        ("Node.row is some Row(n) leads to always output Done(n)", "holds"),
+    ],
+)
+def test_a_name_from_the_premise_keeps_its_value(tmp_path, claim, status):
+    spec = tmp_path / "moving.accord"
+    spec.write_text(f"{MOVING}eventually e: {claim}\n")
+    assert accordant.verify(spec, jobs=1).claim("e").status == status
 
 
 @pytest.mark.ci
