@@ -8,9 +8,14 @@ import pytest
 from accordant_runtime import start
 from accordant_runtime.load import load
 from accordant_runtime.plain_json import PlainCodec
+from accordant_runtime.replicated import declared_commands as commands
+from accordant_runtime.replicated.declared_machine import Machine
+from accordant_runtime.replicated.errors import ReplicaError
+from accordant_runtime.roster import by_role
 from accordant_runtime.services import bucket
 from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.identity import admit
+from accordant_runtime.versions import upgrade_from
 
 from tests.features.live_upgrades.versions import build
 from tests.servers.postgresql import shared
@@ -275,6 +280,26 @@ def test_only_a_changed_type_makes_the_formats_that_earlier_releases_refuse(tmp_
     assert formats == [(1, False), (1, False), (2, True)]
     (entry,) = module.UPGRADES.values()
     assert (entry["proved"], entry["services"]["proved"]) == (None, "rolling")
+
+
+@pytest.mark.ci
+def test_a_raft_server_refuses_a_module_with_another_default(tmp_path):
+    old, new = modules(tmp_path, ORDERS, changes.UNUSED_FIELD)
+    other = edited(changes.UNUSED_FIELD, ("boxes: int = 1", "boxes: int = 9"))
+    rebuilt = build(tmp_path, "rebuilt", other, "v0")
+    assert rebuilt.SPEC_SHA256 == new.SPEC_SHA256
+    abouts, stored = [], None
+    for service in (declared(old, "Shop"), declared(new, "Shop")):
+        identity, _ = admit(service, stored, None)
+        stored = identity.text
+        abouts.append(commands.About(identity, by_role(service.module, service.cluster)))
+
+    machine = Machine({one.SPEC_SHA256: one for one in (old, rebuilt)}, "Shop", 0)
+    machine.become(abouts[0], [], None)
+    with pytest.raises(ReplicaError, match=r"`boxes` to `orders` with the default 1, .* has 9"):
+        machine._adopt(commands.Upgrade(*abouts, upgrade_from(new, old.SPEC_SHA256).digest))
+    with pytest.raises(ReplicaError, match="`boxes`"):  # as after a snapshot
+        machine.become(abouts[1], [], abouts[0].nodes)
 
 
 @pytest.mark.slow

@@ -154,6 +154,18 @@ def test_a_refusal_has_advice_that_works(edit, message, advice):
         assert is_proved(composed("stop", COUNT, repaired))
 
 
+def test_an_added_default_that_the_initial_value_lacks_has_advice_that_rolls():
+    old = edited(
+        COUNT,
+        ("service S", "record Row(n: int)\nservice S"),
+        ("total: int", "total: int\n    rows: map int to Row"),
+    )
+    new = edited(old, ("Row(n: int)", "Row(n: int, limit: int = 5)"))
+    with pytest.raises(SpecError, match="write an initial value with these"):
+        composed("rolling", old, new)
+    assert is_proved(composed("rolling", old, edited(new, ("to Row", "to Row = Row(0, 5)"))))
+
+
 def test_in_a_chain_no_call_lands_before_its_version_has_begun():
     second = edited(LIGHT, ("Red, Green", "Red, Green, Blue"), (":= Green", ":= Blue"))
     system = composed("stop", LIGHT, second, edited(second, (":= Blue", ":= Red")))

@@ -340,6 +340,11 @@ class Pairing:
         elif isinstance(new.type, types.MapType) and not same_start(old, new):
             problem = f"the initial value of the entries of `{new.name}` has changed"
             help_ = f"assign its entries in `on upgrade:`, from `old({new.name})`"
+            if self.extension.changes(before.type):
+                help_ = (
+                    "stored entries get the defaults that added fields declare, so write an "
+                    f"initial value with these after `=`; or {help_}"
+                )
         if problem is not None and stored and not assigned:
             if old.kind == "ghost":
                 help_ = f"it starts again with its initial value, unless you {help_}"

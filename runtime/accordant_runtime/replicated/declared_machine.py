@@ -7,11 +7,13 @@ by which callers notice a restored backup. An entry does the same on every repli
 - `fresh` values follow from the command's random seed,
 - a `pick` takes the candidate with the least encoding, whatever order the module has them in,
 - the state names the version of the spec, and a replica that lacks it stops,
-- an upgrade names its migration, and a replica that has another one stops.
+- an upgrade names its migration and the defaults of added fields, and a replica that has others
+  stops.
 """
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from hashlib import sha256
 from itertools import chain, count
@@ -32,6 +34,7 @@ from accordant_runtime.replicated.declared_commands import REQUESTS, About, Node
 from accordant_runtime.replicated.declared_indexes import MemoryIndexes, pick_rank
 from accordant_runtime.replicated.declared_rows import NewerValue, Rows, View, decoded, encoded
 from accordant_runtime.replicated.errors import ReplicaError, described
+from accordant_runtime.services import stored_values
 from accordant_runtime.services.declaration import Declaration, declared_with
 from accordant_runtime.services.identity import Identity
 from accordant_runtime.versions import MigrationError, upgrade_from
@@ -77,6 +80,7 @@ class Machine:
         previous = None
         if previous_nodes is not None:
             old = self._declared(identity, identity.versions[-2], previous_nodes)
+            _check_defaults(old, declaration, identity)
             previous = View(old, declaration, own)
         for row in rows:
             if declaration.is_bucket and row[0] == "keys":
@@ -184,6 +188,7 @@ class Machine:
                 f"the cluster upgrades {name} to version {identity.versions[-1]:.12}, and this "
                 "server's module has another migration or none; give it the callers' module"
             )
+        _check_defaults(old, new, identity)
         before = [old.module.Write(*at, value) for at, value in self.rows.items()]
         after = upgrade.running(old.module).migrate(
             name, name, new.cluster, {}, before, (old.cluster, {})
@@ -277,6 +282,26 @@ class Machine:
                 self.rows.pop((one.variable, one.keys), None)
             else:
                 self.rows[one.variable, one.keys] = one.value
+
+
+def _check_defaults(old: Declaration, new: Declaration, identity: Identity) -> None:
+    """Refuse a module that would give the rows of `old` other added fields than the cluster does.
+
+    A default is no part of a version, so two modules with one hash can differ in it.
+    """
+    for variable in old.variables.keys() & new.variables.keys():
+        recorded = identity.records_of(variable)
+        if not recorded:
+            continue
+        own = stored_values.grown(new.module, old.variables[variable], new.variables[variable], {})
+        for path, fields in own.items():
+            for name, default in fields.added.items():
+                if (used := recorded[path].added[name]) != default:
+                    raise ReplicaError(
+                        f"the cluster has added the field `{name}` to `{variable}` with the "
+                        f"default {json.dumps(used)}, and this server's module has "
+                        f"{json.dumps(default)}; give it the module that made the upgrade"
+                    )
 
 
 def _code_of(declaration: Declaration, rows: Rows) -> Role:
