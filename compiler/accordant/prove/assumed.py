@@ -17,6 +17,7 @@ from accordant.diagnostics import Span
 from accordant.model.membership import mentioned
 from accordant.model.probes import guard_parts
 from accordant.model.system import Action, Axiom, Model
+from accordant.model.tags import padding_invariants
 from accordant.model.term import (
     BOOL,
     TRUE,
@@ -30,6 +31,7 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
+from accordant.prove.columns import Columns
 from accordant.prove.counted import with_quorum_tests
 from accordant.prove.obligations import Generator, Obligations, Task, generator
 from accordant.prove.relational import relationalise
@@ -59,7 +61,9 @@ def generator_of(
     stated = {s for fact in model.facts if fact.formula for s in symbols_of(fact.formula)}
     mixed = mixed or bool((members & stated).difference(*map(symbols_of, mentioned(model))))
     read = with_quorum_tests(switched) if counted and mixed else switched
-    generate = generator(switched, relationalise(read), facts, lemmas=lemmas, read=read)
+    columns = Columns(read)
+    encoded = relationalise(columns.model, map(columns.property, padding_invariants(read)))
+    generate = generator(switched, encoded, facts, lemmas=lemmas, read=columns.model)
     return generate if switched is model else lambda only: _of_the_model(model, generate(only))
 
 

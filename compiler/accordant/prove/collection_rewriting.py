@@ -4,6 +4,8 @@
   directly as a variable.
 - A sum or comprehension over the positions of `a + b` is the one over `a` plus the one over `b`.
   After an append, the one over `a` is the term that the hypothesis has.
+- A sum over the positions of a list and over other variables is a sum of sums over the positions.
+  The inner sum is then the term that a handler has, which adds up one of these lists.
 - The size of a map is a sum, so that the lemmas about sums apply.
 
 Each rule keeps the value of a term in every structure.
@@ -170,6 +172,8 @@ class Rewriter:
     # --- sums and comprehensions over a list ------------------------------------------------
 
     def _fold(self, fold: Sum | Join) -> Term:
+        if isinstance(fold, Sum) and len(fold.variables) > 1:
+            return self._nested(fold)
         index, body = fold.variables[0], fold.body
         nothing = ZERO if isinstance(fold, Sum) else empty(fold.sort)
         if len(fold.variables) > 1 or not isinstance(body, Ite) or body.otherwise != nothing:
@@ -180,6 +184,23 @@ class Rewriter:
                 item = ite(conjunction(rest), body.then, nothing)
                 return self._over(fold, whole, item, whole, ZERO)
         return fold
+
+    def _nested(self, sum_: Sum) -> Term:
+        """Move a position in a list to an inner sum, which the list's length keeps finite."""
+        body = sum_.body
+        if not isinstance(body, Ite) or body.otherwise != ZERO:
+            return sum_
+        for index in reversed(sum_.variables):
+            match bounds_of(index, body.condition):
+                case [start], [Operation(operator="length")], _ if start == ZERO:
+                    parts = conjuncts(body.condition)
+                    inside = conjunction(one for one in parts if free_among((index,), one))
+                    outside = conjunction(one for one in parts if not free_among((index,), one))
+                    inner = self._fold(Sum((index,), ite(inside, body.then, ZERO)))
+                    others = (variable for variable in sum_.variables if variable != index)
+                    outer = summation(others, ite(outside, inner, ZERO))
+                    return self._fold(outer) if isinstance(outer, Sum) else outer
+        return sum_
 
     def _over(self, fold: Sum | Join, whole: Term, item: Term, part: Term, offset: Term) -> Term:
         """Return the fold of `item` over the positions of `part`, at `offset` in `whole`."""

@@ -163,8 +163,8 @@ def obligations(
     `encoded` is `model` after `relationalise` (or `model` itself); the obligations name the
     actions of `model`. `facts` are the quorum facts that were proved. With `lemmas`, an action's
     assertions are given to what it has to show besides them. `read` is what was encoded, if that
-    is not `model` but one with all its steps; see `counted`. With `only`, the other properties are
-    hypotheses that the caller has proved.
+    is not `model` but one with all its steps; see `counted` and `columns`. With `only`, the other
+    properties are hypotheses that the caller has proved.
     """
     return generator(model, encoded, facts, lemmas=lemmas, read=read)(only)
 
@@ -180,7 +180,7 @@ def generator(
     if model.clocks is not None:  # true in every reachable state, whatever the handlers do
         axioms += tuple(hypothesis(*named, enums) for named in model.clocks.invariants())
     properties = tuple(hypothesis(p.name, p.formula, enums) for p in encoded.properties)
-    graphs = zip(model.symbols, encoded.symbols, strict=True)
+    graphs = zip((read or model).symbols, encoded.symbols, strict=True)
     total = (
         *model.counters.values(),
         *(after for before, after in graphs if before != after),
@@ -230,10 +230,11 @@ def _with_sources(model: Model, work: Obligations) -> Obligations:
     sources |= {p.name: p.formula for p in model.properties}
     # The names of assertions have line numbers, which are not to be in the keys of the cache.
     steps = {action.name: structs.replace(action, assertions=()) for action in model.actions}
+    asserted = {action.name: action.assertions for action in model.actions}
 
     def asked(task: Task) -> Task:
         action, name = task.obligation.action, task.obligation.name
-        assertions = action.assertions if action is not None else ()
+        assertions = asserted[action.name] if action is not None else ()
         assumed = tuple(a.formula for a in assertions[: len(task.given)])
         action = action and steps[action.name]
         if task.obligation.kind == "assertion":

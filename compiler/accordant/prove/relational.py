@@ -97,11 +97,12 @@ from accordant.model.term import (
 )
 
 
-def relationalise(model: Model) -> Model:
+def relationalise(model: Model, paddings: Iterable[Property] | None = None) -> Model:
     """Return the encoded model; its symbols, initial state, actions and properties differ.
 
     Actions keep their names and order. Properties keep theirs, and the generated ones
-    (`unique …`, `padded …`) follow. The layouts still refer to the original symbols.
+    (`unique …`, `padded …`) follow. The layouts still refer to the original symbols. So a
+    caller that has replaced symbols gives the `paddings`, which are otherwise read off the layouts.
     """
     enums = members(model)
     collections = {d.sort for d in model.sorts if isinstance(d, ListSort | MapSort)}
@@ -134,7 +135,7 @@ def relationalise(model: Model) -> Model:
                 structs.replace(p, formula=encoder.formula(p.formula))
                 if not symbols_of(p.formula).isdisjoint(relations)
                 else p
-                for p in padding_invariants(model)
+                for p in (padding_invariants(model) if paddings is None else paddings)
             ),
         ),
     )

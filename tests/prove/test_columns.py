@@ -1,0 +1,64 @@
+"""Sums over tables of records, and over the lists in their rows."""
+
+import pytest
+from accordant.prove.assumed import work_of
+from accordant.prove.columns import Columns
+from accordant.prove.solve import solve
+from accordant.verdict import Proved
+
+from tests.compiling import compile_text
+from tests.upgrade.verified import edited
+
+STOCK = """\
+protocol Stock
+opaque Id
+opaque Owner
+record Order(owner: Owner, amounts: list int, open: bool, note: int)
+request Place(id: Id, owner: Owner, amounts: list int)
+request Close(id: Id)
+request Drop(id: Id)
+role Shop single:
+    durable held: int
+    durable orders: map Id to option Order
+    on request Place(id, owner, amounts) when id not in orders:
+        orders[id] := some Order(owner, amounts, true, 0)
+        held += sum(amount for amount in amounts)
+    on request Close(id) when id in orders and orders[id].open:
+        held -= sum(amount for amount in orders[id].amounts)
+        orders[id].open := false
+    on request Drop(id) when id in orders and not orders[id].open: orders[id] := none
+safety counted:
+    Shop.held = sum(
+        amount for id in Shop.orders, amount in Shop.orders[id].amounts where Shop.orders[id].open)
+"""
+
+
+def open_steps(text):
+    answers = solve(work_of(compile_text(text).model, ()), effort="quick")
+    actions = (one.obligation.action for one in answers if not isinstance(one.outcome, Proved))
+    return {action.name if action else "initially" for action in actions}
+
+
+def test_a_sum_over_the_lists_in_a_table_is_proved():
+    assert open_steps(STOCK) == set()
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("edit", "step"),
+    [
+        (("amounts, true", "amounts, false"), "Shop.on_request_place"),
+        ((" when id not in orders", ""), "Shop.on_request_place"),
+        (("open := false", "note := 1"), "Shop.on_request_close"),
+        ((" and not orders[id].open", ""), "Shop.on_request_drop"),
+        (("held: int", "held: int = 1"), "initially"),
+    ],
+    ids=["column", "overwritten", "other column", "deleted", "initial"],
+)
+def test_a_step_that_breaks_the_sum_is_not_proved(edit, step):
+    assert open_steps(edited(STOCK, edit)) == {step}
+
+
+def test_a_table_that_no_sum_ranges_over_stays_a_relation():
+    model = compile_text(STOCK.partition("safety")[0]).model
+    assert Columns(model).model is model
