@@ -5,13 +5,16 @@
 The evaluator, the interpreter, the prover and the proof checker give their opinions on the upgrade.
 Then the calls of random executions of the composed model are made on a file, by the modules of both
 versions. Whatever an operation reads changes the variable `score`, which must agree after each
-call. The file may refuse an old call only if it is late, or meets a new value in the model.
+call, as must the whole state once the new version has opened the file. An upgrade without a
+migration rewrites no row, and no row has an added field with its default. The file may refuse an
+old call only if it is late, or meets a new value in the model.
 
 The exit code is 1 if there is a finding.
 """
 
 import asyncio
 import logging
+import re
 import sys
 from collections import Counter
 from contextlib import AsyncExitStack
@@ -30,18 +33,28 @@ from msgspec.structs import replace
 
 from tests.features.live_upgrades.versions import build
 from tests.fuzz.opinions import Comparison, Outcome
+from tests.fuzz.service_states import of_code, of_model
 from tests.fuzz.walks import walks
 from tests.services.test_databases import sql
 from tests.upgrade.versions import versions
 
-CHANGES = ("constant", "body", "member", "case", "field", "migration")
+CHANGES = ("constant", "body", "member", "case", "field", "field of a case", "migration")
 OPERATIONS = ("f", "g")
+LARGE_VARIABLES = """\
+    keyed: map Item to int
+    nested: map Key to map Colour to set (Key, Item)
+    log: list Item
+"""
 
 
 class Version:
-    """A spec with some `changes`. Versions of one seed differ only where these apply."""
+    """A spec with some `changes`. Versions of one seed differ only where these apply.
 
-    def __init__(self, seed, changes):
+    A `large` one also has records in keys, tuples and a list, which are too slow for the provers.
+    """
+
+    def __init__(self, seed, changes, large=False):
+        self._large = large
         self._seed = seed
         self._changes = changes
 
@@ -57,13 +70,23 @@ class Version:
 
     def _item(self, random):
         colour = self._colour(random)
-        mark = self._grown(random, "case", random.choice(("Plain", "Rated(1)")), "Lost")
+        votes = self._grown(random, "field of a case", "3, ", "4, ")
+        rated = f"Rated({self._either('field of a case', '', votes)}1)"
+        mark = self._grown(random, "case", random.choice(("Plain", rated)), "Lost")
         weight = self._either("field", "", self._grown(random, "field", "2, ", "5, "))
         return f"Item({weight}{colour}, {mark})"
 
     def _statement(self, random):
         key, item, colour = random.choice("AB"), self._item(random), self._colour(random)
         weight = self._either("field", "2", "found.weight")
+        large = (
+            f"keyed[{item}] += 1",
+            f"if keyed[{item}] > 0: score += 19",
+            f"nested[{key}][{colour}] += ({key}, {item})",
+            f"if ({key}, {item}) in nested[{key}][{colour}]: score += 23",
+            f"log := [{item}] + log[:1]",
+            f"if {item} in log: score += 29",
+        )
         return random.choice(
             (
                 f"rows[{key}] := some {item}",
@@ -80,13 +103,15 @@ class Version:
                 f"last := {colour}",
                 f"if last = {colour}: score += 17",
                 "score += STEP",
+                *(large if self._large else ()),
             )
         )
 
     def _operation(self, name):
         rewritten = name == "f" and "body" in self._changes
         random = Random(f"{self._seed} {name} {rewritten}")
-        body = "".join(f"        {self._statement(random)}\n" for _ in range(4))
+        length = 6 if self._large else 4
+        body = "".join(f"        {self._statement(random)}\n" for _ in range(length))
         return f"    operation {name}():\n{body}        score += 1\n"
 
     @property
@@ -96,11 +121,12 @@ class Version:
         migration = (
             "    spare: bool\n    on upgrade: score := old(score) + old(counts[Red]) + 100\n"
         )
+        votes = self._either("field of a case", "", "votes: int = 3, ")
         return f"""\
 protocol Changing
 enum Key: A, B
 enum Colour: Red, {self._either("member", "", "Blue, ")}Green
-union Mark: Plain, {self._either("case", "", "Lost, ")}Rated(stars: int)
+union Mark: Plain, {self._either("case", "", "Lost, ")}Rated({votes}stars: int)
 record Item({self._either("field", "", "weight: int = 2, ")}colour: Colour, mark: Mark)
 const STEP = {self._either("constant", 1, 20)}
 request F
@@ -109,7 +135,7 @@ service S:
     rows: map Key to option Item
     items: set Item
     counts: map Colour to int
-    last: Colour = Red
+{LARGE_VARIABLES if self._large else ""}    last: Colour = Red
     score: int
 {self._either("migration", "", migration)}{"".join(map(self._operation, OPERATIONS))}role N:
     async on request F: await S.f()
@@ -124,12 +150,15 @@ async def on_sqlite(composed, modules, trace, url, counts):
     (service,) = (role for role in model.roles if role.name == "S")
     (caller,) = (role for role in model.roles if role.name == "N")
     connections, late = {}, {}
+    declarations = [Declaration(one, "S", make_cluster(one, {})) for one in modules]
 
     async def connection(new):
         if new not in connections:
-            declaration = Declaration(modules[new], "S", make_cluster(modules[new], {}))
+            declaration = declarations[new]
+            rows = stored_rows(url) if connections else None
             connections[new] = await connect(declaration, url, Caller("n", logging.getLogger()))
             stack.push_async_callback(connections[new].close)
+            assert change.migrated or rows in (None, stored_rows(url)), "a row was rewritten"
         return connections[new]
 
     async with AsyncExitStack() as stack:
@@ -165,7 +194,21 @@ async def on_sqlite(composed, modules, trace, url, counts):
                 return (
                     f"after {request}, the score is {stored} in the file and {score} in the model"
                 )
+            if re.search('"weight":2|"votes":3', str(stored_rows(url))):
+                return f"after {request}, a row has a default: {stored_rows(url)}"
+            if True in connections:
+                counts["compared states"] += 1
+                found = of_code(declarations[True], (await connections[True].state()).code)
+                expected = of_model(model, after, composed.versions[-1])
+                if wrong := [name for name in found if found[name] != expected[name]]:
+                    return f"after {request}, {wrong} differ: {found} in the file, and {expected}"
     return None
+
+
+def stored_rows(url):
+    """Return the rows of the variables whose types may grow."""
+    tables = "rows", "items", "counts", "keyed", "nested", "log", "last"
+    return [sorted(sql(url, f"SELECT * FROM changing__s__{one}")) for one in tables]
 
 
 def stored_score(url):
@@ -186,11 +229,13 @@ def examine(seed):
     random = Random(f"changes {seed}")
     changes = {CHANGES[seed % len(CHANGES)], *random.sample(CHANGES[:-1], random.randrange(3))}
     mode = "stop" if "migration" in changes else random.choice(("rolling", "rolling", "stop"))
-    texts = Version(seed, ()).text, Version(seed, changes).text
-    outcome = Outcome(seed, f"{mode}: {', '.join(sorted(changes))}", "\n".join(texts))
+    small = Version(seed, ()).text, Version(seed, changes).text
+    texts = Version(seed, (), large=True).text, Version(seed, changes, large=True).text
+    outcome = Outcome(seed, f"{mode}: {', '.join(sorted(changes))}", "\n".join((*small, *texts)))
+    old, new = versions(*small)
+    Comparison(outcome).upgrade(compose([old], new, mode))
     old, new = versions(*texts)
     composed = compose([old], new, mode)
-    Comparison(outcome).upgrade(composed)
     with TemporaryDirectory() as name:
         directory = Path(name)
         first = build(directory, "old", texts[0])
