@@ -18,6 +18,7 @@ from accordant_runtime.services.identity import admit
 from accordant_runtime.versions import upgrade_from
 
 from tests.features.live_upgrades.versions import build
+from tests.servers.minio import s3  # noqa: F401
 from tests.servers.postgresql import shared
 from tests.services import changes
 from tests.services.changes import ORDERS
@@ -68,7 +69,9 @@ class Place:
         return [sorted(sql(self.url, f"SELECT * FROM orders__shop__{one}")) for one in tables]
 
 
-def on_place(kind, directory, versions, test):
+def on_place(kind, directory, versions, test, request=None):
+    s3_url = request.getfixturevalue("s3").url() if kind == "s3" else None
+
     async def main(site):
         servers = None
         if kind == "raft":
@@ -76,6 +79,8 @@ def on_place(kind, directory, versions, test):
             url = servers.url
         elif kind == "postgresql":
             url = shared().database()
+        elif kind == "s3":
+            url = s3_url
         else:
             url = f"file:{directory}/b" if kind == "directory" else f"sqlite:///{directory}/s.db"
         await test(Place(site, url, servers))
@@ -180,8 +185,8 @@ def test_a_row_keeps_the_default_with_which_its_field_was_added(kind, tmp_path):
     on_place(kind, tmp_path, versions, test)
 
 
-@pytest.mark.parametrize("kind", ["directory", *PLACES])
-def test_the_keys_and_values_of_a_bucket_grow(kind, tmp_path, monkeypatch):
+@pytest.mark.parametrize("kind", ["directory", pytest.param("s3", marks=pytest.mark.ci), *PLACES])
+def test_the_keys_and_values_of_a_bucket_grow(kind, tmp_path, monkeypatch, request):
     monkeypatch.setattr(bucket, "LEASE", 0.01)
     versions = modules(tmp_path, changes.BUCKET, changes.GROWN_BUCKET)
     file = {"kind": "Plain", "size": 1}
@@ -200,8 +205,11 @@ def test_the_keys_and_values_of_a_bucket_grow(kind, tmp_path, monkeypatch):
         with pytest.raises(ServiceError, match="newer version"):
             await old("put_if_match", {"id": "a"}, file, file)
         assert await new("get", here) == file | {"copies": 3}
+        await new("put", here, read | {"kind": "Signed"})
+        with pytest.raises(ServiceError, match="newer version"):
+            await (await place.open(versions[0]))("get", {"id": "a"})
 
-    on_place(kind, tmp_path, versions, test)
+    on_place(kind, tmp_path, versions, test, request)
 
 
 @pytest.mark.parametrize("kind", PLACES)

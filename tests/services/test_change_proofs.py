@@ -8,6 +8,8 @@ from accordant.pipeline import upgrade_modes
 from accordant.upgrade import compose
 from accordant.upgrade.gates import symbol_of
 from accordant.verdict import Reachable
+from accordant_runtime.load import load
+from accordant_runtime.versions import upgrades
 
 from tests.command.running import run
 from tests.fuzz import service_changes
@@ -218,16 +220,70 @@ def test_the_code_of_both_versions_conforms(tmp_path, name, mode):
 
 
 @pytest.mark.ci
-def test_the_simulator_refuses_a_migration_of_a_service(tmp_path):
+@pytest.mark.parametrize(("value", "code"), [("old(total)", 0), ("0 - old(total)", 1)])
+def test_the_simulator_runs_a_migration_of_a_service(tmp_path, value, code):
     old, new = tmp_path / "old.accord", tmp_path / "new.accord"
     old.write_text(COUNT)
-    new.write_text(
-        edited(
-            COUNT, ("    operation", "    spare: int\n    on upgrade: spare := 1\n    operation")
-        )
+    migration = f"    spare: int\n    on upgrade: total := {value}\n    operation"
+    new.write_text(edited(COUNT, ("    operation", migration)))
+    result = run("simulate", new, "--from", old, "--seeds", "3", "--steps", "60", "--jobs", "1")
+    assert result.code == code, result.out + result.err
+    assert ("never_negative" in result.out) == bool(code)
+
+
+def test_the_old_invariants_cover_late_calls_after_a_stop():
+    old = edited(COUNT, ("if n > 0: total", "total"), ("Add(n):", "Add(n) when n > 0:"))
+    old += "invariant waiting: forall a: N: a.Add.awaits != none implies a.Add.n > 0\n"
+    old += "invariant late: forall n: int: delayed(S.add(n)) implies n > 0\n"
+    new = edited(old, ("+= n", "+= 2 * n"))
+    assert is_proved(composed("stop", old, new))
+    assert is_proved(composed("stop", old, new, edited(old, ("+= n", "+= 3 * n"))))
+
+
+@pytest.mark.ci
+def test_a_refuted_upgrade_of_a_service_has_advice_that_works(tmp_path):
+    bug = edited(COUNT, ("if n > 0: total", "total"))
+    result = verify(tmp_path, bug, COUNT)
+    assert (result.code, "--unproved" in result.out) == (1, False)
+    assert "with the data of S needs a proved upgrade" in result.out
+    assert "remove it from the new spec" in result.out
+    (tmp_path / "new.accord").write_text(COUNT.partition("safety")[0])
+    specs = tmp_path / "new.accord", "--from", tmp_path / "old.accord"
+    assert run("build", *specs, "--output", tmp_path, "--jobs", "1").code == 0
+    (upgrade,) = upgrades(load(tmp_path / "new.py")).values()
+    assert upgrade.proved == "rolling"
+
+
+@pytest.mark.parametrize("command", [("verify",), ("build", "--unproved")], ids=lambda c: c[0])
+def test_a_migration_of_a_role_needs_a_new_version(tmp_path, monkeypatch, command):
+    monkeypatch.chdir(tmp_path)
+    text = "protocol P\nrequest Add\nrole N:\n    durable x: int\n    on request Add: x += 1\n"
+    old, new = tmp_path / "old.accord", tmp_path / "new.accord"
+    old.write_text(text)
+    new.write_text(f"{text}    on upgrade: x := 0\n")
+    result = run(*command, new, "--from", old)
+    assert (result.code, "would never run" in result.err) == (2, True)
+    assert "`durable spare: bool` in N" in result.err
+    new.write_text(f"{new.read_text()}    durable spare: bool\n")
+    assert run("build", new, "--from", old, "--unproved").code == 0
+    module = load(tmp_path / "generated/new.py")
+    assert module.SPEC_SHA256 not in module.UPGRADES
+
+
+def test_an_error_in_a_loop_of_a_migration_comes_before_any_proof(tmp_path, monkeypatch):
+    monkeypatch.setattr(upgrade_modes, "prove", lambda *_, **__: pytest.fail("a proof has begun"))
+    migration = (
+        "    total: int\n    cents_of: map Id to int\n    on upgrade:\n        for id in orders:\n"
+        "            if orders[id] is some o: cents_of[id] := o.cents\n"
     )
-    result = run("simulate", new, "--from", old, "--seeds", "1", "--jobs", "1")
-    assert (result.code, "has an `on upgrade`" in result.err) == (2, True)
+    new = edited(ORDERS, ("    total: int\n", migration))
+    result = verify(tmp_path, ORDERS, new)
+    assert (result.code, "`if m[k] is some: x[k] := m[k].f`" in result.err) == (2, True)
+    composed(
+        "stop",
+        ORDERS,
+        edited(new, ("some o: cents_of[id] := o", "some: cents_of[id] := orders[id]")),
+    )
 
 
 @pytest.mark.slow

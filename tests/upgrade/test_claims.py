@@ -13,6 +13,7 @@ from tests.upgrade.test_verify import _here, check, modes, written  # noqa: F401
 from tests.upgrade.verified import edited
 
 ci = pytest.mark.ci
+SPARE = "durable spare: bool"
 SPECS = Path(__file__).parent / "specs"
 
 
@@ -22,7 +23,9 @@ def pair(name: str) -> tuple[str, str]:
 
 
 def migrating(text: str, *lines: str) -> str:
-    """Add lines to the role that precedes the first safety property."""
+    """Add lines to the role that precedes the first safety property, and make it a new version."""
+    if "spare" not in text:
+        lines = (*lines, SPARE)
     return text.replace("safety", "".join(f"    {line}\n" for line in lines) + "safety", 1)
 
 
@@ -72,7 +75,9 @@ safety s: forall n: N: old(done(n)) implies done(n)
         pytest.param(COUNTER, migrating(COUNTER, "on upgrade: x := old(x) - 1"), id="less"),
         pytest.param(FLAGS, migrating(FLAGS, "on upgrade: clear seen[k] where true"), id="map"),
         pytest.param(
-            STATES, edited(STATES, ("B\ndef", "B\n    on upgrade: become A\ndef")), id="state"
+            STATES,
+            edited(STATES, ("B\ndef", f"B\n    {SPARE}\n    on upgrade: become A\ndef")),
+            id="state",
         ),
         pytest.param(
             edited(COUNTER, ("durable x", "x"), ("safety s", "# s")), COUNTER, id="was volatile"

@@ -430,7 +430,7 @@ class Upgrade(Record, frozen=True):
     """The verdicts on an upgrade that is `declared` in the spec, or given as `arguments`.
 
     `mode` was asked for, and `unsafe` is a version that is refuted by itself. `spec_seconds` is the
-    time for the new version alone.
+    time for the new version alone. `services` are those that it shares with the one before.
     """
 
     status: str
@@ -445,6 +445,7 @@ class Upgrade(Record, frozen=True):
     notes: list[str]
     assumptions: list[str]
     spec_seconds: float
+    services: list[str] = []
 
     @property
     def modes(self) -> dict[str, UpgradeMode]:

@@ -166,7 +166,9 @@ def _overwrite(
                         "this value depends on the content of an option that the loop matches, or "
                         "on `.next` or `.previous` of a value that differs between iterations",
                         effect.span,
-                        "assign an option instead, or use the name in the key",
+                        "test the option without a pattern and read its fields, as in "
+                        "`if m[k] is some: x[k] := m[k].f`; or assign an option instead, or use "
+                        "the name in the key",
                     ),
                 )
             )

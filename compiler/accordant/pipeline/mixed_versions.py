@@ -140,17 +140,12 @@ def _compositions(plan: Plan, modes: Iterable[Mode]) -> Iterator[Composed]:
 
 def _mixed(composed: Composed, built: Module | None) -> Mixed:
     """Write and load the module. It runs `built` itself if that has the conversions."""
-    for service in (name for step in composed.steps for name in step.migrated):
-        raise UsageError(
-            f"the service {service} has an `on upgrade`, which a run of mixed versions cannot "
-            "take; `verify --from` proves it. Run each version by itself"
-        )
     specs = [version.compiled for version in composed.versions]
     texts = [_text(one, before) for before, one in zip([None, *specs], specs, strict=False)]
     if built is not None and spec_hash(specs[-2].protocol) in upgrades(built):
         texts[-1] = locate(built).read_text(encoding="utf-8")
     versions = [(text, dict(v.names)) for text, v in zip(texts, composed.versions, strict=True)]
-    parts = "flag", "born", "upgrade", "rollback", "stop"
+    parts = "flag", "born", "upgrade", "rollback", "stop", "migrated"
     changes = [{part: getattr(step, part) for part in parts} for step in composed.steps]
     path = _written(
         f"{_text(composed)}\n"

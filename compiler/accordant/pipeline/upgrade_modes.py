@@ -36,7 +36,7 @@ from accordant.pipeline.upgrade_proof import attempt
 from accordant.pipeline.upgrade_verdicts import Checked
 from accordant.prove.options import VerifyOptions
 from accordant.upgrade import Incompatible, check_compatible, compose
-from accordant.upgrade.deployment import limits, migrates_services
+from accordant.upgrade.deployment import limits, migrates_services, shared_services
 from accordant.verdict import Reachable, Report
 
 if TYPE_CHECKING:
@@ -62,7 +62,7 @@ def check_upgrade(
     start, first = time.monotonic(), first or partial(prove, plan.new, call=call, search=search)
     with _with_cache(settings) as cached, interruptible(give_up=None), budget(settings.timeout):
         with suppress(OutOfTime):  # the proofs report it
-            limited(None, partial(check_compatible, plan.old[-1], plan.new, plan.mode or "stop"))
+            limited(None, partial(check_compatible, plan.old, plan.new, plan.mode or "stop"))
         checked = Checked(plan, first(cached, pool))
         status, sizes = checked.new.status, checked_sizes(plan.new.model, settings)
         if status == "nothing claimed" or not EXIT_CODES[status] or checked.new.open_claims:
@@ -210,6 +210,7 @@ def upgrade_document(checked: Checked, declared: bool = False) -> Verification:
         notes=list(dict.fromkeys(notes)),
         assumptions=list(dict.fromkeys(assumed)),
         spec_seconds=own.seconds,
+        services=shared_services(plan.old[-1], plan.new),
     )
     status = own.status if declared and checked.safe else checked.status
     return structs.replace(own, status=status, seconds=round(checked.seconds, 3), upgrade=upgrade)

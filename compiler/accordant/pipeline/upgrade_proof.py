@@ -21,6 +21,7 @@ from accordant.deadline import OutOfTime, limited, time_left
 from accordant.describe.infer import unfinished_notes
 from accordant.diagnostics import SpecError
 from accordant.inference.declaration import Declaration, text_of
+from accordant.lower.payloads import abstract as abstract_payloads
 from accordant.model.system import Linearizability, Model, Requested
 from accordant.model.term import Symbol
 from accordant.modelcheck.background import Beside, Question
@@ -125,7 +126,7 @@ class _Proof:
         composed = self._composed
         claims = composed.model.linearizabilities if self._options.objects else ()
         marked, found = any(claim.marks for claim in claims), None
-        self._opaque = composed.abstracted(composed.model) is not None
+        self._opaque = abstract_payloads(composed.whole) is not None
         while found is None:
             if marked and self._marks_hold():
                 found = self._proved("by the invariants and the linearization points")
@@ -237,7 +238,7 @@ class _Proof:
 
     def _losses(self, lemmas: Sequence[Lemma]) -> list[_Lost]:
         """Return choices of histories for a stop to empty: those that no lemma needs, and all."""
-        if not self._stops:
+        if not self._stops or not lossy(self._composed.model):
             return [frozenset()]
         model = self._composed.extended(lemmas).model
         every = lossy(model) - observed(model)

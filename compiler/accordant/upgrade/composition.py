@@ -28,11 +28,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from dataclasses import replace as changed
-from itertools import count
+from itertools import count, pairwise
 
 from msgspec.structs import replace
 
 from accordant.diagnostics import Diagnostics, Source, Span
+from accordant.emit.identity import spec_hash
 from accordant.errors import InternalError
 from accordant.frontend import Compiled, abstracted
 from accordant.lower.protocol import lower
@@ -59,6 +60,7 @@ from accordant.upgrade.result import (
     Step,
     Version,
 )
+from accordant.upgrade.same_code import check_migrations_run
 from accordant.upgrade.texts import Spec
 
 
@@ -161,11 +163,19 @@ def compose(
     )
 
 
-def check_compatible(old: Compiled, new: Compiled, mode: Mode) -> None:
-    """Raise what `compose` would for the last step of a chain, apart from upgrade invariants."""
+def check_compatible(old: Sequence[Compiled], new: Compiled, mode: Mode) -> None:
+    """Raise what `compose` would for the last step of a chain, apart from upgrade invariants.
+
+    Also refuse a migration in any step that no node would run.
+    """
     spec = Spec.of(new)
     plain = Spec(spec.protocol, replace(spec.tree, upgrade_invariants=()))
-    _joined([Spec.of(old), plain], (mode,))
+    joined = _joined([Spec.of(old[-1]), plain], (mode,))
+    if spec.tree.migrations:
+        lower(joined.protocol)  # it finds some errors in their loops
+    for before, after in pairwise((*old, new)):
+        if spec_hash(before.protocol) == spec_hash(after.protocol):
+            migrations(before, after)
 
 
 def _joined(specs: Sequence[Spec], modes: Sequence[Mode]) -> Joined:
@@ -183,10 +193,12 @@ def _joined(specs: Sequence[Spec], modes: Sequence[Mode]) -> Joined:
 def migrations(old: Compiled, new: Compiled) -> Migrations:
     """Return how stored state is converted between two versions, even if they can't be composed.
 
-    Raises `SpecError` for errors in a migration, and for state that needs one and has none.
+    Raises `SpecError` for errors in a migration, for one that would never run, and for state that
+    needs one and has none.
     """
     before, after = Spec.of(old), Spec.of(new)
     joining = Joining(Joined.of(before), after, "rollback", count(UNIQUE))
+    check_migrations_run(joining.programs, old.protocol, after)
     changed_services = service_changes.changed_services(joining.pairing, before, after)
     step, programs = joining.step, joining.programs
     moves: dict[Direction, dict[str, Move]] = {}

@@ -42,5 +42,11 @@ def migrates_services(old: Compiled, new: Compiled) -> bool:
     return bool(migrations_of(Spec.of(old), Spec.of(new)))
 
 
+def shared_services(old: Compiled, new: Compiled) -> list[str]:
+    """Return the services of both versions. Their places accept only a proved upgrade."""
+    before = {role.type.name for role in old.protocol.roles if role.service}
+    return [role.type.name for role in new.protocol.roles if role.type.name in before]
+
+
 def _fixed(protocol: checked.Protocol) -> dict[str, str]:
     return fixed_roles(protocol, build_names(protocol))

@@ -505,11 +505,11 @@ class Joining:
             yield self._after_stops(found, steps)
 
     def _old_lemmas(self, stopped: Expression | None) -> Iterator[Lemma]:
-        own = (
+        own = [
             Lemma(p, "old", p.name)
             for p in self._old.protocol.properties
             if p.kind in ("safety", "invariant")
-        )
+        ]
         for lemma in (*own, *self._old.lemmas):
             if lemmas.is_step_property(lemma.property):
                 continue
@@ -518,12 +518,24 @@ class Joining:
             except Incompatible:
                 continue
             claim = replace(claim, kind="invariant", name=f"{claim.name}_old")
+            is_unconditional = lemma.lasting or lemma in own or lemma.origin == "new"
+            if stopped is not None and is_unconditional and self._is_about_old_calls(claim):
+                lasting = replace(claim, name=f"{claim.name}_after_the_stop")
+                yield Lemma(lasting, "old", lemma.name, lemma.restricted, lasting=True)
             if stopped is not None:
                 claim = replace(claim, body=terms.implies(terms.negated(stopped), claim.body))
-            yield Lemma(claim, "old", lemma.name, lemma.restricted)
+            yield Lemma(claim, "old", lemma.name, lemma.restricted, lemma.lasting and not stopped)
             if stopped is None:
                 for one in lemmas.restrictions(claim, lambda n: terms.negated(self._upgraded(n))):
                     yield Lemma(one, "old", lemma.name, True)
+
+    def _is_about_old_calls(self, claim: checked.Property) -> bool:
+        """Whether a claim reads delayed calls that the new version's invariants cannot speak of."""
+        pairing = self.pairing
+        services_ = {site.service for site in pairing.old.calls} - self._migrations.keys()
+        new = {ghost.name for ghost in pairing.new.ghosts}
+        read = (part.name for part in checked.walk(claim) if isinstance(part, checked.Variable))
+        return any(name not in new and name.partition(".")[0] in services_ for name in read)
 
     def _new_lemmas(self, claims: Sequence[checked.Property]) -> Iterator[Lemma]:
         for claim in claims:

@@ -84,13 +84,15 @@ class Lemma:
 
     `origin` is the version whose property `name` it comes from, or `structure` for what follows
     from the way in which versions are composed. A `restricted` one speaks only of the nodes that
-    run its version.
+    run its version. A `lasting` one is about the late calls of an old version, and is meant to hold
+    after a full stop too.
     """
 
     property: checked.Property
     origin: Literal["old", "new", "structure"]
     name: str
     restricted: bool = False
+    lasting: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -131,9 +131,12 @@ class UpgradingCluster(SimulatedCluster):
         self.module = module
 
     def _stop(self, request: Message) -> None:
-        """Take the model's full stop; only durable links keep their messages through it."""
+        """Take the full stop, and migrate the services. Only durable links keep their messages."""
         if not any(self._step(Request(id, request)) is not None for id in self.members):
             raise ClusterFailure("the model of the upgrade does not allow a full stop here")
+        for id, role in self._roles.items():
+            if role in self._mixture.changes[0].migrated:
+                self._step(Request(id, self._mixture.control(0, "upgrade")))
         world = self._world
         world.heap[:] = [
             event

@@ -151,6 +151,13 @@ class Calling:
         for flight in self._of(node):
             self._give_up(flight)
 
+    def refuse_earlier(self, node: Node) -> None:
+        """Drop the calls that are on their way to a node, as a service does when it migrates."""
+        for _, _, kind, receiver, flight, stage in self._world.heap:
+            if kind == CALL and receiver is node and stage == "arrives" and flight.coming:
+                flight.coming = False
+                self._count("calls never run")
+
     def interrupt(self, node: Node) -> None:
         """Have the calls of a node end as unknown, before a step that may end its tasks."""
         for flight in self._of(node):

@@ -4,7 +4,7 @@ Each node runs the generated code of one version, and changes its version throug
 `UPGRADES`. Events, effects and variables are translated to and from the composed types. So the
 simulator, replay and trace validation drive it like any module, and the monitor compares the code
 of all versions, the migrations and the converted messages with the model that was proved. A
-service has no version: it runs the composition's own code, which has the operations of all.
+service runs the composition's own code, which has the operations and migrations of all versions.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ class Change:
     """The step from one version to the next, by the names that the composition has for it.
 
     `flag` is the variable that says that a node has taken it, and the constant `born` its initial
-    value. The others are requests.
+    value. The `migrated` services have an `on upgrade`. The others are requests.
     """
 
     flag: str
@@ -75,6 +75,7 @@ class Change:
     upgrade: str
     rollback: str | None
     stop: str | None
+    migrated: tuple[str, ...] = ()
 
 
 class Version:

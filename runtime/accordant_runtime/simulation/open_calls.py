@@ -125,6 +125,7 @@ class OpenCalls:
         ends = isinstance(step, Crash) and step.node not in self._stopping
         if ends or (isinstance(step, Request) and type(step.request) in self._changes):
             self.awaited = {task: one for task, one in self.awaited.items() if task[0] != step.node}
+            self.late = {call: None for call in self.late if call.node != step.node}  # a migration
         if not isinstance(step, Request) or (kind := self.kind(step)) is None:
             return
         if kind == "lands":

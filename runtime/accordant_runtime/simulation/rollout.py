@@ -120,6 +120,9 @@ class Rollout:
         durable = {class_ for class_, link in links(self._module).items() if link.durable}
         world.heap[:] = [e for e in world.heap if e[2] != DELIVER or type(e[4]) in durable]
         heapify(world.heap)
+        for service in world.nodes.values():
+            if service.role in self._mixture.changes[index].migrated:
+                self._change(service, index, "upgrade")
         for node in nodes:
             if node.up:
                 self._restart(node, index, "upgrade")

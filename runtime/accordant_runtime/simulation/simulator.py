@@ -420,6 +420,7 @@ class Simulation:
             calling.interrupt(other)
         if (changed := self._take(node, step)) and not stop:
             calling.abandon(node)
+            calling.refuse_earlier(node)
         return changed
 
     def _take(self, node: Node, step: Handled) -> bool:

@@ -89,6 +89,12 @@ def _advice(data: Verification, upgrade: Upgrade) -> Iterator[str]:
         yield "If the execution shows a bug of the old version, no proof can exist."
     else:
         yield f"After a change, or with a larger --timeout: accordant verify {upgrade.arguments}"
+    if upgrade.services:
+        names = ", ".join(upgrade.services)
+        yield f"A database, bucket or Raft cluster with the data of {names} needs a proved upgrade."
+        yield "If the data may violate a claim, weaken that claim or remove it from the new spec."
+        yield ""
+        return
     yield "To deploy without a proof, which checks the stored state and is logged:"
     yield f"  accordant build {upgrade.arguments} --unproved"
     yield "  accordant cluster upgrade MODULE --unproved-upgrade"
