@@ -312,6 +312,17 @@ def test_the_first_delay_after_an_upgrade_uses_the_setting(tmp_path):
     asyncio.run(asyncio.wait_for(run(), 60))
 
 
+@pytest.mark.ci
+def test_an_upgrade_that_reuses_the_name_of_a_setting_is_simulated(tmp_path):
+    old = tmp_path / "old.accord"
+    old.write_text(f"{TICKS}    on start: pass\n")
+    new = tmp_path / "new.accord"
+    new.write_text(
+        "protocol Ticks\nask period(): int\nrole Node:\n    on start: let n = ask period()\n"
+    )
+    assert accordant.simulate(new, previous=old, mode="rolling", seeds=2, jobs=1).ok
+
+
 def test_each_simulated_process_has_its_own_value(limits):
     settings = RandomSettings(limits, 1)
     values = [settings.value(("n", restarts), "limit") for restarts in range(200)]

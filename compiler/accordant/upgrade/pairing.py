@@ -245,6 +245,12 @@ class Pairing:
             self.from_old.signatures[checked.Question, "", before.name] = found[old.name]
         return tuple(found.values())
 
+    def _old_end(self, end: int | str) -> int | str:
+        """Return an end of an old timer's delay, with the composition's name for a setting."""
+        if isinstance(end, int):
+            return end
+        return self.from_old.signatures[checked.Question, "", end].name
+
     def _timers(self) -> dict[Place, checked.Timer]:
         found = {(owner_of(t), t.name): t for role in self.new.roles for t in role.timers}
         timed = self.old.clocks is not None or self.new.clocks is not None
@@ -260,6 +266,9 @@ class Pairing:
         for role in self.old.roles:
             for before in role.timers:
                 old, new = self.from_old.of(before), found.get((role.type.name, before.name))
+                if before.tuned is not None:
+                    first, last = map(self._old_end, before.tuned)
+                    old = replace(old, tuned=(first, last))
                 old = _untimed(old) if timed and self.old.clocks is None else old
                 alike = new and (before.fields, old.delay[0]) == (new.fields, new.delay[0])
                 if new and (old.fields != new.fields or (timed and not alike)):
