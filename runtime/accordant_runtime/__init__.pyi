@@ -9,6 +9,7 @@ from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.simulated import SimulatedCluster
 from accordant_runtime.contract import Module
 from accordant_runtime.embedding.blocking import BlockingClient
+from accordant_runtime.embedding.blocking_node import BlockingNode
 from accordant_runtime.embedding.client import Client, connect, connect_blocking
 from accordant_runtime.embedding.node import EmbeddedNode, start
 from accordant_runtime.history.check import Bounds, Illegal, Linearizable
@@ -21,8 +22,10 @@ from accordant_runtime.history.recorder import Recorder
 from accordant_runtime.host.application import Application, HostError, Node, RequestError
 from accordant_runtime.host.config import ConfigError, read_config
 from accordant_runtime.host.creation import create_data
+from accordant_runtime.host.health import Health
 from accordant_runtime.host.host import Host
 from accordant_runtime.host.host import Options as HostOptions
+from accordant_runtime.host.running_tasks import RunningTask
 from accordant_runtime.load import LoadError
 from accordant_runtime.load import load as load_module
 from accordant_runtime.membership import ClusterError, make_cluster
@@ -54,6 +57,7 @@ __all__ = [
     "AccordantError",
     "Application",
     "BlockingClient",
+    "BlockingNode",
     "Bounds",
     "Client",
     "ClientError",
@@ -65,6 +69,7 @@ __all__ = [
     "Driver",
     "EmbeddedNode",
     "Faults",
+    "Health",
     "Host",
     "HostError",
     "HostOptions",
@@ -85,6 +90,7 @@ __all__ = [
     "RequestError",
     "RequestIgnored",
     "Run",
+    "RunningTask",
     "Schedule",
     "ServiceError",
     "SimulatedCluster",

@@ -10,7 +10,7 @@ import threading
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, suppress
 from time import monotonic
-from typing import Any, Final, Self, TypeVar, cast
+from typing import Any, Final, Self, TypeVar, cast, overload
 
 from accordant_runtime.contract import Message
 from accordant_runtime.embedding.endpoint import TIMEOUT, Endpoint, Outputs
@@ -51,6 +51,30 @@ class Blocking:
         """Submit a request; see `Endpoint.request`."""
         return self.run(lambda: self._endpoint.request(request, timeout=timeout), timeout)
 
+    @overload
+    def call(
+        self,
+        request: Message,
+        answer: type[T],
+        *,
+        where: Callable[[T], object] | None = None,
+        timeout: float | None = TIMEOUT,
+        wait_if_ignored: bool = False,
+        queue: bool = False,
+    ) -> T: ...
+
+    @overload
+    def call(
+        self,
+        request: Message,
+        answer: tuple[type, ...] | Where,
+        *,
+        where: Where | None = None,
+        timeout: float | None = TIMEOUT,
+        wait_if_ignored: bool = False,
+        queue: bool = False,
+    ) -> Any: ...
+
     def call(
         self,
         request: Message,
@@ -59,11 +83,17 @@ class Blocking:
         where: Where | None = None,
         timeout: float | None = TIMEOUT,
         wait_if_ignored: bool = False,
+        queue: bool = False,
     ) -> Any:
         """Submit a request and return its answer; see `Endpoint.call`."""
         return self.run(
             lambda: self._endpoint.call(
-                request, answer, where=where, timeout=timeout, wait_if_ignored=wait_if_ignored
+                request,
+                answer,
+                where=where,
+                timeout=timeout,
+                wait_if_ignored=wait_if_ignored,
+                queue=queue,
             ),
             timeout,
         )

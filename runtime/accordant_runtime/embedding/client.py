@@ -197,17 +197,24 @@ class Client(Endpoint):
         return await _Calls(self.module, await self.channel()).request(request)
 
     async def _call(
-        self, request: Message, kinds: tuple[type, ...], where: Where | None, insist: bool
+        self,
+        request: Message,
+        kinds: tuple[type, ...],
+        where: Where | None,
+        insist: bool,
+        queue: bool,
     ) -> Any:
         request = self._checked(request)
         calls = _Calls(self.module, await self.channel())
+        # A node of an earlier release refuses the argument `queue`.
+        waiting = {"queue": True} if queue else {"wait_if_ignored": insist}
         if where is None:
-            return await calls.call(request, kinds, insist)
+            return await calls.call(request, kinds, waiting)
         # A predicate cannot be sent, so the candidates come here. A node of an earlier release does
         # not select them: it sends all outputs of these classes.
-        selects = "candidates" in calls.channel.welcome.get("operations", ())
+        selects = queue or "candidates" in calls.channel.welcome.get("operations", ())
         if selects:
-            asked = {"request": calls.encoded(request), "wait_if_ignored": insist}
+            asked = {"request": calls.encoded(request), **waiting}
             stream = _Stream(calls, "candidates", kinds, **asked)
         else:
             stream = _Stream(calls, "outputs", kinds)
@@ -233,13 +240,15 @@ class _Calls:
         """Return whether the node took a packed request."""
         return bool(await self.channel.ask("request", request=self.encoded(request)))
 
-    async def call(self, request: Message, kinds: tuple[type, ...], insist: bool) -> Any:
-        """Return the output that answers a packed request."""
+    async def call(
+        self, request: Message, kinds: tuple[type, ...], waiting: dict[str, bool]
+    ) -> Any:
+        """Return the output that answers a packed request, with arguments on how it waits."""
         data = await self.channel.ask(
             "call",
             request=self.encoded(request),
             outputs=self.names(kinds),
-            wait_if_ignored=insist,
+            **waiting,
         )
         if (output := self.decoded(data)) is None:
             raise ClientError(f"the client's version cannot represent the answer, {data!r:.200}")

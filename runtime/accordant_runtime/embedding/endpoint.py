@@ -15,8 +15,10 @@ from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.bridge import Where
 from accordant_runtime.host.config import ClusterConfig, read_config
+from accordant_runtime.host.turns import NOT_STEPPED
 from accordant_runtime.integers import show
 from accordant_runtime.module_copies import counterpart, translated
+from accordant_runtime.wire.calls import Unavailable
 
 TIMEOUT: Final = 10.0
 """The default timeout of requests and calls, in seconds."""
@@ -62,6 +64,7 @@ class Endpoint(ABC):
         where: Callable[[T], object] | None = None,
         timeout: float | None = TIMEOUT,
         wait_if_ignored: bool = False,
+        queue: bool = False,
     ) -> T: ...
 
     @overload
@@ -73,6 +76,7 @@ class Endpoint(ABC):
         where: Where | None = None,
         timeout: float | None = TIMEOUT,
         wait_if_ignored: bool = False,
+        queue: bool = False,
     ) -> Any: ...
 
     async def call(
@@ -83,6 +87,7 @@ class Endpoint(ABC):
         where: Where | None = None,
         timeout: float | None = TIMEOUT,
         wait_if_ignored: bool = False,
+        queue: bool = False,
     ) -> Any:
         """Submit a request and return the output of this node that answers it.
 
@@ -91,7 +96,13 @@ class Endpoint(ABC):
         not the answer to another request (docs/embedding.md has the rule). Raises `RequestIgnored`
         if no handler takes the request, unless `wait_if_ignored` and it may repeat one in progress,
         and `TaskEnded` if the only task that could answer has ended.
+
+        With `queue`, the request waits for a running task with its key, and only its own task
+        answers it. It has not run after `Unavailable`, `RequestIgnored` or `RequestError`, and may
+        have run after any other error.
         """
+        if queue and wait_if_ignored:
+            raise RequestError("pass either `queue=True` or `wait_if_ignored=True`, not both")
         if callable(answer) and not isinstance(answer, type):
             if where is not None:
                 raise RequestError("give a predicate either as the answer or as `where`, not both")
@@ -101,7 +112,8 @@ class Endpoint(ABC):
         kinds, like = self._kinds(given), given[0] if given else type(request)
         test = where and (lambda output: where(translated(output, like)))
         async with self._within(timeout, "gave no answer to", request):
-            return translated(await self._call(request, kinds, test, wait_if_ignored), like)
+            output = await self._call(request, kinds, test, wait_if_ignored, queue)
+            return translated(output, like)
 
     def _kinds(self, given: Iterable[object]) -> tuple[type, ...]:
         """Return the module's own classes for some classes of outputs; all of them for none."""
@@ -135,6 +147,11 @@ class Endpoint(ABC):
         except TimeoutError as error:
             if not limit.expired():
                 raise
+            if NOT_STEPPED in getattr(error.__context__, "__notes__", ()):
+                raise Unavailable(
+                    f"{self.id}: {type(request).__name__} has not run: its turn did not come "
+                    f"within {seconds:g} s"
+                ) from None
             raise self._late(
                 f"{self.id} {failure} {show(request):.120} within {seconds:g} s; the request may "
                 "still take effect",
@@ -154,7 +171,12 @@ class Endpoint(ABC):
 
     @abstractmethod
     async def _call(
-        self, request: Message, kinds: tuple[type, ...], where: Where | None, insist: bool
+        self,
+        request: Message,
+        kinds: tuple[type, ...],
+        where: Where | None,
+        insist: bool,
+        queue: bool,
     ) -> Message: ...
 
 

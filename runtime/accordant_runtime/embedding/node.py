@@ -1,27 +1,34 @@
-"""`start`: a node inside an asyncio program."""
+"""`start`: a node inside a program."""
 
 from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Awaitable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from inspect import isawaitable, iscoroutine, iscoroutinefunction
 from pathlib import Path
 from typing import Any, Final, Self, TypeVar
 
+from prometheus_client import generate_latest
+
 from accordant_runtime.contract import Message, Module, NodeId
+from accordant_runtime.embedding import termination
 from accordant_runtime.embedding.backlog import Backlog, LocalOutputs
 from accordant_runtime.embedding.blocking import Blocking
-from accordant_runtime.embedding.endpoint import Endpoint, configuration
+from accordant_runtime.embedding.blocking_node import BlockingNode, LocalNode
+from accordant_runtime.embedding.endpoint import configuration
 from accordant_runtime.embedding.failure_notice import FailureNotice
-from accordant_runtime.host import calling
+from accordant_runtime.embedding.submitting import insert
+from accordant_runtime.host import anonymous, calling
 from accordant_runtime.host.alone import alone
 from accordant_runtime.host.application import HostError, Node, RequestError
 from accordant_runtime.host.bridge import Where
 from accordant_runtime.host.config import ClusterConfig, ConfigError
+from accordant_runtime.host.health import Health
 from accordant_runtime.host.host import DEFAULT_OPTIONS, Host, Options
 from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.running_tasks import STOP_TIMEOUT
 from accordant_runtime.load import ModuleLike, load
 from accordant_runtime.module_copies import counterpart
 from accordant_runtime.settings import declared_settings
@@ -34,7 +41,7 @@ _LEVELS: Final = "debug", "info", "warning", "error", "critical"
 
 def start(
     module: ModuleLike,
-    node: NodeId,
+    node: NodeId | None = None,
     cluster: str | Path | ClusterConfig | None = None,
     data: str | Path | None = None,
     *,
@@ -54,7 +61,10 @@ def start(
 
     A `role` that deals only with services needs no cluster file, and takes its `constants` from
     here. `services` has the URL or the adapter of each, and `settings` the values of the spec's
-    settings that are not to be the defaults.
+    settings that are not to be the defaults. If the role has no durable state either, it needs
+    neither `node` nor `data`, and any number of processes can run it.
+
+    A synchronous program uses `with` in place of `async with`, or calls `open` once.
 
     `answers` has a value, or a function of the question, for each question by name or class. `keep`
     bounds the outputs that wait for a first iterator; None is no bound. `pause_on_stop`, formerly
@@ -62,8 +72,13 @@ def start(
     on entry.
     """
     code = load(module, prefer_imported=True)
-    if data is None:
-        raise ConfigError("`data` is missing: name a directory for the node's own state")
+    if node is None and (cluster is not None or data is not None):
+        raise ConfigError("`node` is missing: a node with a cluster file or data needs a name")
+    if node is not None and data is None:
+        raise ConfigError(
+            "`data` is missing: name a directory for the node's own state, or leave out the "
+            "node's name too"
+        )
     if cluster is not None and (role is not None or constants is not None):
         raise ConfigError("the cluster file has the role and the constants; leave them out here")
     if services is not None:
@@ -80,13 +95,19 @@ def start(
         raise ConfigError(f"log_level: {log_level!r} is none of {', '.join(_LEVELS)}")
     if serve_clients:
         options = replace(options, serve_clients=True)
-    program = _Program(code, answers or {}, keep, pause_on_stop or goes_on)
-    if cluster is None:
-        cluster = alone(code, node, role, constants or {})
-    config, logger = configuration(cluster, code), node_logger(node, log_level)
-    return EmbeddedNode(
-        Host(code, node, config, Path(data), program, options=options, logger=logger), program
-    )
+    if node is None and options.stop_timeout is None:
+        options = replace(options, stop_timeout=STOP_TIMEOUT)
+
+    def make() -> tuple[Host, _Program]:
+        name = anonymous.new_name() if node is None else node
+        program = _Program(code, answers or {}, keep, pause_on_stop or goes_on)
+        file = alone(code, name, role, constants or {}) if cluster is None else cluster
+        config = configuration(file, code)
+        directory = None if data is None else Path(data)
+        logger = node_logger(name, log_level)
+        return Host(code, name, config, directory, program, options=options, logger=logger), program
+
+    return EmbeddedNode(*make(), make if node is None else None)
 
 
 class _Program:
@@ -142,20 +163,48 @@ class _Program:
 _AT_ONCE: Final = "`{}` is asked within a step, so its answer cannot be awaited; use a plain `def`"
 
 
-class EmbeddedNode(Endpoint):
+class EmbeddedNode(LocalNode):
     """A node in this process; `host` runs it. Its methods raise `HostError` once it has ended.
 
     So does the `async with`, for a failure that the program has not learned of otherwise.
     """
 
-    def __init__(self, host: Host, program: _Program) -> None:
+    def __init__(
+        self,
+        host: Host,
+        program: _Program,
+        make: Callable[[], tuple[Host, _Program]] | None = None,
+    ) -> None:
+        """`make` gives another host, with a new name, if the node has no name of its own."""
         self.host = host
         self.id, self.module = host.id, host.module
         self._program = program
+        self._make = make
+        self._made_by = os.getpid()
+
+    def successor(self) -> EmbeddedNode | None:
+        """Return a node like this one under a new name; None if it has a name of its own."""
+        return None if self._make is None else EmbeddedNode(*self._make(), self._make)
+
+    def open(self) -> BlockingNode:
+        """Start the node in a thread, until Python exits; return its blocking methods."""
+        return BlockingNode(self)
+
+    def __enter__(self) -> BlockingNode:
+        self._opened = self.open()
+        return self._opened
+
+    def __exit__(
+        self, kind: object = None, raised: BaseException | None = None, traceback: object = None
+    ) -> None:
+        self._opened.__exit__(kind, raised, traceback)
 
     async def __aenter__(self) -> Self:
         if self.loop is not None:
             raise HostError(f"{self.id} was started already; call `start` again")
+        if self._make is not None and self._made_by != os.getpid():  # each child needs its own name
+            self.host, self._program = self._make()
+            self.id = self.host.id
         await self.host.start()
         self.loop, self.process = asyncio.get_running_loop(), os.getpid()
         self._notice = FailureNotice(self.host)
@@ -169,6 +218,8 @@ class EmbeddedNode(Endpoint):
             self._notice.leaving()
             await self.stop()
             raise
+        if self.host.options.stop_timeout:
+            termination.add(self)
         return self
 
     async def __aexit__(
@@ -204,13 +255,41 @@ class EmbeddedNode(Endpoint):
     async def stop(self) -> None:
         """Stop the node gracefully, as leaving the `async with` does."""
         self._check_loop()
-        await self.host.stop()
-        await self._watcher
+        try:
+            await self.host.stop()
+            await self._watcher
+        finally:
+            termination.remove(self)
 
     async def wait(self) -> None:
         """Wait until the node has ended; `HostError` if it has failed."""
         self._check_loop()
         await self.host.wait()
+
+    def submit(self, request: Message, connection: object) -> Awaitable[None]:
+        """Insert a request in the open transaction of `connection`, from any thread.
+
+        If that commits, some node of the role runs the request until its task has ended normally,
+        so **it may run more than once**. The result must be awaited if the connection is
+        asynchronous. Raises `RequestError`, and the errors of the connection's library.
+        """
+        if self.loop is None:
+            raise RequestError(f"{self.id} is not open; use it in `with` or `async with`")
+        return insert(self.host, self._checked(request), connection)
+
+    def health(self, *, keys: bool = False) -> Health:
+        """Return whether the node works, and what may be stuck; from any thread.
+
+        With `keys`, the running tasks have their keys, which are users' data.
+        """
+        if self.loop is None:
+            return Health(self.id, False, ("the node has not been started",))
+        _ = self.host.failed  # the program watches its node
+        return self.host.health(keys=keys)
+
+    def metrics(self) -> str:
+        """Return the node's metrics in the text format of Prometheus; from any thread."""
+        return generate_latest(self.host.registry).decode()
 
     @property
     def blocking(self) -> Blocking:
@@ -238,11 +317,20 @@ class EmbeddedNode(Endpoint):
         return await self._telling(calling.submit(self.host, self._checked(request)))
 
     async def _call(
-        self, request: Message, kinds: tuple[type, ...], where: Where | None, insist: bool
+        self,
+        request: Message,
+        kinds: tuple[type, ...],
+        where: Where | None,
+        insist: bool,
+        queue: bool,
     ) -> Message:
         unpack = self.host.bridge.boundary.unpack
         test = where and (lambda output: where(unpack(output)))
         request = self._checked(request)
-        output = await self._telling(calling.call(self.host, request, kinds, test, insist))
+        if queue:
+            work = calling.call_in_turn(self.host, request, kinds, test)
+        else:
+            work = calling.call(self.host, request, kinds, test, insist)
+        output = await self._telling(work)
         unpacked: Message = unpack(output)
         return unpacked

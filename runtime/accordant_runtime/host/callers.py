@@ -34,7 +34,7 @@ class Waiting:
     made before it. `follows` is the work that is expected to answer: the request's own, or the run
     that an equal request has started. `until` is the work after whose end no answer is expected.
     An ignored request `repeats` one that was taken, or not. `held` are outputs that answer only if
-    the run that it follows ends without an answer.
+    the run that it follows ends without an answer. With `only_own`, nothing but its `own` answers.
     """
 
     request: Message
@@ -49,6 +49,7 @@ class Waiting:
     repeats: bool = False
     may_be_answered: bool = True
     held: list[Message] = field(default_factory=list)
+    only_own: bool = False
 
 
 _ByValues: TypeAlias = dict[Hashable, dict[Waiting, None]]
@@ -85,14 +86,20 @@ class Callers:
 
     @contextmanager
     def expect(
-        self, request: Message, kinds: tuple[type, ...], where: Where | None, insists: bool
+        self,
+        request: Message,
+        kinds: tuple[type, ...],
+        where: Where | None,
+        insists: bool,
+        *,
+        only_own: bool = False,
     ) -> Iterator[Waiting]:
         """Wait for the answer to a request, which must then be `submitted`."""
         answer = asyncio.get_running_loop().create_future()
-        waiting = Waiting(request, kinds, where, insists, answer)
+        waiting = Waiting(request, kinds, where, insists, answer, only_own=only_own)
         places = []
         for kind in dict.fromkeys(kinds):
-            names = () if where else self._compared(type(request), kind)
+            names = () if where or only_own else self._compared(type(request), kind)
             by_values = self._waiting.setdefault(kind, {}).setdefault(names, {})
             places.append((by_values, _values(request, names)))
         for by_values, values in places:
@@ -113,6 +120,10 @@ class Callers:
         """Learn that the request with this future comes from a caller, who may be `waiting`."""
         if not taken.done():
             self._queued[taken] = waiting
+
+    def withdrawn(self, taken: asyncio.Future[bool]) -> None:
+        """Learn that the request with this future will not be stepped."""
+        self._queued.pop(taken, None)
 
     def _compared(self, request: type, output: type) -> tuple[str, ...]:
         """Return the fields that a request and an output share, whose types must fit."""
@@ -149,7 +160,8 @@ class Callers:
         if waiting is not None:
             waiting.position = self._made
             waiting.own = origin
-            self._follow(waiting, origin if origin.task else self._equal_run(request) or origin)
+            is_own = origin.task or waiting.only_own
+            self._follow(waiting, origin if is_own else self._equal_run(request) or origin)
         if from_caller and not _is_identified(request, origin):
             self.taken.add(request, durable=durable)
         else:
@@ -189,7 +201,7 @@ class Callers:
 
     def _follow(self, waiting: Waiting, origin: Origin) -> None:
         waiting.follows = waiting.until = origin
-        if not _alone_makes(origin, waiting.kinds):
+        if not waiting.only_own and not _alone_makes(origin, waiting.kinds):
             # The request's handler may have left its work for a task that is running.
             runs = self.tasks.running(waiting.request)
             waiting.until = next((run for run in runs if _alone_makes(run, waiting.kinds)), origin)
@@ -244,7 +256,7 @@ class Callers:
         tasks = () if waiting.where or waiting.insists else self.tasks.of(waiting.request)
         if waiting.follows.problem is not None:
             waiting.answer.set_exception(TaskEnded(f"{text}. {waiting.follows.problem}"))
-        elif any(task.exclusive.issuperset(waiting.kinds) for task in tasks):
+        elif waiting.only_own or any(task.exclusive.issuperset(waiting.kinds) for task in tasks):
             waiting.answer.set_exception(TaskEnded(text))
 
 
@@ -253,6 +265,8 @@ def _may_answer(waiting: Waiting, output: Message, origin: Origin | None, positi
     if waiting.position is None:
         return False
     own = waiting.own
+    if waiting.only_own:
+        return own is not None and origin is own
     run = _run(waiting)
     if origin is not None and origin in (own, waiting.follows):
         return True

@@ -41,12 +41,30 @@ async def call(
         return output
 
 
+async def call_in_turn(
+    host: Any, request: Message, kinds: tuple[type, ...], where: Where | None
+) -> Message:
+    """Like `call`, but wait for a running task with the same key, and take only the own answer.
+
+    Also raises `Unavailable`, if the request has not run.
+    """
+    only_own = host.callers.tasks.may_start(request)
+    with host.callers.expect(request, kinds, where, False, only_own=only_own) as waiting:
+        await host.turns.step(waiting, host.options.queue_limit)
+        if not waiting.may_be_answered and not waiting.answer.done():
+            raise RequestIgnored(
+                f"{host.id}: {type(request).__name__} has not run: no handler's condition holds"
+            )
+        output: Message = await waiting.answer
+        return output
+
+
 def ignored(node: str, request: Message) -> RequestIgnored:
     """Return the error for a request that no handler took."""
     return RequestIgnored(
         f"{node} ignored {type(request).__name__}: no handler's condition holds in its current "
-        "state, or its task still runs. If it repeats an earlier request whose answer is still "
-        "to come, pass `wait_if_ignored=True`"
+        "state, or its task still runs. To wait for that task, pass `queue=True`. If it repeats an "
+        "earlier request whose answer is still to come, pass `wait_if_ignored=True`"
     )
 
 

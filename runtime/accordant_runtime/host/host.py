@@ -22,6 +22,7 @@ from typing import Any, Final, cast
 
 from prometheus_client import CollectorRegistry
 
+from accordant_runtime.calls import services
 from accordant_runtime.contract import (
     Message,
     Module,
@@ -34,7 +35,7 @@ from accordant_runtime.contract import (
     links,
     time_bounds,
 )
-from accordant_runtime.host import joining, lifecycle, zero
+from accordant_runtime.host import anonymous, joining, lifecycle, zero
 from accordant_runtime.host.admission import Admission
 from accordant_runtime.host.application import Application, NoApplication, forgets, stores_outputs
 from accordant_runtime.host.application import HostError as HostError
@@ -48,6 +49,7 @@ from accordant_runtime.host.directory import effective
 from accordant_runtime.host.disk_checks import Disks
 from accordant_runtime.host.drift import DriftMonitor
 from accordant_runtime.host.events import DELIVER, OUTCOME, REQUEST
+from accordant_runtime.host.health import Health, health
 from accordant_runtime.host.identity import assumed, identity, shared
 from accordant_runtime.host.incoming import Intake
 from accordant_runtime.host.links import Links, durable_kinds
@@ -62,12 +64,15 @@ from accordant_runtime.host.peer import Limits
 from accordant_runtime.host.peers import Peers
 from accordant_runtime.host.requests import Answers, Requests
 from accordant_runtime.host.restarts import PAUSED, beginning, paused_state, resume
+from accordant_runtime.host.running_tasks import RunningTasks
 from accordant_runtime.host.service_calls import ServiceCalls
 from accordant_runtime.host.sessions import Sessions
 from accordant_runtime.host.staging import Staging
 from accordant_runtime.host.statistics import Lag, MetricsServer, Statistics, Variables
 from accordant_runtime.host.steps import Steps
+from accordant_runtime.host.submissions import Submissions
 from accordant_runtime.host.trace import Trace
+from accordant_runtime.host.turns import Turns
 from accordant_runtime.host.upgrade import TYPES_ONLY, migrate
 from accordant_runtime.large_values import LARGE, large_parts
 from accordant_runtime.membership import nodes
@@ -75,6 +80,7 @@ from accordant_runtime.outbox import Outbox
 from accordant_runtime.raft_state import reconfigurable
 from accordant_runtime.storage.counter_file import CountFile, read_count
 from accordant_runtime.storage.directory import APPLICATION, StorageError, is_full
+from accordant_runtime.storage.memory import NO_DIRECTORY, NoStore
 from accordant_runtime.storage.store import Identity, OtherVersion, SqliteStore, Store, notes_of
 from accordant_runtime.wire.fragments import Large
 from accordant_runtime.wire.frames import FrameError
@@ -93,8 +99,9 @@ OpenStore = Callable[[Path, Module, Identity], Store]
 class Host:
     """One node: `Node` of host/application.py, and what runs it.
 
-    `config` has to fit `module`, and to have the node `id`; `data` is the node's directory. A bound
-    socket may be given as `listener`; by default the node listens where the config says. `random`
+    `config` has to fit `module`, and to have the node `id`; `data` is the node's directory, or
+    None for a node that needs none and never starts again under its name (host/anonymous.py). A
+    bound socket may be given as `listener`; by default it listens where the config says. `random`
     draws the delays of timers, and `clock` replaces the machine's clocks behind `now`. Raises
     `ConfigError`, `StorageError` and `ApplicationError` (host/lifecycle.py) from `start`.
 
@@ -107,7 +114,7 @@ class Host:
         module: Module,
         id: NodeId,
         config: ClusterConfig,
-        data: Path,
+        data: Path | None,
         application: Application | None = None,
         *,
         options: Options = DEFAULT_OPTIONS,
@@ -122,6 +129,12 @@ class Host:
         if id not in config.nodes:
             known = ", ".join(config.nodes)
             raise ConfigError(f"no node is called `{id}`; there are: {known}")
+        if problem := options.problem():
+            raise ConfigError(problem)
+        self._has_data = data is not None
+        if data is None:
+            anonymous.check_role(module, config, id)
+            data = NO_DIRECTORY
         self.id = id
         self.module = module
         self.config = config.nodes[id]
@@ -140,6 +153,11 @@ class Host:
         if self.service_calls.calls.sites:
             self.registry.register(self.service_calls)
         self.callers = Callers(module, id, self.role)
+        self.turns = Turns(self)
+        self.running_tasks = RunningTasks(self)
+        if self.callers.tasks.exist:
+            self.registry.register(self.running_tasks)
+        self.submissions = Submissions(self)
         self.client_tls: ssl.SSLContext | None = None
         self._file = config
         self._tls = config.tls
@@ -223,7 +241,7 @@ class Host:
     def _reload(self) -> bool:
         usable = self._running and (self._credentials is None or self._credentials.reload())
         try:
-            if self._running:
+            if self._running and self._has_data:
                 self.members.reload()
                 self.logger.info("cluster file read again")
         except ConfigError as error:
@@ -276,20 +294,10 @@ class Host:
         own = identity(module, self._cluster_config, self.id)
         self._store = store = self._open(own)
         self.copies.store = store
-        doubtful = [id for id, role in self._roles.items() if role in forgeable(module)]
-        self._disks = Disks(self._data, doubtful, lambda error: loop.call_soon(self.fail, error))
         owners = zero.settle(self._cluster_config, getattr(store, "zero", own.zero))
         self.cluster = zero.arrange(module, self.cluster, owners)
-        self.members = Members(
-            self,
-            self._file,
-            self._cluster_config,
-            self._data,
-            owners,
-            self._disks,
-            self._members_changed,
-            learns=options.learn_addresses,
-        )
+        if self._has_data:
+            self._open_members(owners)
         notes = notes_of(store)
         if ORIGIN in notes:
             log = self.logger.warning if store.incarnation == 1 else self.logger.info
@@ -319,6 +327,8 @@ class Host:
         instances = await self.service_calls.connect(
             self._cluster_config, self._data, notes, owners
         )
+        places = self.service_calls.places
+        await self.submissions.open([places[name] for name in services(module) if name in places])
         clock = await self._open_clock(notes)
         if options.trace is not None:
             read = None if clock is None else clock.read
@@ -333,7 +343,9 @@ class Host:
                 goes_on=begins == "go on",
             )
         if self.config.metrics is not None:
-            self._metrics = MetricsServer(self.registry, self.config.metrics)
+            self._metrics = MetricsServer(
+                self.registry, self.config.metrics, lambda: self.health(keys=options.show_keys)
+            )
         self._peers = Peers(
             loop,
             self,
@@ -358,7 +370,8 @@ class Host:
             module, self._cluster_config, self.id, owners, notes, lambda: self._codec, self.logger
         )
         self._peers.adopt = self._sessions.adopt
-        self.members.attach(self._peers)
+        if self._has_data:
+            self.members.attach(self._peers)
         outbox, mark = self._outputs(store)
         self._steps = steps = Steps(
             loop,
@@ -386,6 +399,7 @@ class Host:
         self._application_started = True
         await lifecycle.start(self._application, self)
         steps.begin()
+        self.submissions.begin()
         if self._failure is None:
             if listener is not None:
                 self._peers.listen(listener)
@@ -406,8 +420,26 @@ class Host:
                     advice="put `require_init = true` at the top of the cluster file",
                 )
 
+    def _open_members(self, owners: zero.Owners) -> None:
+        """Read what the node's data says of the other nodes and their disks."""
+        loop = self._loop
+        doubtful = [id for id, role in self._roles.items() if role in forgeable(self.module)]
+        self._disks = Disks(self._data, doubtful, lambda error: loop.call_soon(self.fail, error))
+        self.members = Members(
+            self,
+            self._file,
+            self._cluster_config,
+            self._data,
+            owners,
+            self._disks,
+            self._members_changed,
+            learns=self.options.learn_addresses,
+        )
+
     def _open(self, own: Identity) -> Store:
         """Open the store, after migrating it if it is of an earlier version."""
+        if not self._has_data:
+            return NoStore()
         module, config, data = self.module, self._cluster_config, self._data
         with suppress(OtherVersion):
             return open_data(config, data, module, own, self._open_store)
@@ -461,6 +493,8 @@ class Host:
         """Return the outputs that are stored, and what writes down how many of them are taken."""
         if not stores_outputs(self._application):
             return None, lambda _: None
+        if not self._has_data:
+            return Outbox(), lambda _: None
         stored = {key: note for key, note in notes_of(store).items() if isinstance(key, int)}
         self._taken = CountFile(self._data / TAKEN)
         return Outbox(stored, read_count(self._data / TAKEN)), self._taken.write
@@ -496,9 +530,16 @@ class Host:
         """Stop gracefully: finish what has arrived, make it durable, send it, close all.
 
         After a failure, or `kill`, only close what is still open. What requests have not been
-        stepped are cancelled.
+        stepped are cancelled. With a `stop_timeout`, running tasks first get that long to end.
         """
         self.copies.release()
+        try:
+            if self._running and self.options.stop_timeout and self.callers.tasks.exist:
+                await self.running_tasks.drain(self.options.stop_timeout)
+        finally:
+            await self._stop()
+
+    async def _stop(self) -> None:
         self.service_calls.halt()
         peers, steps = self._peers, self._steps
         if peers is not None:
@@ -524,6 +565,7 @@ class Host:
                 self.fail(error)
         graceful = self._running
         self._halt()
+        await self.submissions.close(graceful=graceful)
         if peers is not None:
             self._peers = None
             await peers.close(abruptly=not graceful)
@@ -558,6 +600,15 @@ class Host:
     def _running(self) -> bool:
         """Whether the node takes steps."""
         return self._steps is not None and self._steps.running
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the node has started, and has neither stopped nor failed."""
+        return self._running
+
+    def health(self, *, keys: bool = False) -> Health:
+        """Examine a node that has been started, from any thread; `keys` shows those of tasks."""
+        return health(self, self._loop, keys=keys)
 
     @property
     def failed(self) -> bool:
@@ -622,6 +673,7 @@ class Host:
         if self._steps is not None:
             self._steps.halt(self._abandon)
         self.callers.abandon(self.error)
+        self.turns.close()
         if self._peers is not None:
             self._peers.stop_accepting()
 
@@ -651,7 +703,7 @@ class Host:
         steps = self._steps
         if steps is None or not steps.running:
             self._abandon(future)
-        elif size >= LARGE and (values := tuple(large_parts(request))):
+        elif size >= LARGE and self._has_data and (values := tuple(large_parts(request))):
             assert self._staging is not None
             self._staging.put((REQUEST, request, future), values)
         else:

@@ -58,18 +58,23 @@ async def _request(call: Call, request: Json) -> bool:
     return await calling.submit(call.host, _decoded(call, request))
 
 
-async def _call(call: Call, request: Json, outputs: Json, wait_if_ignored: bool = False) -> Json:
+async def _call(
+    call: Call, request: Json, outputs: Json, wait_if_ignored: bool = False, queue: bool = False
+) -> Json:
     """Step a request; return the output that answers it, which has one of these names."""
     host = call.host
     asked, kinds = _decoded(call, request), _kinds(call, outputs)
-    output = await calling.call(host, asked, kinds, None, wait_if_ignored)
+    if queue:
+        output = await calling.call_in_turn(host, asked, kinds, None)
+    else:
+        output = await calling.call(host, asked, kinds, None, wait_if_ignored)
     if (data := _codec(call).encode(output)) is None:
         raise ClientError(f"the client's version cannot represent the answer, {output!r:.200}")
     return data
 
 
 async def _candidates(
-    call: Call, request: Json, outputs: Json, wait_if_ignored: bool = False
+    call: Call, request: Json, outputs: Json, wait_if_ignored: bool = False, queue: bool = False
 ) -> None:
     """Step a request; push each of the named outputs that may answer it, until cancelled."""
     asked = _decoded(call, request)
@@ -81,7 +86,10 @@ async def _candidates(
             call.push(data)
         return False  # only the client's predicate can tell
 
-    await calling.call(call.host, asked, kinds, push, wait_if_ignored)
+    if queue:
+        await calling.call_in_turn(call.host, asked, kinds, push)
+    else:
+        await calling.call(call.host, asked, kinds, push, wait_if_ignored)
 
 
 async def _outputs(call: Call, outputs: Json) -> None:

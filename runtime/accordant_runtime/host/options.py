@@ -10,6 +10,8 @@ from typing import Final
 from accordant_runtime.wire.fragments import DEFAULT_MESSAGE_LIMIT
 from accordant_runtime.wire.frames import DEFAULT_LIMIT
 
+_DAY: Final = 86_400
+
 
 @dataclass(frozen=True, slots=True)
 class Options:
@@ -32,6 +34,15 @@ class Options:
     the one which this node is given. With `stop_on_older_state`, the node stops when a service has
     gone back to a state older than one that it has seen. `settings` has values for the spec's
     settings, which go before those of the cluster file.
+
+    At most `queue_limit` calls with one key wait for their turn (host/turns.py). A node that stops
+    first lets its tasks end, for `stop_timeout` seconds; None leaves that to whatever runs it. With
+    `show_keys`, logs and metrics have the keys of tasks.
+
+    `submissions` is the URL of the database with the role's submitted requests. True is that of the
+    first service in a database that the role calls, and False is none. A node claims a request for
+    `submission_lease` seconds at a time. After a failure it waits for `submission_delay` seconds,
+    which double, and it is set aside after `submission_attempts` (host/submissions.py).
     """
 
     insecure_listen: bool = False
@@ -51,6 +62,30 @@ class Options:
     call_timeout: float = 5.0
     rebind: Mapping[str, str] = field(default_factory=dict, repr=False, hash=False)
     stop_on_older_state: bool = False
+    queue_limit: int = 1000
+    stop_timeout: float | None = None
+    show_keys: bool = False
+    submissions: str | bool = field(default=True, repr=False)
+    submission_lease: float = 10.0
+    submission_delay: float = 0.25
+    submission_attempts: int = 20
+
+    def problem(self) -> str | None:
+        """Return what is wrong with the limits on tasks and submitted requests, if anything."""
+        for name in ("queue_limit", "submission_attempts"):
+            value = getattr(self, name)
+            if type(value) is not int or value < 1:
+                return f"{name}: {value!r} is not a whole number, 1 or more"
+        times = [
+            ("stop_timeout", self.stop_timeout or 0, 0.0),
+            ("submission_lease", self.submission_lease, 0.1),
+            ("submission_delay", self.submission_delay, 0.0),
+        ]
+        for name, value, least in times:
+            if type(value) not in (int, float) or not least <= value <= _DAY:
+                return f"{name}: {value!r} is not a number of seconds from {least:g} to {_DAY}"
+        return None
+
     settings: Mapping[str, int] = field(default_factory=dict, hash=False)
 
 

@@ -7,6 +7,7 @@ import gc
 import signal
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from importlib import import_module
 from pathlib import Path
 from types import FrameType
@@ -20,6 +21,7 @@ from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.host import Host, HostError, Options
 from accordant_runtime.host.lifecycle import ApplicationError, make
 from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.running_tasks import STOP_TIMEOUT
 from accordant_runtime.user_modules import import_user_module
 
 T = TypeVar("T")
@@ -57,7 +59,7 @@ def run_node(
     module: Module,
     id: str,
     config: ClusterConfig,
-    data: Path,
+    data: Path | None,
     app: str | None,
     options: Options,
     level: str = "info",
@@ -73,6 +75,8 @@ def run_node(
     hangups.defer()
     factory = None if app is None else application_factory(app)
     logger = node_logger(id, level)
+    if options.stop_timeout is None:
+        options = replace(options, stop_timeout=STOP_TIMEOUT)
 
     async def main() -> int:
         host: Host | None = None

@@ -14,13 +14,14 @@ import msgspec
 from accordant_common.files import write_atomically
 
 from accordant_runtime.services.connection import Connection
+from accordant_runtime.storage.memory import NO_DIRECTORY
 
 SEEN: Final = "services-seen"
 """The file in a node's directory: JSON with the instance and the mark of each service."""
 
 
 class SeenStates:
-    """The marks in the directory `data`."""
+    """The marks in the directory `data`; without one they are not stored."""
 
     def __init__(self, data: Path, logger: Any) -> None:
         self._path = data / SEEN
@@ -29,7 +30,7 @@ class SeenStates:
         try:
             content = self._path.read_bytes()
             self._marks = msgspec.json.decode(content, type=dict[str, tuple[str, str]])
-        except FileNotFoundError:
+        except (FileNotFoundError, NotADirectoryError):
             pass
         except (OSError, msgspec.MsgspecError) as error:
             self._warn(error)
@@ -45,7 +46,7 @@ class SeenStates:
         for service, connection in connections.items():
             if connection.instance is not None and (mark := connection.seen) is not None:
                 marks[service] = connection.instance, mark
-        if marks != self._marks:
+        if marks != self._marks and self._path.parent != NO_DIRECTORY:
             try:
                 write_atomically(self._path, msgspec.json.encode(marks), durable=True)
                 self._marks = marks

@@ -44,6 +44,7 @@ _LONGEST_WAIT: Final = 1.0
 _LOG_EVERY: Final = 1.0
 _SAVE_EVERY: Final = 5.0
 _TOO_LARGE_WAIT: Final = 60.0
+_FAILING_AFTER: Final = 10.0
 
 
 class ServiceCalls:
@@ -63,6 +64,9 @@ class ServiceCalls:
         self._seconds = defaultdict[tuple[str, str, str], float](float)
         self._waits: dict[str, float] = {}
         self._logged: dict[str, float] = {}
+        self._unanswered: dict[str, tuple[float, float]] = {}  # the first and last unknown outcome
+        self.places: dict[str, tuple[object, Path]] = {}
+        """Where each service of the role runs, and the directory from which a path starts."""
         self._refused: set[Task] = set()  # those that no request has started
         self._older_states: dict[str, int] = {}
         self._seen: SeenStates | None = None
@@ -83,6 +87,7 @@ class ServiceCalls:
         self._seen = SeenStates(data, host.logger)
         for name in sorted(called):
             place, directory, stand_in = locate(module, name, config, options, data)
+            self.places[name] = place, directory
             used = notes.get(INSTANCE + name)
             instance = None if used == options.rebind.get(name) else used
             caller = Caller(
@@ -150,6 +155,7 @@ class ServiceCalls:
             try:
                 request, outcome = await self._answer(call), "answered"
                 self._waits.pop(site.service, None)
+                self._unanswered.pop(site.service, None)
                 if self._refused:
                     self._refused.discard(call.task)
             except Unknown as error:
@@ -212,10 +218,27 @@ class ServiceCalls:
 
     def _log(self, call: Call, reason: str) -> None:
         service, now = call.site.service, monotonic()
+        first, last = self._unanswered.get(service, (now, now))
+        self._unanswered[service] = first if now - last < self._longest_gap else now, now
         if now >= self._logged.get(service, now):
             self._logged[service] = now + _LOG_EVERY
             name = f"{service}.{call.site.operation}"
-            self._host.logger.warning("unknown outcome", call=name, reason=reason)
+            task = self._host.running_tasks.about(call)
+            self._host.logger.warning("unknown outcome", call=name, reason=reason, **task)
+
+    @property
+    def _longest_gap(self) -> float:
+        """The seconds between two unknown outcomes that still belong to one outage."""
+        return float(self._host.options.call_timeout + _FAILING_AFTER)
+
+    def failing(self) -> list[str]:
+        """Return the services whose calls have all been unknown for a while; from any thread."""
+        now = monotonic()
+        return [
+            service
+            for service, (first, last) in self._unanswered.copy().items()
+            if last - first >= _FAILING_AFTER and now - last < self._longest_gap
+        ]
 
     def halt(self) -> None:
         """Make no more calls, and report no more outcomes."""

@@ -30,6 +30,7 @@ from accordant_runtime.services.connection import (
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.deployment import Deployment, how_to_rebind
 from accordant_runtime.services.identity import INSTANCE_OF, OtherState, admit
+from accordant_runtime.storage.memory import NO_DIRECTORY
 
 _PATIENCE: Final = 15.0
 """Seconds for which a node that starts repeats an update of an identity."""
@@ -74,6 +75,11 @@ def locate(
     directory = data.absolute().parent if config.path is None else config.path.parent
     if name in config.services:
         return config.services[name], directory, None
+    if data == NO_DIRECTORY:
+        raise ConfigError(
+            f'say where {name} runs: `services={{"{name}": "sqlite:///FILE"}}`, or `--service '
+            f"{name}=URL`. Only a node with a data directory has a default"
+        )
     if name in options.rebind:
         raise ConfigError(f"to rebind {name}, also say where it runs now: `--service {name}=URL`")
     if not config.alone and not all(is_loopback(n.address) for n in config.nodes.values()):

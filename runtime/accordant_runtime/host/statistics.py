@@ -11,10 +11,11 @@ import math
 import socket
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from typing import Final, Protocol
+from typing import Any, Final, Protocol
 
+import msgspec
 from prometheus_client import CollectorRegistry, start_http_server
 from prometheus_client.core import (
     CounterMetricFamily,
@@ -200,9 +201,17 @@ def _counter(name: str, text: str, label: str, values: dict[str, int]) -> Metric
 
 
 class MetricsServer:
-    """Serves a registry over HTTP in a thread of its own, until closed."""
+    """Serves a registry over HTTP in a thread of its own, until closed.
 
-    def __init__(self, registry: CollectorRegistry, address: Address) -> None:
+    The path `/health` has the result of `health`, a dataclass, and the status 503 if that is false.
+    """
+
+    def __init__(
+        self,
+        registry: CollectorRegistry,
+        address: Address,
+        health: Callable[[], object] | None = None,
+    ) -> None:
         try:
             self._server, self._thread = start_http_server(
                 address.port, addr=address.host, registry=registry
@@ -210,6 +219,17 @@ class MetricsServer:
         except OSError as error:
             raise ConfigError(f"cannot listen at {address} for metrics: {error.strerror}") from None
         self.port: int = self._server.server_port
+        self._health = health
+        self._metrics: Any = self._server.get_app()
+        self._server.set_app(self._answer)
+
+    def _answer(self, request: dict[str, Any], respond: Any) -> Any:
+        if self._health is None or request.get("PATH_INFO") != "/health":
+            return self._metrics(request, respond)
+        found = self._health()
+        status = "200 OK" if found else "503 Service Unavailable"
+        respond(status, [("Content-Type", "application/json")])
+        return [msgspec.json.encode(found)]
 
     def close(self) -> None:
         """Stop serving."""

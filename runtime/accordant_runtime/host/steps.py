@@ -68,6 +68,7 @@ from accordant_runtime.host.node_clock import ClockedTimers, NodeClock, Punctual
 from accordant_runtime.host.open_calls import OpenCalls
 from accordant_runtime.host.peers import Peers
 from accordant_runtime.host.restarts import PAUSED, TIMERS, WHOLE, Beginning, RunningTimers
+from accordant_runtime.host.running_tasks import RunningTasks
 from accordant_runtime.host.service_calls import ServiceCalls
 from accordant_runtime.host.state_log import States
 from accordant_runtime.host.statistics import Statistics
@@ -100,6 +101,7 @@ class Stepped(Protocol):
     output_number: int
     service_calls: ServiceCalls
     callers: Callers
+    running_tasks: RunningTasks
 
     def fail(self, error: BaseException) -> None:
         """Stop the node at once."""
@@ -497,10 +499,13 @@ class Steps:
         steps, ignored = node.statistics.steps, node.statistics.ignored
         claim, running, trace = self._timers.claim, self._running, self.trace
         callers = node.callers
+        tasks = node.running_tasks if callers.tasks.exist else None
         effects: Effects | None
         for kind, content, about in (
             islice(inbox, most) if links is None else links.events(inbox, most)
         ):
+            if tasks is not None and tasks.withholds(kind, content, about):
+                continue
             if kind == DELIVER:
                 effects = deliver(content, about)
             elif kind == REQUEST:
@@ -551,6 +556,8 @@ class Steps:
                 batch.origin = None
             else:
                 batch.origin = callers.tasks.continued(code, content)
+            if tasks is not None:
+                tasks.stepped(content, effects)
             if effects:
                 carry_out(own, effects)
         if links is None:

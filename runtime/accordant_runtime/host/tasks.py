@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import re
+from collections.abc import Callable, Hashable, Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import chain
 from typing import Any, Final
 
 from accordant_runtime.calls import Call, Calls, Values, fields
-from accordant_runtime.contract import Effects, Message, Module, Role, optional_table
+from accordant_runtime.contract import Effects, Message, Module, Role, optional_set, optional_table
 from accordant_runtime.types import MapShape, Types
 
 _AWAITS: Final = ".awaits"
@@ -21,10 +22,11 @@ class Task:
 
     `awaits` is the attribute that says where its runs wait, and `by` has the positions of its keys
     among the `request`'s fields. It can make the `outputs`, and no other code makes the `exclusive`
-    ones. A module that was built by an earlier compiler lists only the latter. Only `awaits` is
-    known of a task that no request starts, or whose keys are not whole fields of its request.
+    ones. A module that was built by an earlier compiler lists only the latter. Only `name` and
+    `awaits` are known of a task that no request starts, or whose keys are not whole fields of it.
     """
 
+    name: str
     awaits: str
     request: type | None = None
     by: tuple[int, ...] = ()
@@ -38,10 +40,14 @@ class Task:
 
     def is_running(self, code: Role, keys: Values) -> bool:
         """Whether the run with these keys waits for a call or sleeps."""
+        return self.waits_at(code, keys) is not None
+
+    def waits_at(self, code: Role, keys: Values) -> str | None:
+        """Return the label of the `await` at which the run with these keys waits, if it runs."""
         awaits = getattr(code, self.awaits)
         if keys:
             awaits = awaits.get(keys if len(keys) > 1 else keys[0])
-        return awaits is not None and awaits.value != "none"
+        return None if awaits is None or awaits.value == "none" else str(awaits.value)
 
 
 @dataclass(slots=True, eq=False)
@@ -51,7 +57,9 @@ class Origin:
     `request` is None for a run that continues after a restart. `awaited` are the classes of outputs
     that its caller has named. It has `ended` once its last outputs have been delivered, and then
     the functions in `at_end` are called. Their keys serve to remove them. `problem` says why one
-    of its calls could not be made.
+    of its calls could not be made. `ended_by_unknown` is the label of the call whose unknown
+    outcome no `except` has caught. A module of an earlier compiler does not say which are caught,
+    so there it is any call whose unknown outcome was the run's last step.
     """
 
     request: Message | None
@@ -59,6 +67,7 @@ class Origin:
     task: Task | None = None
     ended: bool = False
     problem: str | None = None
+    ended_by_unknown: str | None = None
     at_end: dict[object, Callable[[], object]] = field(default_factory=dict)
 
 
@@ -70,20 +79,27 @@ class Tasks:
         self._events: dict[type, tuple[Task, int]] = {}  # with the number of keys
         self._running: dict[tuple[Task, Values], Origin] = {}
         self._ending: list[Origin] = []
+        self._starting: set[type] = set()  # the events that can start a task
+        self._with_unknown_keys: dict[Origin, None] = {}
+        self._uncaught: dict[type, str] = {}
         self._module = module
         entries = optional_table(module, "TASKS") or {}
         for variable, attribute in module.ROLES[role].VARIABLES.items():
             if variable.endswith(_AWAITS):
                 name = variable.removesuffix(_AWAITS)
-                task = _task(attribute, entries.get(f"{role}.{name}"))
+                task = _task(name, attribute, entries.get(f"{role}.{name}"))
                 self._add(role, name, task)
 
     def _add(self, role: str, name: str, task: Task) -> None:
         module = self._module
         if task.request is not None:
             self._started_by.setdefault(task.request, []).append(task)
+        self._starting.update(_starting_events(module, role, name))
+        caught = optional_set(module, "CAUGHT_CALLS")
         for site in Calls(module).sites.values():
             if (site.role, site.task) == (role, name):
+                if f"{role}.{site.label}" not in caught:
+                    self._uncaught[site.unknown] = site.label
                 for class_ in (site.call, site.answered, site.unknown):
                     self._events[class_] = task, site.keys
         # Each `sleep` is a member of the enum of `awaits`, and has a timer of the same name.
@@ -93,7 +109,24 @@ class Tasks:
             if timer := module.TIMERS.get((role, place.value)):
                 self._events[timer] = task, len(timer.__match_args__)
 
-    def _run_of(self, event: Message) -> tuple[Task, Values] | None:
+    @property
+    def exist(self) -> bool:
+        """Whether the role has tasks."""
+        return bool(self._starting or self._events)
+
+    def run_in(self, effects: Effects) -> tuple[Task, Values] | None:
+        """Return the task and the keys of the run that awaits something in a step's effects."""
+        for effect in effects if self._events else ():
+            run = None
+            if isinstance(effect, self._module.Tell):
+                run = self.run_of(effect.output)
+            elif isinstance(effect, self._module.Arm):
+                run = self.run_of(effect.timer)
+            if run is not None:
+                return run
+        return None
+
+    def run_of(self, event: Message) -> tuple[Task, Values] | None:
         """Return the task and the keys of a call, of its outcome, or of the timer of a `sleep`."""
         if (found := self._events.get(type(event))) is None:
             return None
@@ -118,33 +151,49 @@ class Tasks:
         runs = (self._running.get((task, task.keys(request))) for task in self.of(request))
         return [run for run in runs if run is not None]
 
+    def may_start(self, event: Message) -> bool:
+        """Whether a request, message or timer is of a class that has an async handler."""
+        return type(event) in self._starting
+
+    def key(self, request: Message) -> Hashable:
+        """Return what the requests that would start the same runs have in common."""
+        return type(request), tuple(task.keys(request) for task in self.of(request))
+
+    def in_the_way(self, request: Message) -> list[Origin]:
+        """Return the runs that may have the keys of a request."""
+        unknown = (run for run in self._with_unknown_keys if type(run.request) is type(request))
+        return [*self.running(request), *unknown]
+
+    def caller_of(self, call: Call) -> tuple[Task, Values]:
+        """Return the task and the keys of the run that has made a call."""
+        task, _ = self._events[call.site.call]
+        return task, call.keys
+
     def waiting_for(self, call: Call) -> Origin | None:
         """Return the run that has made a call, unless no request has started it."""
-        task, _ = self._events[call.site.call]
-        return self._running.get((task, call.keys))
+        return self._running.get(self.caller_of(call))
 
     def started(self, effects: Effects, origin: Origin) -> None:
         """Learn that a handler has taken a request; set `origin.task` if that has started a run."""
-        for effect in effects if self._events else ():
-            run = None
-            if isinstance(effect, self._module.Tell):
-                run = self._run_of(effect.output)
-            elif isinstance(effect, self._module.Arm):
-                run = self._run_of(effect.timer)
-            if run is not None:
-                origin.task = run[0]
-                self._running[run] = origin
-                return
-        self._ending.append(origin)
+        run = self.run_in(effects)
+        if run is None:
+            self._ending.append(origin)
+            return
+        origin.task = run[0]
+        self._running[run] = origin
+        if origin.task.request is None:
+            self._with_unknown_keys[origin] = None
 
     def continued(self, code: Role, event: Message) -> Origin | None:
         """Learn that an outcome or a timeout was stepped; return the run that it belongs to."""
-        run = self._run_of(event)
+        run = self.run_of(event)
         if run is None or run not in self._running:
             return None
         origin = self._running[run]
         task, keys = run
         if not task.is_running(code, keys):
+            origin.ended_by_unknown = self._uncaught.get(type(event))
+            self._with_unknown_keys.pop(origin, None)
             self._ending.append(self._running.pop(run))
         return origin
 
@@ -158,10 +207,21 @@ class Tasks:
                 function()
 
 
-def _task(awaits: str, entry: Mapping[str, Any] | None) -> Task:
+def _starting_events(module: Module, role: str, task: str) -> Iterator[type]:
+    """Yield the classes that a task is named after. A name that is taken has got a number."""
+    for name in (task, re.sub(r"_\d+$", "", task)):
+        found = (
+            module.REQUESTS.get(name),
+            module.MESSAGES.get(name),
+            module.TIMERS.get((role, name)),
+        )
+        yield from filter(None, found)
+
+
+def _task(name: str, awaits: str, entry: Mapping[str, Any] | None) -> Task:
     """Return a task with what its entry of the table `TASKS` says."""
     if entry is None:
-        return Task(awaits)
+        return Task(name, awaits)
     exclusive = frozenset(entry["outputs"])
     outputs = exclusive.union(entry.get("shared", ()))
-    return Task(awaits, entry["request"], tuple(entry["by"]), outputs, exclusive)
+    return Task(name, awaits, entry["request"], tuple(entry["by"]), outputs, exclusive)

@@ -21,13 +21,17 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
     def flag(name: str, help: str) -> None:
         add(name, action="store_true", help=help)
 
-    def path(name: str, metavar: str, help: str, required: bool = False) -> None:
-        add(name, type=Path, required=required, metavar=metavar, help=help)
+    def path(name: str, metavar: str, help: str) -> None:
+        add(name, type=Path, metavar=metavar, help=help)
 
     add("module", type=module, metavar="MODULE")
-    add("--id", required=True, metavar="NODE", help="the node's name, as in the cluster file")
+    add("--id", metavar="NODE", help="the node's name, as in the cluster file")
     path("--cluster", "FILE", "the cluster file; a role that only calls services needs none")
-    path("--data", "DIRECTORY", "the node's data directory", required=True)
+    path(
+        "--data",
+        "DIRECTORY",
+        "the node's data directory; without durable state or peers, omit it and --id",
+    )
     add(
         "--service",
         type=_pair,
@@ -56,6 +60,19 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
         help="this node's value for a setting of the spec (repeatable)",
     )
     flag("--stop-on-older-state", "stop if a service has gone back to an older state")
+    add(
+        "--stop-timeout",
+        type=_seconds,
+        metavar="SECONDS",
+        help="time for which running tasks may continue after SIGTERM (default 5)",
+    )
+    add(
+        "--submissions",
+        metavar="URL",
+        help="the database of submitted requests (default: that of the role's first service)",
+    )
+    flag("--no-submissions", "run no submitted requests, and create no table for them")
+    flag("--show-keys", "put the keys of tasks, which are users' data, in logs and metrics")
     add("--role", metavar="ROLE", help="the node's role, if there is no cluster file")
     add(
         "--constant",
@@ -110,6 +127,13 @@ def _pair(text: str) -> tuple[str, str]:
     if not equals or not name.isidentifier():  # the text may have a password
         raise ArgumentTypeError("needs a name, `=` and a value")
     return name, value
+
+
+def _seconds(text: str) -> float:
+    try:
+        return float(text)
+    except ValueError:
+        raise ArgumentTypeError(f"`{text}` is not a number of seconds") from None
 
 
 def _positive(text: str) -> int:

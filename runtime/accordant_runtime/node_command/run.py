@@ -14,6 +14,7 @@ from typing import Final, TypeAlias
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.host.alone import alone
+from accordant_runtime.host.anonymous import new_name
 from accordant_runtime.host.config import ClusterConfig, ConfigError, parse_address, read_config
 from accordant_runtime.host.creation import create_data
 from accordant_runtime.host.directory import effective
@@ -38,6 +39,8 @@ def run(options: argparse.Namespace, check: StateCheck | None = None) -> int:
     With `check`, the data is converted between versions even if that has no proof.
     """
     module = load(options.module)
+    if options.id is None or options.data is None:
+        return _run_anonymous(module, options)
     config = _config(module, options)
     if options.restore is not None or options.force_new_cluster is not None:
         return _recover(module, config, options)
@@ -60,6 +63,23 @@ def run(options: argparse.Namespace, check: StateCheck | None = None) -> int:
     if check is not None:
         with suppress(MissingData):  # a new node, or one whose start will explain that
             _override(module, known, options, check)
+    return _run(module, config, options)
+
+
+def _run_anonymous(module: Module, options: argparse.Namespace) -> int:
+    """Run a node that has neither a name nor data, or raise `ConfigError` if it needs them."""
+    if options.id is not None or options.data is not None:
+        raise ConfigError(
+            "give both --id and --data, or neither for a role without durable state or peers"
+        )
+    for name in ("cluster", "join", "init", "rollback", "restore", "force_new_cluster"):
+        if getattr(options, name):
+            raise ConfigError(f"--{name.replace('_', '-')} needs --id and --data")
+    options.id = new_name()
+    return _run(module, _config(module, options), options)
+
+
+def _run(module: Module, config: ClusterConfig, options: argparse.Namespace) -> int:
     settings = Options(insecure_listen=options.insecure_listen, trace=options.trace)
     settings = replace(settings, serve_clients=options.serve_clients, join=options.join)
     settings = replace(settings, services=dict(options.service or ()))
@@ -74,6 +94,13 @@ def run(options: argparse.Namespace, check: StateCheck | None = None) -> int:
         settings = replace(settings, call_timeout=options.call_timeout)
     if options.outbox_limit is not None:
         settings = replace(settings, outbox_limit=options.outbox_limit * 1024 * 1024)
+    settings = replace(settings, stop_timeout=options.stop_timeout, show_keys=options.show_keys)
+    if options.submissions is not None and options.no_submissions:
+        raise ConfigError("--submissions cannot be combined with --no-submissions")
+    if options.submissions is not None:
+        settings = replace(settings, submissions=options.submissions)
+    if options.no_submissions:
+        settings = replace(settings, submissions=False)
     return run_node(
         module, options.id, config, options.data, options.app, settings, options.log_level
     )

@@ -32,6 +32,7 @@ from accordant_runtime.services.tables import digest
 from accordant_runtime.services.transaction import (
     SQL,
     Conflict,
+    Database,
     Failure,
     Result,
     Statement,
@@ -145,6 +146,10 @@ _SQL: Final = {kind: re.sub(r'"{\d}"', r"$schema.\g<0>", text) for kind, text in
 """Each table is named with its schema, so that no search path and no temporary table can put
 another in its place. `$schema` and `$literal` stand for the schema as a name and as a string."""
 
+_URL: Final = (
+    "its URL should be postgresql://USER:PASSWORD@HOST:PORT/DATABASE, with libpq's options if any; "
+    "write @ / ? % in a password as %40 %2F %3F %25"
+)
 _CONFLICTS: Final = ("40001", "40P01", "55P03")
 _DENIED: Final = "42501"
 _RIGHTS: Final = (
@@ -174,12 +179,16 @@ _array: Final = json.JSONEncoder(ensure_ascii=False).encode
 async def connect(declaration: Declaration, place: str, caller: Caller) -> Connection:
     """Open `postgresql://USER:PASSWORD@HOST:PORT/DATABASE?OPTIONS`. Raises `ServiceError`."""
     if (options := _parse(place)) is None:
-        raise ServiceError(
-            f"{declaration.name}: its URL should be postgresql://USER:PASSWORD@HOST:PORT/DATABASE, "
-            "with libpq's options if any; write @ / ? % in a password as %40 %2F %3F %25"
-        )
+        raise ServiceError(f"{declaration.name}: {_URL}")
     server = _PostgreSQL(options, [*database.table_names(declaration), index_table(declaration)])
     return await database.DatabaseConnection(declaration, server, caller).opened()
+
+
+def open_database(url: str, tables: list[str]) -> Database:
+    """Return the database at a URL, for tables that are no service's. Raises `Unusable`."""
+    if (options := _parse(url)) is None:
+        raise Unusable(_URL)
+    return _PostgreSQL(options, tables)
 
 
 def _parse(url: str) -> dict[str, Any] | None:

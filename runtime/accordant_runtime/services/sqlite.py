@@ -13,11 +13,13 @@ from typing import Final
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
 from accordant_runtime.services.database import DatabaseConnection
 from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.fork_guard import ForkGuard
 from accordant_runtime.services.identity import admit
 from accordant_runtime.services.sqlite_file import SharedFile, create, other_name
 from accordant_runtime.services.transaction import (
     SQL,
     Conflict,
+    Database,
     Failure,
     Result,
     Statement,
@@ -82,23 +84,34 @@ _PERMANENT: Final = (
 
 async def connect(declaration: Declaration, place: str, caller: Caller) -> Connection:
     """Open `sqlite:///FILE`. Raises `ServiceError`."""
-    name = place.removeprefix("sqlite:///")
-    if name in (place, "", ":memory:") or "?" in name or "\0" in name:
-        raise ServiceError(
-            f"{declaration.name}: its URL should be sqlite:///FILE, without options; "
-            "an absolute path makes four slashes"
-        )
-    path = (caller.directory / name).absolute()
-    if caller.instance is not None and not path.exists():
-        admit(declaration, None, caller.instance)  # refuses, before the file is created
+    try:
+        if caller.instance is not None and not _path(place, caller.directory).exists():
+            admit(declaration, None, caller.instance)  # refuses, before the file is created
+        database = open_database(place, caller.directory)
+    except Unusable as error:
+        raise ServiceError(f"{declaration.name}: {error}") from None
+    return await DatabaseConnection(declaration, database, caller).opened()
+
+
+def open_database(url: str, directory: Path) -> Database:
+    """Return the database at a URL, whose file is created if necessary. Raises `Unusable`."""
+    path = _path(url, directory)
     try:
         create(path)
         if problem := other_name(path):
-            raise ServiceError(f"{declaration.name}: {path}: {problem}")
-        database = _SQLite(path)
+            raise Unusable(f"{path}: {problem}")
+        return _SQLite(path)
     except OSError as error:
-        raise ServiceError(f"{declaration.name}: {path}: {error.strerror}; {_INTACT}") from None
-    return await DatabaseConnection(declaration, database, caller).opened()
+        raise Unusable(f"{path}: {error.strerror}; {_INTACT}") from None
+
+
+def _path(url: str, directory: Path) -> Path:
+    name = url.removeprefix("sqlite:///")
+    if name in (url, "", ":memory:") or "?" in name or "\0" in name:
+        raise Unusable(
+            "its URL should be sqlite:///FILE, without options; an absolute path makes four slashes"
+        )
+    return (directory / name).absolute()
 
 
 def _without_triggers(
@@ -117,11 +130,13 @@ class _SQLite:
         self._location = Locations(path)
         self._file: SharedFile | None = None
         self._moved: str | None = None
+        self._guard = ForkGuard(self._is_idle, self._close)
 
     def run(self, statements: Sequence[Statement]) -> list[Result]:
         try:
-            file = self._file or self._open()
-            return [self._execute(file, *one) for one in statements]
+            with self._guard.using():
+                file = self._file or self._open()
+                return [self._execute(file, *one) for one in statements]
         except OSError as error:
             raise Failure(f"{self._path}: {error.strerror}") from None
         except sqlite3.Error as error:
@@ -168,15 +183,25 @@ class _SQLite:
 
     def rollback(self) -> None:
         try:
-            if self._file is not None:
-                self._file.rollback()
+            with self._guard.using():
+                if self._file is not None:
+                    self._file.rollback()
         except (sqlite3.Error, OSError):
             self.close()
 
     def holds_locks(self) -> bool:
-        return self._file is not None and self._file.is_reading
+        with self._guard.using():
+            return self._file is not None and self._file.is_reading
+
+    def _is_idle(self) -> bool:
+        file = self._file
+        return file is None or not (file.is_reading or file.connection.in_transaction)
 
     def close(self) -> None:
+        with self._guard.using():
+            self._close()
+
+    def _close(self) -> None:
         if self._file is not None:
             self._file.close()
             self._file = None

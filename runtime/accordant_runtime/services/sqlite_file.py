@@ -102,7 +102,10 @@ class SharedFile:
 
     def _connect(self) -> sqlite3.Connection:
         uri = f"{self._path.as_uri()}?mode=rw"
-        connection = sqlite3.connect(uri, _WAIT, isolation_level=None, uri=True)
+        # A thread that forks closes it (fork_guard.py).
+        connection = sqlite3.connect(
+            uri, _WAIT, isolation_level=None, check_same_thread=False, uri=True
+        )
         try:
             for pragma in _PRAGMAS:
                 connection.execute(f"PRAGMA {pragma}").fetchall()

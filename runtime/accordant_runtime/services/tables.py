@@ -51,7 +51,12 @@ def table_name(declaration: Declaration, variable: str = "") -> str:
 
     Names in the usual style can be read back from it. Any others, and long ones, get a hash.
     """
-    owners = declaration.module.PROTOCOL, declaration.name
+    return owned_table_name(declaration.module.PROTOCOL, declaration.name, variable)
+
+
+def owned_table_name(protocol: str, role: str, variable: str) -> str:
+    """Return the name of a table of a service or of another role; see `table_name`."""
+    owners = protocol, role
     snake = [re.sub("(?<=.)(?=[A-Z])", "_", owner) for owner in owners]
     name, whole = "__".join(filter(None, (*snake, variable))), ".".join((*owners, variable))
     if _REGULAR.fullmatch(whole) and len(name) <= 63 and not name.startswith("Sqlite"):

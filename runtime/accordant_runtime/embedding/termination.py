@@ -1,0 +1,63 @@
+"""Stops embedded nodes gracefully on SIGTERM, in a program that does not handle that signal.
+
+A server such as gunicorn or uvicorn has a handler of its own. It finishes its HTTP requests first,
+which still need their node, and the node stops when its block or the process ends.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import os
+import signal
+import threading
+from contextlib import suppress
+from types import FrameType
+from typing import Any, Final
+
+_TO_CLOSE: Final = 5.0
+"""Seconds that a node gets to close everything, after the time for its tasks."""
+
+_nodes: Final[dict[Any, None]] = {}
+os.register_at_fork(after_in_child=_nodes.clear)
+
+
+def add(node: Any) -> None:
+    """Have SIGTERM stop an open `EmbeddedNode` before it ends the process."""
+    _nodes[node] = None
+    install()
+
+
+def install() -> None:
+    """Handle SIGTERM, unless the program does. Only the main thread can."""
+    if _is_main_thread() and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
+        signal.signal(signal.SIGTERM, _terminate)
+
+
+def remove(node: Any) -> None:
+    """Forget a node that has stopped."""
+    _nodes.pop(node, None)
+    if not _nodes and _is_main_thread() and signal.getsignal(signal.SIGTERM) is _terminate:
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+
+
+def _is_main_thread() -> bool:
+    return threading.current_thread() is threading.main_thread()
+
+
+def _terminate(number: int, frame: FrameType | None) -> None:
+    """A node's event loop may be in this thread, so another one waits. A second signal is fatal."""
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    threading.Thread(target=_stop_and_exit, name="accordant SIGTERM").start()
+
+
+def _stop_and_exit() -> None:
+    stopping = []
+    patience = 0.0
+    for node in _nodes.copy():
+        patience = max(patience, node.host.options.stop_timeout + _TO_CLOSE)
+        with suppress(RuntimeError):  # the loop is closed
+            stopping.append(asyncio.run_coroutine_threadsafe(node.stop(), node.loop))
+    concurrent.futures.wait(stopping, patience)
+    os.kill(os.getpid(), signal.SIGTERM)
+    os._exit(128 + signal.SIGTERM)  # the first process of a container ignores the signal
