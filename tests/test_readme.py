@@ -116,6 +116,7 @@ AFTERWARDS: dict[str, Callable[[Shell], None] | None] = {
     "docs/services.md": run_the_job_queue,
     "docs/proofs.md": None,
     "docs/isolation.md": None,
+    "docs/sagas.md": None,
     "docs/coming-from.md": None,
     "docs/upgrades.md": None,
     "docs/generated-code.md": None,

@@ -5,8 +5,8 @@
     curl localhost:8001/jobs/order-17
 
 `DATABASE` is a URL such as postgresql://app@db/app, in place of a SQLite file. `PAYMENTS` is the
-payment service's URL, in place of a stand-in on loopback. Each process needs its own `NODE`, and
-`DATA` names another directory than `data`.
+payment service's URL, in place of a stand-in on loopback. `DATA` names another directory than
+`data` for the files of these two.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from typing import Any
 
-from accordant_runtime import HostError, start
+from accordant_runtime import HostError, Unavailable, start
 from fastapi import FastAPI, Request
 from fastapi.responses import JSONResponse
 
@@ -29,7 +29,7 @@ from generated import job_queue
 @asynccontextmanager
 async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, Any]]:
     """Run a front node and a worker for as long as the server runs."""
-    node, data = os.environ.get("NODE", "n1"), Path(os.environ.get("DATA", "data"))
+    data = Path(os.environ.get("DATA", "data"))
     data.mkdir(parents=True, exist_ok=True)
     async with AsyncExitStack() as stack:
         url = os.environ.get("PAYMENTS") or stack.enter_context(payment_server(data / "bank.db"))
@@ -38,8 +38,7 @@ async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, Any]]:
         services = {"Database": database, "Payments": payments}
         nodes = {}
         for role in ("Front", "Worker"):
-            name = f"{node}-{role.lower()}"
-            started = start(job_queue, name, role=role, data=data / name, services=services)
+            started = start(job_queue, role=role, services=services)
             nodes[role] = await stack.enter_async_context(started)
         yield {"front": nodes["Front"]}
 
@@ -49,6 +48,7 @@ app = FastAPI(lifespan=lifespan)
 
 @app.exception_handler(TimeoutError)
 @app.exception_handler(HostError)
+@app.exception_handler(Unavailable)
 async def unavailable(request: Request, error: Exception) -> JSONResponse:
     """Tell the client to try again, which is safe for both routes."""
     return JSONResponse({"detail": str(error)}, 503)
@@ -57,14 +57,12 @@ async def unavailable(request: Request, error: Exception) -> JSONResponse:
 @app.put("/jobs/{job}", status_code=202)
 async def enqueue(request: Request, job: str) -> dict[str, str]:
     """Queue a job. However often that is repeated, it is charged at most once."""
-    await request.state.front.call(job_queue.Enqueue(job), job_queue.Queued, wait_if_ignored=True)
+    await request.state.front.call(job_queue.Enqueue(job), job_queue.Queued, queue=True)
     return {"job": job}
 
 
 @app.get("/jobs/{job}")
 async def status(request: Request, job: str) -> dict[str, str | None]:
     """Show a job's outcome: Paid, Refused, or null if it has none yet."""
-    found = await request.state.front.call(
-        job_queue.Query(job), job_queue.Status, wait_if_ignored=True
-    )
+    found = await request.state.front.call(job_queue.Query(job), job_queue.Status, queue=True)
     return {"job": job, "outcome": None if found.outcome is None else found.outcome.value}

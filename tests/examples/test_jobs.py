@@ -51,7 +51,7 @@ def test_each_job_is_charged_once_while_a_process_is_killed(database, tmp_path: 
     def start(node: str) -> subprocess.Popen[bytes]:
         command = [sys.executable, "-m", "uvicorn", "examples.jobs.app:app", f"--port={web[node]}"]
         with (tmp_path / f"{node}.log").open("ab") as log:
-            environment = os.environ | given | {"NODE": node}
+            environment = os.environ | given
             return subprocess.Popen(command, cwd=ROOT, env=environment, stdout=log, stderr=log)
 
     def ask(node: str, method: str, job: str):

@@ -205,12 +205,13 @@ def test_a_wrong_adapter_stops_the_start(place, message) -> None:
 def test_the_generated_interface_has_typed_methods_and_yields_to_the_specs_names() -> None:
     interface = owners().OwnersAdapter_
     assert interface._is_protocol
-    assert inspect.iscoroutinefunction(interface.take)
     assert interface.take.__doc__ == "Make a client the owner, and return the previous one."
     assert str(inspect.signature(interface.lambda_)) == (
-        "(self, key: 'Key', class_: 'bool', /) -> 'None'"
+        "(self, key: 'Key', class_: 'bool', /) -> '_Awaitable[None] | None'"
     )
-    assert interface.take.__annotations__["return"] == "ClientId | None"
+    assert (
+        interface.take.__annotations__["return"] == "_Awaitable[ClientId | None] | ClientId | None"
+    )
     assert not hasattr(interface, "unused")
 
 
@@ -230,6 +231,7 @@ def test_a_long_method_is_wrapped() -> None:
 def test_the_validator_accepts_only_an_interface_that_does_nothing(member) -> None:
     text = emit(compile_source(Source("owners.accord", SPEC)).protocol, spec_path="x", proved=False)
     assert "OwnersAdapter_" in source.Source(ast.parse(text)).names
-    edited = text.replace("    async def take(", f"    {member}\n    async def take(")
+    method = text.index("    def take(", text.index("class OwnersAdapter_"))
+    edited = f"{text[:method]}    {member}\n{text[method:]}"
     with pytest.raises(source.Unsupported):
         source.Source(ast.parse(edited))

@@ -72,7 +72,8 @@ class Build(Document, frozen=True, kw_only=True, tag="build"):
     """The result of `build` on one spec. Without `validation`, the module is not proved.
 
     `open` claims are undecided, and `next` has a command for each. `upgrades` are recorded in the
-    module, and hold within the `limits`. Claims `on_demand` were not checked.
+    module, and hold within the `limits`. Claims `on_demand` were not checked. Nodes of the
+    `anonymous` roles need no name and no data directory.
     """
 
     module: str
@@ -85,3 +86,4 @@ class Build(Document, frozen=True, kw_only=True, tag="build"):
     check: Checks | None
     renamed: list[Renamed]
     on_demand: list[Finding] = []
+    anonymous: list[str] = []

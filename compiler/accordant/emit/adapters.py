@@ -9,7 +9,7 @@ from accordant.emit import types
 from accordant.emit.names import Scope
 from accordant.emit.scopes import Names
 from accordant.emit.simplify import called
-from accordant.emit.text import docstring
+from accordant.emit.text import cleaned, docstring
 from accordant.emit.wrap import wrap
 from accordant.typecheck import checked
 
@@ -22,7 +22,10 @@ def adapters(protocol: checked.Protocol, names: Names, free: Callable[[str], str
     for role in (role for role in protocol.roles if role.service):
         service, docs = role.type.name, {one.name: one.doc for one in called(role)[1]}
         lines += ["", "", *wrap(f"class {free(f'{names.role(role.type)}Adapter')}(_Protocol):", 0)]
-        doc = f"Your own implementation of {service}. A method that raises has an unknown outcome."
+        doc = f"Your own implementation of {service}.\n\n"
+        if role.doc:
+            doc += f"{cleaned(role.doc)}\n\n"
+        doc += "A method is async, or blocks in a thread. One that raises has an unknown outcome."
         lines += docstring(doc, " " * 4)
         for name, site in {c.operation: c for c in protocol.calls if c.service == service}.items():
             scope = Scope(["self"])
@@ -33,6 +36,6 @@ def adapters(protocol: checked.Protocol, names: Names, free: Callable[[str], str
             listed = ", ".join(["self", *parameters, *["/"] * bool(parameters)])
             result = next((types.fixed(one.type, names) for one in outputs[site.returns]), "None")
             method = name + "_" * keyword.iskeyword(name)
-            lines += ["", *wrap(f"async def {method}({listed}) -> {result}:", 4)]
+            lines += ["", *wrap(f"def {method}({listed}) -> _Awaitable[{result}] | {result}:", 4)]
             lines += docstring(docs.get(name) or f"The operation {name}.", " " * 8)
     return ["", "", "# --- what an adapter of a service implements ---", *lines] if lines else []

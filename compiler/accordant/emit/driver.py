@@ -7,7 +7,7 @@ import textwrap
 from collections import defaultdict
 from collections.abc import Iterator
 
-from accordant.emit.open_roles import fixed_roles, needing_cluster
+from accordant.emit.open_roles import fixed_roles, line_of, needing_cluster
 from accordant.emit.scopes import Names, events
 from accordant.emit.simplify import executable
 from accordant.emit.text import WIDTH, dict_text, literal
@@ -111,6 +111,10 @@ def tables(protocol: checked.Protocol, names: Names) -> list[str]:
     if protocol.calls:
         pairs = (f"{literal(call.call)}: {_site(protocol, call, names)}" for call in protocol.calls)
         lines += table("CALLS", "Mapping[str, Mapping[str, object]]", f"{{{', '.join(pairs)}}}")
+    if caught := [literal(call.call) for call in protocol.calls if call.caught]:
+        lines += table("CAUGHT_CALLS", "frozenset[str]", f"frozenset({{{', '.join(caught)}}})")
+    if awaits := [f"{literal(name)}: {literal(line)}" for name, line in _await_lines(protocol)]:
+        lines += table("AWAIT_LINES", "Mapping[str, str]", f"{{{', '.join(awaits)}}}")
     if draws := [question for question in protocol.questions if question.fresh]:
         pairs = (f"{literal(q.name)}: {literal(str(q.result))}" for q in draws)
         lines += table("FRESH", "Mapping[str, str]", f"{{{', '.join(pairs)}}}")
@@ -127,6 +131,18 @@ def tables(protocol: checked.Protocol, names: Names) -> list[str]:
     fixed = (f"{literal(r)}: {literal(why)}" for r, why in fixed_roles(protocol, names).items())
     lines += table("FIXED_ROLES", "Mapping[str, str]", f"{{{', '.join(fixed)}}}")
     return lines
+
+
+def _await_lines(protocol: checked.Protocol) -> Iterator[tuple[str, str]]:
+    """Yield each `await`, as its role and its label, with its line."""
+    for call in protocol.calls:
+        yield call.call, line_of(protocol, call.span)
+    labels = {enum.name: enum.members for enum in protocol.enums}
+    timers = {(t.role.name, t.name): t for role in protocol.roles for t in role.timers}
+    for task in protocol.tasks:
+        for label in labels.get(f"{task.role}.{task.name}", ()):
+            if (sleep := timers.get((task.role, label))) is not None:
+                yield f"{task.role}.{label}", line_of(protocol, sleep.span)
 
 
 def _site(protocol: checked.Protocol, call: checked.CallSite, names: Names) -> str:

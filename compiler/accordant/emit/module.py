@@ -12,6 +12,7 @@ from accordant.emit.adapters import adapters
 from accordant.emit.assumptions import assumptions
 from accordant.emit.constants import broken_assumptions
 from accordant.emit.effects import durability, given_up
+from accordant.emit.exports import exports
 from accordant.emit.expressions import Expressions
 from accordant.emit.frame import Lines
 from accordant.emit.handlers import rendered
@@ -55,7 +56,7 @@ _IMPORTS = {
     "warnings": (),
 }
 _PRIVATE_IMPORTS = {
-    "collections.abc": ("Callable", "Sequence"),
+    "collections.abc": ("Awaitable", "Callable", "Sequence"),
     "dataclasses": ("field",),
     "typing": ("Any", "Protocol", "TypeVar", "no_type_check"),
     "warnings": ("warn",),
@@ -140,6 +141,7 @@ class ModuleWriter:
         body = [
             *self.constants(),
             "",
+            *self.claims(),
             *(KEYED_PRELUDE if self.keys else PRELUDE).rstrip("\n").split("\n"),
             *self.types(),
             *self.signatures(),
@@ -161,6 +163,8 @@ class ModuleWriter:
             "",
             *self.pragmas(text),
             *_imports(text, any(protocol.constants for protocol in versions)),
+            "",
+            *exports(self.protocol, self.names, body),
             "",
         ]
         return "\n".join(head) + "\n" + text
@@ -263,6 +267,14 @@ class ModuleWriter:
             f'LEGACY_SHA256: Final = "{legacy}"',
             f"PROVED: Final = {self.proved and claims(self.claimed, self.model_checked)}",
         ]
+
+    def claims(self) -> list[str]:
+        """Return the docstrings of the claims and assumptions, as comments. Lemmas are left out."""
+        lines: list[str] = []
+        for one in self.claimed.properties:
+            if has_doc(one.doc) and one.kind not in ("invariant", "fact"):
+                lines += [*self.above(one.span, one.doc), ""]
+        return ["# --- what the spec says of its claims ---", "", *lines] if lines else []
 
     def above(self, span: Span, doc: str | None = None) -> list[str]:
         """Return the comment above a declaration: its line in the spec, and documentation."""

@@ -25,7 +25,8 @@ from pathlib import PurePath
 from typing import TypeAlias
 
 from accordant.diagnostics import Span
-from accordant.emit.scopes import Names
+from accordant.emit.effects import durability
+from accordant.emit.scopes import Names, build_names
 from accordant.emit.shared import signature
 from accordant.emit.simplify import executable, expressions_in
 from accordant.typecheck import checked
@@ -46,7 +47,7 @@ def fixed_roles(protocol: checked.Protocol, names: Names) -> dict[str, str]:
     """Return, for each role that is not open, the first line that depends on all its nodes."""
     found: dict[str, str] = {}
     for role, span, why in _uses(protocol, names):
-        found.setdefault(role.name, f"{_line(protocol, span)} {why}")
+        found.setdefault(role.name, f"{line_of(protocol, span)} {why}")
     return dict(sorted(found.items()))
 
 
@@ -79,15 +80,33 @@ def needing_cluster(protocol: checked.Protocol, names: Names) -> dict[str, str]:
                 found.setdefault(name, f"it sends or receives `{message.name}`")
         called = (call.service for call in protocol.calls if call.role == name)
         for span in (*naming[name], *(s for one in called for s in naming[one]), *shared):
-            found.setdefault(name, f"{_line(protocol, span)} depends on which nodes there are")
+            found.setdefault(name, f"{line_of(protocol, span)} depends on which nodes there are")
     results = {output.name: output.fields for output in protocol.outputs}
     for call in protocol.calls * len(protocol.roles):  # a round for each role reaches a fixed point
         for result in results[call.returns] if call.role in found else ():
             for named in _roles(result.type):
                 why = f"tells its name to the role {call.role}, which knows only its cluster"
-                found.setdefault(named.name, f"{_line(protocol, call.span)} {why}")
+                found.setdefault(named.name, f"{line_of(protocol, call.span)} {why}")
     services = {role.type.name for role in protocol.roles if role.service}
     return {name: why for name, why in sorted(found.items()) if name not in services}
+
+
+def anonymous_roles(protocol: checked.Protocol) -> list[str]:
+    """Return the roles that need no name and no data directory.
+
+    A node decides the same from its module, in the runtime's host/anonymous.py.
+    """
+    if not any(role.service for role in protocol.roles):
+        return []
+    in_cluster = needing_cluster(protocol, build_names(protocol))
+    found = []
+    for role in protocol.roles:
+        stored = durability(protocol, role)
+        is_durable = stored.whole or any(one.kind == "durable" for one in role.variables)
+        has_durable_state = role.state_durable and bool(role.states)
+        if not (role.service or is_durable or has_durable_state or role.type.name in in_cluster):
+            found.append(role.type.name)
+    return found
 
 
 def _naming(protocol: checked.Protocol, code: Iterable[checked.Expression]) -> list[Span]:
@@ -97,7 +116,8 @@ def _naming(protocol: checked.Protocol, code: Iterable[checked.Expression]) -> l
     return one + [span for _, span, _ in _among(protocol, nodes)]
 
 
-def _line(protocol: checked.Protocol, span: Span) -> str:
+def line_of(protocol: checked.Protocol, span: Span) -> str:
+    """Return a line as the module's tables name it."""
     here = span.source.path == protocol.source.path
     return f"line {span.line} of {'the spec' if here else PurePath(span.source.path).name}"
 

@@ -174,7 +174,7 @@ def lower(protocol: checked.Protocol) -> Model:
         questions=tuple((q.name, q.span) for q in protocol.questions),
         services=tuple(role.type.name for role in protocol.roles if role.service),
         tasks=tuple(system.Task(*astuple(task)) for task in protocol.tasks),
-        calls=tuple(system.CallSite(*astuple(call)) for call in protocol.calls),
+        calls=tuple(_call_site(call) for call in protocol.calls),
         outlines=tuple(map(_outline, protocol.outlines)),
         draws=tuple(question.name for question in protocol.questions if question.fresh),
         settings=tuple(
@@ -215,6 +215,11 @@ def lower(protocol: checked.Protocol) -> Model:
 
         reduced(model, claim)  # only the rule knows whether each step has the right form
     return without_unused_sorts(model) if storage.compares_sets else model
+
+
+def _call_site(call: checked.CallSite) -> system.CallSite:
+    *shared, _caught = astuple(call)
+    return system.CallSite(*shared)
 
 
 def _outline(outline: checked.Outline) -> system.Outline:

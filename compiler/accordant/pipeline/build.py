@@ -17,6 +17,7 @@ from accordant.diagnostics import Code, Diagnostic, SpecError
 from accordant.document.modules import Build, Growth, Renamed
 from accordant.document.proofs import Checks
 from accordant.emit import emit, module_name
+from accordant.emit.open_roles import anonymous_roles
 from accordant.emit.output import write_modules
 from accordant.emit.scans import scans
 from accordant.emit.scopes import renamed
@@ -134,6 +135,7 @@ def _report(
         check=module.check,
         renamed=[Renamed(*names) for names in renamed(one.protocol)],
         on_demand=[] if proof is None else on_demand(one.model, one.source.path),
+        anonymous=anonymous_roles(one.protocol),
     )
     objects = {"source": module.text, "checks": checks}
     call.report(document, Extras(warnings=Warnings.of(one.warnings), objects=objects))

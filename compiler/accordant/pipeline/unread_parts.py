@@ -36,9 +36,13 @@ _UNREAD_FUNCTIONS: Final = ("broken_assumptions", "most_faulty")
 OPTIONAL: Final = (
     *("CLOCK_DRIFT", "DEFAULTS", "FORGEABLE", "LINKS", "PAUSES", "SHARED_CONSTANTS", "STOPS"),
     *("BUCKETS", "CALLS", "FRESH", "NEEDS_CLUSTER", "SERVICES", "TASKS"),
+    *("AWAIT_LINES", "CAUGHT_CALLS"),
     *("TIME_BOUNDS", "UPGRADES", "VOLATILE_OUTPUTS", *_UNREAD_FUNCTIONS),
 )
 """What the runtime looks for in a module, and only some modules have."""
+
+_MAY_BE_MISSING: Final = ("__all__", "AWAIT_LINES", "CAUGHT_CALLS")
+"""Earlier compilers did not write these, and no step depends on them."""
 
 _UPGRADE_CODE: Final = re.compile(r"UPGRADES_*|_(version|migration)_[0-9a-f]{8}")
 _INDEX_MEMBER: Final = re.compile(r"_INDEXES|_index|_entry_\d+")
@@ -139,7 +143,8 @@ def _differences(text: str, emitted: str, *, upgrades_known: bool) -> Iterator[_
             yield line, f"`{name}` is edited, {_UNCOVERED}"
     for name, node in expected.items():
         unused = isinstance(node, ast.ImportFrom | ast.Import) and name not in mentioned
-        if name in unread and name not in actual and not unused:
+        is_optional = name in _MAY_BE_MISSING or name.rstrip("_") in _MAY_BE_MISSING
+        if name in unread and name not in actual and not (unused or is_optional):
             yield None, f"`{name}` is missing, {_UNCOVERED}"
 
 
@@ -147,7 +152,9 @@ def _normalized(text: str) -> ast.Module:
     """Return a syntax tree without docstrings, and without line numbers of the spec."""
     tree = ast.parse(text)
     for node in ast.walk(tree):
-        if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef):
+        if isinstance(node, ast.ClassDef) and list(map(ast.unparse, node.bases)) == ["_Protocol"]:
+            node.body = []  # an adapter's interface, whose methods the validator finds empty
+        elif isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef):
             node.body = [statement for statement in node.body if not _is_idle(statement)]
         elif isinstance(node, ast.Constant) and isinstance(node.value, str):
             node.kind, node.value = None, re.sub(r"^line \d+ of ", "line of ", node.value)

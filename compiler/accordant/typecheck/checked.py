@@ -1565,7 +1565,10 @@ class Task(Placed, frozen=True):
 
 
 class CallSite(Placed, frozen=True):
-    """An `await S.f(…)` that has been rewritten; see `model.calls.CallSite`, with these fields."""
+    """An `await S.f(…)` that has been rewritten; see `model.calls.CallSite`, with these fields.
+
+    Only the generated code says whether its unknown outcome is `caught` by an `except`.
+    """
 
     role: str
     task: str
@@ -1581,6 +1584,7 @@ class CallSite(Placed, frozen=True):
     delayed: str | None
     lands: str | None
     span: Span
+    caught: bool = False
 
 
 class CoveredAwait(Struct, frozen=True):

@@ -202,6 +202,10 @@ class Source:
                 if decorators not in ([], ["typing.no_type_check"]):
                     raise outside(node.decorator_list[0])
                 self.functions[self._bind(name, node)] = self._function(node)
+            case ast.Assign(targets=[ast.Name(id="__all__")], value=ast.List(elts=listed)) if all(
+                isinstance(one, ast.Constant) for one in listed
+            ):
+                pass  # only `import *` reads it, which no accepted module has
             case ast.ClassDef(name=name) if self._is_interface(node):
                 self._bind(name, node)  # it gets no meaning, so code that uses it is refused
             case ast.ClassDef(name=name):
@@ -217,12 +221,12 @@ class Source:
                 raise outside(node)
 
     def _is_interface(self, node: ast.ClassDef) -> bool:
-        """Whether a class is a `Protocol` of empty async methods: defining it evaluates nothing."""
+        """Whether a class is a `Protocol` of empty methods: defining it evaluates nothing."""
         bases = [self.qualified(base) for base in node.bases]
         if bases != ["typing.Protocol"] or node.keywords or node.decorator_list:
             return False
         return all(
-            isinstance(one, ast.AsyncFunctionDef)
+            isinstance(one, ast.FunctionDef | ast.AsyncFunctionDef)
             and not one.name.startswith("_")
             and not (one.decorator_list or one.args.defaults or one.args.kwonlyargs)
             and not without_docstring(one.body)

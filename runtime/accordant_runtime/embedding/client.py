@@ -207,7 +207,7 @@ class Client(Endpoint):
         request = self._checked(request)
         calls = _Calls(self.module, await self.channel())
         # A node of an earlier release refuses the argument `queue`.
-        waiting = {"queue": True} if queue else {"wait_if_ignored": insist}
+        waiting: dict[str, Json] = {"queue": True} if queue else {"wait_if_ignored": insist}
         if where is None:
             return await calls.call(request, kinds, waiting)
         # A predicate cannot be sent, so the candidates come here. A node of an earlier release does
@@ -241,7 +241,7 @@ class _Calls:
         return bool(await self.channel.ask("request", request=self.encoded(request)))
 
     async def call(
-        self, request: Message, kinds: tuple[type, ...], waiting: dict[str, bool]
+        self, request: Message, kinds: tuple[type, ...], waiting: dict[str, Json]
     ) -> Any:
         """Return the output that answers a packed request, with arguments on how it waits."""
         data = await self.channel.ask(

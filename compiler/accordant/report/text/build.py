@@ -29,6 +29,9 @@ def build_lines(document: Build) -> Iterator[str]:
             yield from (f"  {line}" for line in independent_checks.lines(document.check))
         if validated is not None:
             yield from validation.build_lines(validated, module)
+        if document.anonymous:
+            roles = ", ".join(document.anonymous)
+            yield f"  roles that start without a name or a data directory: {roles}"
         yield from (f"{spec}:{note.line}: note: {note.message}" for note in document.notes)
         for one in document.renamed:
             what = f"the {one.kind} `{one.name}` is called `{one.python}`"

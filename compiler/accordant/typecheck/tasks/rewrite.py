@@ -24,6 +24,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from inspect import cleandoc
 from typing import Literal, TypeAlias
 
 from msgspec.structs import replace
@@ -404,6 +405,8 @@ class TaskRewrite:
             self._services.requests[whole] = request
             event = checked.RequestEvent(request, patterns)
             before = [*self._received(one, own), *before]
+        if one.outcome != "unknown":
+            doc = _with_procedure(doc, site)
         body = outlines.provided(present, one.body)
         body = build.expanded(body, lambda s: self._stopped(s, keys, site, one.restored))
         name = f"{snake_case(self._task.name)}_{name}"
@@ -492,7 +495,17 @@ class TaskRewrite:
             delayed=f"{name}.delayed" if body.writes else None,
             lands=f"{called.service}.{called.name}.lands" if body.writes else None,
             span=span,
+            caught=any(isinstance(frame.owner, control.Try) for frame in site.frames),
         )
+
+
+def _with_procedure(doc: str | None, site: Site) -> str | None:
+    """Add to a description the docstring of the async procedure that a site is in, if any."""
+    owners = [frame.owner for frame in site.frames if isinstance(frame.owner, control.Inline)]
+    if not owners or not owners[-1].procedure.doc:
+        return doc
+    procedure = owners[-1].procedure
+    return f"{doc}\n\nIt is in the procedure {procedure.name}:\n{cleandoc(procedure.doc or '')}"
 
 
 def _written(body: tuple[Statement, ...]) -> Iterator[tuple[Place, str]]:

@@ -1,0 +1,1 @@
+"""A Flask shop that submits each order's payment in the transaction that stores the order."""

@@ -1,0 +1,38 @@
+"""The adapter of the service `Payments`, here for a stand-in that keeps its charges in a file.
+
+An adapter for a real provider sends one HTTP request, with the order as its idempotency key.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from contextlib import closing
+from typing import Any
+
+from examples.shop.checkout import Charged, Order, Outcome
+
+LIMIT = 100_000
+"""The stand-in refuses to charge more cents than this."""
+
+
+class Payments:
+    """Its methods block, so a node runs them in threads. What they raise is an unknown outcome."""
+
+    def __init__(self, file: str) -> None:
+        self._file = file
+        self._execute("CREATE TABLE IF NOT EXISTS charges (key TEXT PRIMARY KEY, cents, paid)")
+
+    def charge(self, order: Order, cents: int) -> Outcome:
+        """Charge an order, unless an earlier attempt has decided it."""
+        accepted = cents <= LIMIT
+        self._execute("INSERT OR IGNORE INTO charges VALUES (?, ?, ?)", order, cents, accepted)
+        [paid] = self._execute("SELECT paid FROM charges WHERE key = ?", order)
+        return Outcome.PAID if paid else Outcome.REFUSED
+
+    def recorded_outputs(self) -> list[Charged]:
+        """Return the charges that were really made, for `check-adapter`."""
+        return [Charged(key) for key in self._execute("SELECT key FROM charges WHERE paid")]
+
+    def _execute(self, statement: str, *values: object) -> list[Any]:
+        with closing(sqlite3.connect(self._file, timeout=30, isolation_level=None)) as database:
+            return [row[0] for row in database.execute(statement, values)]
