@@ -31,6 +31,19 @@ from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, Never, TypeAlias, cast
 
+__all__ = [
+    # For applications.
+    "Value", "Number", "Broadcast", "Deliver",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "NUMBER_ZERO", "Post", "Announce", "Want", "Message", "Request", "Output",
+    "Question", "AnnounceTimer", "Timer", "Cluster", "Node", "ROLES", "CLUSTER_FIELDS", "MESSAGES",
+    "REQUESTS", "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS", "RECORDS", "ORDEREDS", "TIMERS",
+    "SINGLE", "NEVER_CRASHES", "GIVEN_UP", "SENDS", "FIXED_ROLES", "TYPES",
+]  # fmt: skip
+
 PROTOCOL: Final = "CausalBroadcast"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/causal_broadcast.accord"
@@ -39,6 +52,11 @@ SPEC_SHA256: Final = "e3fa5a032b55c315cd889b8306959457f90bae6c0d38af2a0c1b90b611
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "f9ea2857d55e856f58bb9477382bf74527c4d03e0a34aed5de6588ce0583e936"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# causal_broadcast.accord:118  eventually delivers when stable:
+# Every node delivers what any node has broadcast.
 
 NodeId: TypeAlias = str
 

@@ -42,6 +42,22 @@ from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, Never, TypeAlias, cast
 
+__all__ = [
+    # For applications.
+    "Value", "Question_", "Index", "View", "Update", "Read", "Query", "Taken", "Stored", "Latest",
+    "Answer",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "MasterId", "ReplicaId", "INDEX_ZERO", "VIEW_ZERO", "Here", "Found",
+    "Precede", "Close", "Offer", "Fetch", "Forward", "Message", "Request", "Output", "Question",
+    "SilenceTimer", "AgainTimer", "Timer", "Cluster", "Master", "Replica", "ROLES",
+    "CLUSTER_FIELDS", "MESSAGES", "REQUESTS", "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS", "RECORDS",
+    "ORDEREDS", "TIMERS", "SINGLE", "NEVER_CRASHES", "STOPS", "GIVEN_UP", "PAUSES", "SENDS",
+    "FIXED_ROLES", "TYPES",
+]  # fmt: skip
+
 PROTOCOL: Final = "ChainReplication"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/chain_replication.accord"
@@ -50,6 +66,23 @@ SPEC_SHA256: Final = "2fa6b85c874398ba636f62e4e23d8c887311a6d137944eec84e0438b94
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "e3946bc2ae92143a4d1d64e19bedba28900b1b32e2d6420dd8287d5ba71e1cf4"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# chain_replication.accord:183  safety agreement:
+# An update that is stored is the only one with its number.
+
+# chain_replication.accord:187  safety nothing_is_lost:
+# Whoever may answer has all that was ever stored.
+
+# chain_replication.accord:192  safety updates_come_last:
+# What is taken comes after all that was stored before.
+
+# chain_replication.accord:197  safety reads_are_fresh:
+# An answer has all that was stored before the question.
+
+# chain_replication.accord:377  eventually stores when stable:
+# An update in the log of a replica is stored, unless that replica stops.
 
 NodeId: TypeAlias = str
 

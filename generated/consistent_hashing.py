@@ -41,6 +41,20 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, NamedTuple, Never, TypeAlias, cast
 
+__all__ = [
+    # For applications.
+    "Point", "View", "Kind", "Change", "Join", "Leave", "Find", "Moved", "Found",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "DirectoryId", "RouterId", "POINT_ZERO", "VIEW_ZERO", "AskChange", "Changed",
+    "Message", "Request", "Output", "Question", "RefreshTimer", "Timer", "Cluster", "Directory",
+    "Router", "ROLES", "CLUSTER_FIELDS", "MESSAGES", "REQUESTS", "OUTPUTS", "QUESTIONS", "ANSWERS",
+    "ENUMS", "RECORDS", "ORDEREDS", "TIMERS", "SINGLE", "NEVER_CRASHES", "GIVEN_UP", "SENDS",
+    "FIXED_ROLES", "TYPES",
+]  # fmt: skip
+
 PROTOCOL: Final = "ConsistentHashing"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/consistent_hashing.accord"
@@ -49,6 +63,14 @@ SPEC_SHA256: Final = "6271ac9e902c6a923cfe880e5f836b3c3881eb667e1ada14ffa18b933f
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "70c8c661290c281ea08b87735aaf9d601e62b678ad32551c18aae6db1a07ab2b"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# consistent_hashing.accord:172  safety found_is_owned:
+# A router names the virtual node that has the point in the view that it knows.
+
+# consistent_hashing.accord:227  eventually routers_catch_up:
+# Every router reaches every view of the directory.
 
 NodeId: TypeAlias = str
 

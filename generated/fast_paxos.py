@@ -32,6 +32,21 @@ from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, NamedTuple, Never, TypeAlias, cast
 
+__all__ = [
+    # For applications.
+    "Value", "Ballot", "Kind", "Lead", "Rest", "Propose", "Decided",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "ProposerId", "CoordinatorId", "AcceptorId", "LearnerId", "BALLOT_ZERO",
+    "CoordinatorState", "Proposal", "Prepare", "Promise", "Any", "Accept", "Accepted", "Message",
+    "Request", "Output", "Question", "ChooseTimer", "RetryTimer", "Timer", "Cluster", "Proposer",
+    "Coordinator", "Acceptor", "Learner", "ROLES", "CLUSTER_FIELDS", "MESSAGES", "REQUESTS",
+    "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS", "RECORDS", "ORDEREDS", "TIMERS", "SINGLE",
+    "NEVER_CRASHES", "GIVEN_UP", "SENDS", "FIXED_ROLES", "TYPES",
+]  # fmt: skip
+
 PROTOCOL: Final = "FastPaxos"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/fast_paxos.accord"
@@ -40,6 +55,11 @@ SPEC_SHA256: Final = "5313897bfbd0ce81ea3c17cd0fe36e93a1288bd5dcdf708df6e9d0de59
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "02a66a308521cb2bf4abb0c0cf97f792bc4ab754227840b3a0fb846f7e47396f"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# fast_paxos.accord:194  safety told_for_good:
+# What a learner has told its application is what it has decided, and stays so.
 
 NodeId: TypeAlias = str
 

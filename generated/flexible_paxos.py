@@ -40,6 +40,20 @@ from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, NamedTuple, Never, TypeAlias, cast
 
+__all__ = [
+    # For applications.
+    "Value", "Ballot", "Propose", "Decided",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "ProposerId", "AcceptorId", "LearnerId", "BALLOT_ZERO", "ProposerState",
+    "Prepare", "Promise", "Accept", "Accepted", "Chosen", "Message", "Request", "Output",
+    "Question", "RetryTimer", "Timer", "Cluster", "Proposer", "Acceptor", "Learner", "ROLES",
+    "CLUSTER_FIELDS", "MESSAGES", "REQUESTS", "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS", "RECORDS",
+    "ORDEREDS", "TIMERS", "SINGLE", "NEVER_CRASHES", "GIVEN_UP", "SENDS", "FIXED_ROLES", "TYPES",
+]  # fmt: skip
+
 PROTOCOL: Final = "FlexiblePaxos"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/flexible_paxos.accord"
@@ -48,6 +62,17 @@ SPEC_SHA256: Final = "91c169d9ea1ecc91cf75490c6239adb2cf0dcb762eb93070f4643777c3
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "032a0da6cc36a8b7bfc465206ef1076cde137d94e69cae55b1030a5cb5121200"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# flexible_paxos.accord:127  safety told_for_good:
+# What a learner has told its application is what it has decided, and stays so.
+
+# flexible_paxos.accord:230  eventually some_learner_decides when stable:
+# A proposal leads to a decision, unless its proposer crashes and so forgets it.
+
+# flexible_paxos.accord:267  eventually every_learner_decides when stable with fair Propose:
+# If the application keeps proposing, every learner decides.
 
 NodeId: TypeAlias = str
 

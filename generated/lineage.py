@@ -44,6 +44,21 @@ from dataclasses import dataclass
 from typing import ClassVar, Final, NamedTuple, TypeAlias, cast
 from typing import no_type_check as _no_type_check
 
+__all__ = [
+    # For applications.
+    "Partition", "Data", "Life", "Declare", "Close", "Collect", "Collected", "ComputeQuestion",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "DriverId", "WorkerId", "LIFE_ZERO", "Idle", "Ship", "Shipped", "Compute",
+    "Holds", "Fetch", "Fetched", "Message", "Request", "Output", "Question", "MissingTimer",
+    "AskForWorkTimer", "Timer", "Cluster", "answer_to_compute", "Driver", "Worker", "ROLES",
+    "CLUSTER_FIELDS", "MESSAGES", "REQUESTS", "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS", "RECORDS",
+    "ORDEREDS", "TIMERS", "SINGLE", "NEVER_CRASHES", "GIVEN_UP", "SENDS", "FIXED_ROLES", "TYPES",
+    "UPGRADES",
+]  # fmt: skip
+
 PROTOCOL: Final = "Lineage"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/lineage.accord"
@@ -52,6 +67,16 @@ SPEC_SHA256: Final = "6aaa217224e640b957fa978f0c510d30bcde9c2e8a0f01534eac7f8bb7
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "7f44c5895e24bc7931d169e021cdc7ee61805af70ae1928ff3ff802ce77de241"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# lineage.accord:175  safety memory_is_true:
+# Whoever has a partition, at any time, has what came of its whole parents.
+
+# lineage.accord:240  eventually collects when stable:
+# A wanted partition whose parents are sources is collected, or another one is closed.
+#
+# So it is collected if the graph stops growing. Otherwise the driver may always pick new ones.
 
 NodeId: TypeAlias = str
 

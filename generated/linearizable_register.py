@@ -37,6 +37,21 @@ from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, Never, TypeAlias, cast
 
+__all__ = [
+    # For applications.
+    "Value", "Version", "Number", "Write_", "Read", "Written", "Found",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "PrimaryId", "BackupId", "ClientId", "VERSION_ZERO", "NUMBER_ZERO",
+    "ClientState", "Put", "Done", "Get", "Got", "Invalidate", "Invalidated", "Validate", "Message",
+    "Request", "Output", "Question", "ResendTimer", "RetryTimer", "Timer", "Cluster", "Primary",
+    "Backup", "Client", "ROLES", "CLUSTER_FIELDS", "MESSAGES", "REQUESTS", "OUTPUTS", "QUESTIONS",
+    "ANSWERS", "ENUMS", "RECORDS", "ORDEREDS", "TIMERS", "SINGLE", "NEVER_CRASHES", "GIVEN_UP",
+    "SENDS", "FIXED_ROLES", "TYPES",
+]  # fmt: skip
+
 PROTOCOL: Final = "LinearizableRegister"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/linearizable_register.accord"
@@ -45,6 +60,11 @@ SPEC_SHA256: Final = "1279e6978a15c6a351dd5e4b5e9328cc2c1d5e380601d18f7355bffb1d
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "908d520de9f4261f584027a9405626b62daecc25ffcd25acb1bf9a0e6ac39fb4"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# linearizable_register.accord:249  eventually answers when stable:
+# Every operation returns.
 
 NodeId: TypeAlias = str
 

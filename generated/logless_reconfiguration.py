@@ -41,6 +41,20 @@ from dataclasses import KW_ONLY, dataclass
 from typing import ClassVar, Final, Never, TypeAlias, cast
 from typing import TypeVar as _TypeVar
 
+__all__ = [
+    # For applications.
+    "Term", "Version", "Stamp", "Add", "Remove", "Elected", "Committed",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "TERM_ZERO", "VERSION_ZERO", "NodeState", "RequestVote", "Vote", "Config",
+    "Ack", "Message", "Request", "Output", "Question", "HeartbeatTimer", "ElectionTimer", "Timer",
+    "Cluster", "older", "Node", "broken_assumptions", "ROLES", "CLUSTER_FIELDS", "MESSAGES",
+    "REQUESTS", "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS", "RECORDS", "ORDEREDS", "TIMERS",
+    "SINGLE", "NEVER_CRASHES", "GIVEN_UP", "SENDS", "SHARED_CONSTANTS", "FIXED_ROLES", "TYPES",
+]  # fmt: skip
+
 PROTOCOL: Final = "LoglessReconfiguration"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/logless_reconfiguration.accord"
@@ -49,6 +63,11 @@ SPEC_SHA256: Final = "d0a83937a53b85ee6c83b4c413c5679203dacf614c3815de20009d035f
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "ad45e03ba78e3333dd57a1e8b9a4cbc6608d8706982a27abe32e62a83b22e968"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# logless_reconfiguration.accord:305  eventually elects when stable:
+# There is a primary whose configuration is committed.
 
 NodeId: TypeAlias = str
 

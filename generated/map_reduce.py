@@ -38,6 +38,22 @@ from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, TypeAlias, cast
 
+__all__ = [
+    # For applications.
+    "Split", "Partition", "Data", "File", "AddSplit", "AddPartition", "Run", "Fetched", "Committed",
+    "Finished", "MapQuestion", "ReduceQuestion",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "MasterId", "WorkerId", "Idle", "Map", "Mapped", "Feed", "Fed", "Reduce",
+    "Reduced", "Message", "Request", "Output", "Question", "LateMapTimer", "LateReduceTimer",
+    "AskForWorkTimer", "Timer", "Cluster", "answer_to_map", "answer_to_reduce", "Master", "Worker",
+    "ROLES", "CLUSTER_FIELDS", "MESSAGES", "REQUESTS", "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS",
+    "RECORDS", "ORDEREDS", "TIMERS", "SINGLE", "NEVER_CRASHES", "GIVEN_UP", "SENDS", "FIXED_ROLES",
+    "TYPES",
+]  # fmt: skip
+
 PROTOCOL: Final = "MapReduce"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/map_reduce.accord"
@@ -46,6 +62,16 @@ SPEC_SHA256: Final = "4e75201b0c1aab7510ea163ce9d6f4ae685b96041e2766bd3ac35c4e69
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "704d3ae6e4689c90548105c5eec3038bd5f0ccb9e1035b973179c76424ad5af8"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# map_reduce.accord:162  safety fetched_is_the_result:
+# What an application is given to reduce is the one result that counts.
+
+# map_reduce.accord:244  eventually commits when stable:
+# Every partition of a running job gets its result.
+#
+# Fair loss is not enough: if each attempt has another result, no message is ever sent twice.
 
 NodeId: TypeAlias = str
 

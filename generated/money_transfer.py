@@ -34,6 +34,19 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, Never, TypeAlias, cast
 
+__all__ = [
+    # For applications.
+    "Deposit", "Withdraw", "Transfer", "Balance", "Declined",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "Paid", "Credited", "Message", "Request", "Output", "Question",
+    "ResendTimer", "Timer", "Cluster", "Branch", "ROLES", "CLUSTER_FIELDS", "MESSAGES", "REQUESTS",
+    "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS", "RECORDS", "ORDEREDS", "TIMERS", "SINGLE",
+    "NEVER_CRASHES", "GIVEN_UP", "SENDS", "FIXED_ROLES", "TYPES",
+]  # fmt: skip
+
 PROTOCOL: Final = "MoneyTransfer"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/money_transfer.accord"
@@ -42,6 +55,14 @@ SPEC_SHA256: Final = "ebb10c0561a579f238d7682648b75646ef7c86dd4121f88ad6fd5d01c6
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "75fb6b98f99702626fb41ffb59fc928d2b0eb3a6e9438261fc441506d3d259f7"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# money_transfer.accord:127  eventually credited:
+# What was paid is credited, unless more is paid: each new total could be lost.
+
+# money_transfer.accord:135  eventually credited_when_stable when stable:
+# The same, however many payments follow.
 
 NodeId: TypeAlias = str
 

@@ -57,6 +57,22 @@ from typing import ClassVar, Final, NamedTuple, Never, TypeAlias, cast
 from typing import TypeVar as _TypeVar
 from typing import no_type_check as _no_type_check
 
+__all__ = [
+    # For applications.
+    "Command", "Slot", "Ballot", "Vote", "Lead", "Submit", "Decided",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "ProposerId", "AcceptorId", "LearnerId", "SLOT_ZERO", "BALLOT_ZERO",
+    "ProposerState", "Prepare", "Promise", "PromiseFrom", "Accept", "Accepted", "Preempted",
+    "Learned", "Reached", "Chosen", "Message", "Request", "Output", "Question", "ProposeTimer",
+    "RetryTimer", "ReportTimer", "ScanTimer", "Timer", "Cluster", "Proposer", "Acceptor", "Learner",
+    "ROLES", "CLUSTER_FIELDS", "MESSAGES", "REQUESTS", "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS",
+    "RECORDS", "ORDEREDS", "TIMERS", "SINGLE", "NEVER_CRASHES", "GIVEN_UP", "SENDS",
+    "SHARED_CONSTANTS", "FIXED_ROLES", "TYPES", "UPGRADES",
+]  # fmt: skip
+
 PROTOCOL: Final = "MultiPaxos"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/multi_paxos.accord"
@@ -65,6 +81,20 @@ SPEC_SHA256: Final = "71db2c8739d8b09d1093d2fe23c36157e306c0f4df576c09c9d8943f1b
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "6ec14bd13bdc51c2e4fe9cbe6a893beff4df48ce66ababee342d27b437dba05d"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# multi_paxos.accord:411  eventually elects when stable with fair Lead:
+# If the application keeps asking for a leader, there is one.
+
+# multi_paxos.accord:453  eventually decides when stable:
+# A leader's proposal is decided, unless it stops leading.
+
+# multi_paxos.accord:477  eventually learners_catch_up when stable:
+# Every learner gets the prefix that any learner has.
+
+# multi_paxos.accord:495  eventually decides_despite_loss:
+# A leader's proposal is decided over lossy links too, unless its ballot is given up or outbid.
 
 NodeId: TypeAlias = str
 

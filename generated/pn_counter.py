@@ -31,6 +31,19 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, Never, TypeAlias, cast
 
+__all__ = [
+    # For applications.
+    "Add", "Value",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "Totals", "Message", "Request", "Output", "Question", "GossipTimer", "Timer",
+    "Cluster", "Replica", "ROLES", "CLUSTER_FIELDS", "MESSAGES", "REQUESTS", "OUTPUTS", "QUESTIONS",
+    "ANSWERS", "ENUMS", "RECORDS", "ORDEREDS", "TIMERS", "SINGLE", "NEVER_CRASHES", "GIVEN_UP",
+    "SENDS", "FIXED_ROLES", "TYPES",
+]  # fmt: skip
+
 PROTOCOL: Final = "PnCounter"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/pn_counter.accord"
@@ -39,6 +52,13 @@ SPEC_SHA256: Final = "1b29c95ea81a9fe51848b54edcb28ce430f5c13517f4c16b1066da0531
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "833e362ee6f3f5461fe577c985aaae0cebacec18bd0bfccf505128e68e03dea9"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# pn_counter.accord:103  eventually spreads when stable:
+# Every replica counts every update.
+#
+# Fair loss is not enough: while updates go on, no totals need ever be sent twice.
 
 NodeId: TypeAlias = str
 

@@ -44,6 +44,21 @@ from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, Never, TypeAlias, cast
 
+__all__ = [
+    # For applications.
+    "Value", "Query", "View", "Number", "Store", "Read", "Taken", "Stored", "Answer",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "ViewServiceId", "ServerId", "VIEW_ZERO", "NUMBER_ZERO", "Here", "Lead",
+    "Copy", "Copied", "Confirm", "Confirmed", "Message", "Request", "Output", "Question",
+    "SilenceTimer", "AgainTimer", "Timer", "Cluster", "ViewService", "Server", "ROLES",
+    "CLUSTER_FIELDS", "MESSAGES", "REQUESTS", "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS", "RECORDS",
+    "ORDEREDS", "TIMERS", "SINGLE", "NEVER_CRASHES", "GIVEN_UP", "PAUSES", "SENDS", "FIXED_ROLES",
+    "TYPES",
+]  # fmt: skip
+
 PROTOCOL: Final = "PrimaryBackup"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/primary_backup.accord"
@@ -52,6 +67,20 @@ SPEC_SHA256: Final = "0126c088bb2effbae3735b0c171242ad6f0597020394750f20109e1f28
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "5977fa6d0cc3a5785fe507c8320537b4df42527bffc42213152cc57d4e4559d2"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# primary_backup.accord:194  safety reads_are_fresh:
+# An answer has all that any client was told of before the question.
+
+# primary_backup.accord:199  safety writes_come_last:
+# What is stored comes after all that any client was told of before the write.
+
+# primary_backup.accord:205  safety stored_writes_stay:
+# Whoever reads the number of a stored write reads that write.
+
+# primary_backup.accord:424  eventually stores when stable:
+# A write is stored, unless its primary is replaced.
 
 NodeId: TypeAlias = str
 

@@ -31,6 +31,20 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, NamedTuple, Never, TypeAlias, cast
 
+__all__ = [
+    # For applications.
+    "Term", "Leading",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "TERM_ZERO", "ServerState", "RequestVote", "Vote", "Beat", "Message",
+    "Request", "Output", "Question", "ElectionTimer", "AgainTimer", "Timer", "Cluster", "Server",
+    "ROLES", "CLUSTER_FIELDS", "MESSAGES", "REQUESTS", "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS",
+    "RECORDS", "ORDEREDS", "TIMERS", "SINGLE", "NEVER_CRASHES", "GIVEN_UP", "SENDS", "FIXED_ROLES",
+    "TYPES",
+]  # fmt: skip
+
 PROTOCOL: Final = "RaftElection"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/raft_election.accord"
@@ -39,6 +53,14 @@ SPEC_SHA256: Final = "9c69597a1ed192e1137dbe1c1462f2b143bbfba4bd677bf98b7e0924c2
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "84ad5146e945fd6090d7e9b4b2bb31530a40849772cec1decb8057bdad274aba"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# raft_election.accord:98  eventually who_stands_alone_leads without election:
+# What it sends again is enough: the timer for the next term need not run out.
+
+# raft_election.accord:120  eventually elects when stable:
+# Once the network is stable, there is a leader.
 
 NodeId: TypeAlias = str
 

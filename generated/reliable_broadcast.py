@@ -37,6 +37,19 @@ from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, Never, TypeAlias, cast
 
+__all__ = [
+    # For applications.
+    "Value", "Broadcast", "Deliver",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "Initial", "Echo", "Ready", "Message", "Request", "Output", "Question",
+    "Timer", "Cluster", "Node", "ROLES", "CLUSTER_FIELDS", "MESSAGES", "REQUESTS", "OUTPUTS",
+    "QUESTIONS", "ANSWERS", "ENUMS", "RECORDS", "ORDEREDS", "TIMERS", "SINGLE", "NEVER_CRASHES",
+    "GIVEN_UP", "SENDS", "FIXED_ROLES", "TYPES", "FORGEABLE", "most_faulty",
+]  # fmt: skip
+
 PROTOCOL: Final = "ReliableBroadcast"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/reliable_broadcast.accord"
@@ -45,6 +58,11 @@ SPEC_SHA256: Final = "f291602d32f3ae12ed3af716d19eeddf7495ed4a26563628238bc444a3
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "018fb5f1ed141a68a1c2e395c5bc3f42da36f7573137b1c46d46c5e5de100b16"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# reliable_broadcast.accord:91  safety delivered_for_good:
+# What a correct node has told its application is what it has delivered, and stays so.
 
 NodeId: TypeAlias = str
 

@@ -44,6 +44,20 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, Never, TypeAlias, cast
 
+__all__ = [
+    # For applications.
+    "Delegate", "Finish", "Woken", "Terminated",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "DetectorId", "WorkerId", "DetectorState", "Work", "Round", "Token",
+    "Result", "Message", "Request", "Output", "Question", "PauseTimer", "ForwardTimer", "Timer",
+    "Cluster", "Detector", "Worker", "ROLES", "CLUSTER_FIELDS", "MESSAGES", "REQUESTS", "OUTPUTS",
+    "QUESTIONS", "ANSWERS", "ENUMS", "RECORDS", "ORDEREDS", "TIMERS", "SINGLE", "NEVER_CRASHES",
+    "GIVEN_UP", "SENDS", "LINKS", "FIXED_ROLES", "TYPES",
+]  # fmt: skip
+
 PROTOCOL: Final = "Safra"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/safra.accord"
@@ -52,6 +66,14 @@ SPEC_SHA256: Final = "0ed7d04ffbc0c288fc41d2c6d07244b981d090e15ff2e6c29bb7d1588e
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "402ae812108082cb64eac6bda78f1e0a0effacafeda0a9e7686750ca46a35ee5"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# safra.accord:178  eventually token_returns:
+# Once the work is done, a round ends.
+
+# safra.accord:193  eventually announces with fair Finish:
+# Termination is announced.
 
 NodeId: TypeAlias = str
 

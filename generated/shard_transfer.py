@@ -34,6 +34,19 @@ from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, NamedTuple, Never, TypeAlias, cast
 
+__all__ = [
+    # For applications.
+    "Key", "Value", "Epoch", "Put", "Get", "Move", "Stored", "Found", "Elsewhere",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "EPOCH_ZERO", "Transfer", "Received", "Message", "Request", "Output",
+    "Question", "ResendTimer", "Timer", "Cluster", "Node", "ROLES", "CLUSTER_FIELDS", "MESSAGES",
+    "REQUESTS", "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS", "RECORDS", "ORDEREDS", "TIMERS",
+    "SINGLE", "NEVER_CRASHES", "GIVEN_UP", "SENDS", "FIXED_ROLES", "TYPES",
+]  # fmt: skip
+
 PROTOCOL: Final = "ShardTransfer"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/shard_transfer.accord"
@@ -42,6 +55,14 @@ SPEC_SHA256: Final = "967ecb5f31bbebc64a344875356c6725052bf03f4e0ea14bdb14d0e707
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "83d303ddaa4a10501a51ad73f188e7fb37ecc95d827cad3e3496e2544c6fc4e6"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# shard_transfer.accord:117  safety reads_find_the_last_write:
+# `due` has what was last stored when a key was read, `absent` the keys that had nothing.
+
+# shard_transfer.accord:184  eventually served:
+# No key stays without a server.
 
 NodeId: TypeAlias = str
 

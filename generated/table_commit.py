@@ -32,10 +32,26 @@ driver; the module's library routines, tables, cluster checks and upgrade code.
 from __future__ import annotations
 
 import enum
+from collections.abc import Awaitable as _Awaitable
 from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, Never, TypeAlias, cast
 from typing import Protocol as _Protocol
+
+__all__ = [
+    # For applications.
+    "File", "Version", "Publish", "Committed", "FreshFile", "TableAdapter",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "TableId", "WriterId", "Call", "VERSION_ZERO", "Message", "Question",
+    "Timer", "Cluster", "answer_to_fresh_file", "Table", "Writer", "Request", "Output", "ROLES",
+    "CLUSTER_FIELDS", "MESSAGES", "REQUESTS", "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS", "RECORDS",
+    "ORDEREDS", "TIMERS", "SINGLE", "NEVER_CRASHES", "GIVEN_UP", "PAUSES", "VOLATILE_OUTPUTS",
+    "SENDS", "SERVICES", "NEEDS_CLUSTER", "TASKS", "CALLS", "AWAIT_LINES", "FRESH", "FIXED_ROLES",
+    "TYPES",
+]  # fmt: skip
 
 PROTOCOL: Final = "TableCommit"
 # Relative to the directory of this file.
@@ -688,18 +704,21 @@ class Writer:
 
 
 class TableAdapter(_Protocol):
-    """Your own implementation of Table. A method that raises has an unknown outcome."""
+    """Your own implementation of Table.
 
-    async def current(self) -> Version:
+    A method is async, or blocks in a thread. One that raises has an unknown outcome.
+    """
+
+    def current(self) -> _Awaitable[Version] | Version:
         """The operation current."""
 
-    async def put(self, file: File, /) -> None:
+    def put(self, file: File, /) -> _Awaitable[None] | None:
         """The operation put."""
 
-    async def swap(self, expected: Version, file: File, /) -> bool:
+    def swap(self, expected: Version, file: File, /) -> _Awaitable[bool] | bool:
         """The operation swap."""
 
-    async def delete(self, file: File, /) -> None:
+    def delete(self, file: File, /) -> _Awaitable[None] | None:
         """The operation delete."""
 
 
@@ -1173,6 +1192,12 @@ CALLS: Final[Mapping[str, Mapping[str, object]]] = {
         "delayed": WriterTableDeleteDelayed,
         "lands": TableDeleteLands,
     },
+}
+AWAIT_LINES: Final[Mapping[str, str]] = {
+    "Writer.Table.current": "line 36 of the spec",
+    "Writer.Table.put": "line 37 of the spec",
+    "Writer.Table.swap": "line 38 of the spec",
+    "Writer.Table.delete": "line 40 of the spec",
 }
 FRESH: Final[Mapping[str, str]] = {"fresh File": "File"}
 FIXED_ROLES: Final[Mapping[str, str]] = {"Table": "line 19 of the spec declares it `single`"}

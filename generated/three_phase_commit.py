@@ -53,6 +53,23 @@ from dataclasses import dataclass
 from typing import ClassVar, Final, TypeAlias
 from typing import no_type_check as _no_type_check
 
+__all__ = [
+    # For applications.
+    "Transaction", "View", "Status", "Decision", "Begin", "Appoint", "Decided", "Finished",
+    "CanCommit",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "CoordinatorId", "ParticipantId", "VIEW_ZERO", "Prepare", "Yes", "No",
+    "PreCommit", "Ack", "Query", "Ready", "Waiting", "Rescue", "DoCommit", "DoAbort", "Inquire",
+    "Message", "Request", "Output", "Question", "GiveUpTimer", "ConcludeTimer", "AgainTimer",
+    "ParticipantConcludeTimer", "ParticipantAgainTimer", "InquireTimer", "Timer", "Cluster",
+    "answer_to_can_commit", "Coordinator", "Participant", "ROLES", "CLUSTER_FIELDS", "MESSAGES",
+    "REQUESTS", "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS", "RECORDS", "ORDEREDS", "TIMERS",
+    "SINGLE", "NEVER_CRASHES", "STOPS", "GIVEN_UP", "SENDS", "FIXED_ROLES", "TYPES", "UPGRADES",
+]  # fmt: skip
+
 PROTOCOL: Final = "ThreePhaseCommit"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/three_phase_commit.accord"
@@ -61,6 +78,20 @@ SPEC_SHA256: Final = "6b76fa7e95427289c5accd5242568fb4239cedc58ce13364441c4c77d6
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "4a310a6fd5f0b18b5eb736170e426bdc7b1852c3682f4054d4651b9ea79814d0"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# three_phase_commit.accord:262  safety decided_for_good:
+# What the application was told is never taken back.
+
+# three_phase_commit.accord:268  possible decided without Coordinator:
+# Whoever is up and has voted can still come to an end without the coordinator.
+
+# three_phase_commit.accord:274  eventually ended_by_the_backup:
+# A backup that is appointed comes to an end, unless it stops as well.
+
+# three_phase_commit.accord:305  eventually ended:
+# Who has voted learns what the coordinator or a backup has decided, unless one of them stops.
 
 NodeId: TypeAlias = str
 

@@ -42,6 +42,20 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, Never, TypeAlias
 
+__all__ = [
+    # For applications.
+    "Acquire", "Release", "Held", "Expired",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "ServerId", "ClientId", "ServerState", "Claim", "Grant", "Message",
+    "Request", "Output", "Question", "ExpiryTimer", "RenewalTimer", "Timer", "Cluster", "Server",
+    "Client", "ROLES", "CLUSTER_FIELDS", "MESSAGES", "REQUESTS", "OUTPUTS", "QUESTIONS", "ANSWERS",
+    "ENUMS", "RECORDS", "ORDEREDS", "TIMERS", "SINGLE", "NEVER_CRASHES", "GIVEN_UP", "SENDS",
+    "CLOCK_DRIFT", "FIXED_ROLES", "TYPES",
+]  # fmt: skip
+
 PROTOCOL: Final = "TimedLease"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/timed_lease.accord"
@@ -50,6 +64,14 @@ SPEC_SHA256: Final = "ce5e329bbde8473088c3ac5a009578faa301173443db1cdb3c92514990
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "cba01b8b8e39b234130392d143374f3ba052b713a8b1c10902c14012bb4881f2"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# timed_lease.accord:84  safety one_holder:
+# At any instant, at most one client is within a lease that its application was told of.
+
+# timed_lease.accord:131  eventually grants when stable:
+# While a client wants the lease, somebody gets it.
 
 NodeId: TypeAlias = str
 

@@ -31,6 +31,19 @@ from dataclasses import dataclass
 from typing import ClassVar, Final, Never, TypeAlias, cast
 from typing import TypeVar as _TypeVar
 
+__all__ = [
+    # For applications.
+    "Value", "Update", "Broadcast", "Deliver",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "Post", "Announce", "Message", "Request", "Output", "Question",
+    "AnnounceTimer", "Timer", "Cluster", "Node", "ROLES", "CLUSTER_FIELDS", "MESSAGES", "REQUESTS",
+    "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS", "RECORDS", "ORDEREDS", "TIMERS", "SINGLE",
+    "NEVER_CRASHES", "GIVEN_UP", "SENDS", "FIXED_ROLES", "TYPES",
+]  # fmt: skip
+
 PROTOCOL: Final = "VectorClocks"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/vector_clocks.accord"
@@ -39,6 +52,11 @@ SPEC_SHA256: Final = "7c34571818f22df6b39ca4f0829360aa848ca13b99743ae5ceace664a1
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "73d43a2563cc56f0f2fcd9d08a3d7e4c53344decc5beee6ebbcbbd1482d51b06"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# vector_clocks.accord:106  eventually delivers when stable:
+# Every node delivers what any node has broadcast.
 
 NodeId: TypeAlias = str
 

@@ -42,6 +42,21 @@ from typing import ClassVar, Final, NamedTuple, Never, TypeAlias, cast
 from typing import TypeVar as _TypeVar
 from typing import no_type_check as _no_type_check
 
+__all__ = [
+    # For applications.
+    "Command", "View", "Submit", "Executed",
+    # For drivers and tools.
+    "PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED", "NodeId", "Delivered",
+    "Requested", "TimedOut", "Started", "Recovered", "Event", "Write", "Persist", "Send", "Tell",
+    "Arm", "Disarm", "Ask", "Effect", "Effects", "Answers", "Writes", "NO_ANSWERS", "broadcast",
+    "persist", "note", "VIEW_ZERO", "Prepare", "PrepareOk", "Commit", "StartViewChange",
+    "DoViewChange", "StartView", "GetState", "Message", "Request", "Output", "Question",
+    "HeartbeatTimer", "SilenceTimer", "Timer", "Cluster", "Replica", "ROLES", "CLUSTER_FIELDS",
+    "MESSAGES", "REQUESTS", "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS", "RECORDS", "ORDEREDS",
+    "TIMERS", "SINGLE", "NEVER_CRASHES", "GIVEN_UP", "SENDS", "FIXED_ROLES", "TYPES", "DEFAULTS",
+    "UPGRADES",
+]  # fmt: skip
+
 PROTOCOL: Final = "ViewstampedReplication"
 # Relative to the directory of this file.
 SPEC: Final = "../specs/viewstamped_replication.accord"
@@ -50,6 +65,19 @@ SPEC_SHA256: Final = "daf9fdbb886470cec871f01ff355044ea999e84f386de925aadf857a6b
 # Identifies the same spec in the data, traces and handshakes of older modules.
 LEGACY_SHA256: Final = "419d3398327a766bf0ac0341202f2bc8a1b04edab061ef65bf537a95137daff2"
 PROVED: Final = True
+
+# --- what the spec says of its claims ---
+
+# viewstamped_replication.accord:196  safety executed_commands_stay:
+# No view change removes or replaces a command that a replica has executed.
+
+# viewstamped_replication.accord:307  eventually elects when stable:
+# There is a primary for good, and all replicas are in its view.
+
+# viewstamped_replication.accord:360  eventually executes when stable:
+# Every replica executes the primary's log, unless the view ends or the log grows.
+#
+# A backup that lacks a committed command executes nothing, and new ones can keep it behind.
 
 NodeId: TypeAlias = str
 
