@@ -19,9 +19,14 @@ WRITERS = ("add", "add", "add", "put", "put", "join", "pair", "cell", "rate", "d
 
 
 @cache
+def _code(text):
+    return emit(compile_text(text).protocol, spec_path="a.accord", proved=False)
+
+
+@cache
 def built(text=SEARCHES, *, indexes=True):
     """Return a service; without `indexes`, as an earlier release has built it."""
-    code = emit(compile_text(text).protocol, spec_path="a.accord", proved=False)
+    code = _code(text)
     with TemporaryDirectory() as directory:
         path = Path(directory, "searches.py")
         path.write_text(code if indexes else code.replace("_INDEXES", "_UNUSED"), "utf-8")

@@ -335,11 +335,13 @@ def test_only_the_operations_that_build_names_scan(tmp_path, monkeypatch):
 
 
 def test_build_prints_the_scans(tmp_path):
-    spec = ROOT / "tests" / "services" / "specs" / "searches.accord"
+    spec = tmp_path / "tally.accord"
+    text = COUNTER.replace("    left: bool", "    left: bool\n    seen: set int")
+    spec.write_text(text.replace("return total", "return sum(n for n in seen)"))
     result = accordant.build(spec, output=tmp_path, unproved=True)
-    [note, *_] = (note for note in result.data["notes"] if note["kind"] == "scan")
-    assert "due := {}" in spec.read_text().splitlines()[note["line"] - 1]
-    assert f"{note['line']}: note: `Store.reset` scans `due`" in result.text
+    [note] = (note for note in result.data["notes"] if note["kind"] == "scan")
+    assert "n in seen" in spec.read_text().splitlines()[note["line"] - 1]
+    assert f"{note['line']}: note: `Store.add` scans `seen`" in result.text
     assert "in memory" not in result.text
 
 

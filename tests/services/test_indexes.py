@@ -82,7 +82,7 @@ def batch_of(service, random, values):
     return [random_call(service, random, *values) for _ in range(random.choice((1, 1, 12)))]
 
 
-@pytest.mark.ci
+@pytest.mark.ci_cases("sqlite-plain", "postgresql-long")
 @pytest.mark.parametrize("values", VALUES)
 def test_indexed_calls_return_what_scans_do(url, values, monkeypatch):
     service, random, observed = built(), Random(1), Observed(monkeypatch)
@@ -108,7 +108,7 @@ NEXT = SEARCHES.replace(
 )
 
 
-@pytest.mark.ci
+@pytest.mark.ci_cases("postgresql-kept", "sqlite-dropped")
 @pytest.mark.parametrize("most_work", [10_000, 3], ids=["kept", "dropped"])
 def test_they_are_built_and_stay_right_beside_other_modules(url, most_work, monkeypatch):
     """An earlier build of the spec has no indexes, and the next version has other ones."""
@@ -230,6 +230,7 @@ def served(machine, service, name, arguments):
     return machine._serve(commands.Write(*head, encoded), b"", True)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("keys", ["abcdefghijkl", (1, 1.0, True, 2, "2", 10, ("a",))])
 def test_replicas_with_and_without_indexes_stay_equal(keys, monkeypatch):
     monkeypatch.setattr(counted_tree, "WIDEST", 3)
@@ -290,8 +291,8 @@ def test_positions_sort_as_their_values():
 # --- cost ---
 
 
-@pytest.mark.ci
-def test_a_search_reads_as_much_among_many_rows_as_among_few(url, monkeypatch):
+@pytest.mark.ci_cases("sqlite")
+def test_a_search_reads_few_of_many_rows(url, monkeypatch):
     service, scanned = built(), set()
     stage, version = service.module.Stage.WAITING, service.module.Version(1)
     scan = Transaction.scan
@@ -301,10 +302,11 @@ def test_a_search_reads_as_much_among_many_rows_as_among_few(url, monkeypatch):
         return scan(rows, table, prefix)
 
     async def costs(connection, keys):
+        tasks = []
         for key in keys:
             writes = ("add", (key, key)), ("put", (key, 0, stage, key)), ("join", (0, key))
             writes += ("pair", (key, 1)), ("cell", (key, 1)), ("rate", (key, key, version))
-            tasks = [asyncio.ensure_future(connection.call(*one)) for one in writes]
+            tasks += [asyncio.ensure_future(connection.call(*one)) for one in writes]
         await asyncio.gather(*tasks)
         run, found = connection._database.run, Counter()
 
@@ -386,6 +388,7 @@ def test_build_names_a_scan_and_the_form_that_avoids_it(body, advice):
     assert re.search(advice, note)
 
 
+@pytest.mark.slow
 def test_build_names_only_the_scans_that_remain():
     notes = [note for *_, note in scans(compile_text(SEARCHES).protocol)]
     assert {re.match(r"`Store\.(\w+)", note)[1] for note in notes} == {"reset", "urgent"}

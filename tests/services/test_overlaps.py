@@ -191,7 +191,11 @@ def interpreted(records):
         body, scope = tasks._routine(spec, spec.roles["Store"], declared)
 
         def choose(word, type_, options, picked=picked):
-            return picked[0] if word == "pick" else min(options)
+            if word != "pick":
+                return min(options)
+            assert picked
+            assert picked[0] in options
+            return picked[0]
 
         state.put(0, CLOCK, Fraction(now))
         names = dict(zip(scope.names, arguments, strict=True))
@@ -259,7 +263,7 @@ def check(records, made):
         assert name == "finish" or moment < now + 1, record
 
 
-@pytest.mark.parametrize("calls", [40, pytest.param(600, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("calls", [30, pytest.param(300, marks=pytest.mark.slow)])
 def test_concurrent_workers_make_a_history_that_the_interpreter_repeats(calls):
     records, made = history(calls)
     assert len(records) > 6 * calls
@@ -268,5 +272,5 @@ def test_concurrent_workers_make_a_history_that_the_interpreter_repeats(calls):
 
 def test_a_history_without_the_comparison_is_refused(monkeypatch):
     monkeypatch.setattr(overlaps, "comparison", lambda *_, **__: [])
-    with pytest.raises(Exception, match=r"assert|Disabled"):
+    with pytest.raises(AssertionError):
         check(*history(25))

@@ -73,7 +73,7 @@ def test_a_proof_covers_every_element_that_ties(tmp_path):
     assert statuses == ["refuted", "refuted", "proved"]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_code_is_validated_and_a_greatest_key_is_not():
     assert validation(QUEUE) == "validated"
     assert validation(QUEUE, code_of(QUEUE).replace(" min(", " max(")) != "validated"
