@@ -150,7 +150,7 @@ def test_a_call_takes_a_later_time_than_a_reader_that_has_missed_it(reader):
 
 def test_a_call_is_repeated_if_the_footprints_that_it_needs_are_gone(monkeypatch):
     monkeypatch.setattr(overlaps, "KEPT", 2)
-    others = [("add", (0, job, HOUR)) for job in (4, 5)]
+    others = [("add", (0, job, HOUR)) for job in (4, 5, 6, 7)]
     assert outcome(("claim", (0, HOUR)), ("claim", (0, HOUR)), *others)[0] == 2
 
 
