@@ -7,7 +7,6 @@ import sys
 import time
 from contextlib import ExitStack
 from itertools import count
-from pathlib import Path
 from random import Random
 
 import accordant
@@ -17,6 +16,7 @@ import pytest
 from tests.compiling import ROOT
 from tests.servers.postgresql import shared, wait_until
 from tests.services import checkout
+from tests.services.test_change_deployments import modules
 from tests.services.test_databases import sql
 
 SECONDS = 3000
@@ -136,27 +136,26 @@ def unchanging(order):
 
 @pytest.mark.slow
 def test_no_order_is_lost_through_three_deployments_under_kills(tmp_path):
+    """`build` would spend its whole time limit on the independent check of the sums over lists."""
     specs = written(tmp_path, *checkout.VERSIONS)
-    modules = []
-    for number, spec in enumerate(specs):
-        upgrade = {"previous": specs[:number], "mode": "stop"} if number else {}
-        built = accordant.build(spec, output=tmp_path, jobs=1, timeout=SECONDS, **upgrade)
-        assert built.proved
-        modules.append(Path(built.path))
-    deploy(modules, tmp_path)
+    for number, spec in enumerate(specs[1:], 1):
+        options = {"mode": "stop", "jobs": 1, "timeout": SECONDS}
+        result = accordant.verify(spec, previous=specs[:number], **options)
+        assert result.status == "safe after a full stop", result.text
+    deploy([one.__file__ for one in modules(tmp_path, *checkout.VERSIONS, proved="stop")], tmp_path)
 
 
-def deploy(modules, directory):
+def deploy(paths, directory):
     with ExitStack() as stack:
         shop = Shop(directory, stack)
         earlier = {}
-        for module in modules:
-            if module == modules[-1]:
+        for module in paths:
+            if module == paths[-1]:
                 shop.kill_during_migration(module)
                 assert shop.table(ORDERS) == earlier
                 assert sql(shop.url, "SELECT to_regclass('checkout__shop__deadline')") == [(None,)]
             states = {"Confirmed", "Declined", "OutOfStock"}
-            shop.take_orders(module, states if module == modules[0] else {*states, "Shipped"})
+            shop.take_orders(module, states if module == paths[0] else {*states, "Shipped"})
             orders = shop.check()
             for id, order in earlier.items():
                 assert unchanging(orders[id]) == unchanging(order)

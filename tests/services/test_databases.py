@@ -132,6 +132,10 @@ def sql(url, text):
         return cursor.fetchall() if cursor.description else []
 
 
+def drop(url, table):
+    sql(url, f"DROP TABLE {table}" if url.startswith("sqlite") else f"DROP TABLE {table} CASCADE")
+
+
 class Gate:
     """Stops a connection's thread before its next commit."""
 
@@ -593,7 +597,7 @@ def test_other_state_is_refused(url):
     sql(url, "UPDATE tally__store__total SET value = 'x'")
     with pytest.raises(ServiceError, match="tally__store__total is damaged"):
         call(service, url, "add")
-    sql(url, "DROP TABLE tally__store__left")
+    drop(url, "tally__store__left")
     with pytest.raises(ServiceError, match="tally__store__left"):
         call(service, url, "go_right")
     sql(url, """UPDATE tally__store SET value = replace(value, '"format":1', '"format":9')""")
@@ -608,7 +612,7 @@ def test_a_running_node_notices_replaced_state(url):
     async def main():
         async with opened(of_text(), url) as connection:
             for name in ("", "___outputs", "__total", "__left", "__right"):
-                sql(url, f"DROP TABLE tally__store{name}")
+                drop(url, f"tally__store{name}")
             async with opened(of_text(), url):
                 pass
             with pytest.raises(ServiceError, match="has used the"):

@@ -250,7 +250,7 @@ def test_tables_in_a_later_schema_are_neither_used_nor_ignored():
         call(of_text(), staging, "add")
     assert call(of_text(), with_options(url, "-c search_path=staging"), "add") == 1
     assert call(of_text(), staging, "add") == 2
-    sql(url, "DROP TABLE staging.tally__store__total")
+    sql(url, "DROP TABLE staging.tally__store__total CASCADE")
     with pytest.raises(ServiceError, match="tally__store__total"):
         call(of_text(), staging, "add")
     assert call(of_text(), url, "add") == 2

@@ -31,7 +31,7 @@ _GROUPS = {
     "start here": "init check verify simulate build",
     "learn": "guide explain library example",
     "explore and prove": "explore step infer show export check-proof validate",
-    "run": "cluster node members certs",
+    "run": "cluster node members state certs",
     "test real systems": "torture check-trace check-history check-adapter",
 }
 """The commands in the order of the help. The others are listed as tools."""
@@ -90,6 +90,7 @@ def command_line() -> argparse.ArgumentParser:
     _show_options(commands)
     _export_options(commands)
     _node_options(commands)
+    _state_options(commands)
     _certs_options(commands)
     _format_options(commands)
     _explain_options(commands)
@@ -299,6 +300,21 @@ def _node_options(commands: argparse._SubParsersAction[Parser]) -> None:
     add_options(parser, library.module)
     override_options(parser)
     parser.set_defaults(run=lazily("node"))
+
+
+def _state_options(commands: argparse._SubParsersAction[Parser]) -> None:
+    parser = commands.add_parser(
+        "state",
+        help="print the state of a service as JSON lines",
+        description=(
+            "Print the state of a service as it was at one moment, and change nothing. Exit code "
+            "0: it was printed; 2: invalid input; 3: no such moment was found, so try again."
+        ),
+    )
+    parser.add_argument("module", type=library.module, metavar="MODULE")
+    parser.add_argument("service", metavar="SERVICE")
+    parser.add_argument("place", metavar="URL", help="the URL that its nodes use")
+    parser.set_defaults(run=lazily("state"))
 
 
 def _certs_options(commands: argparse._SubParsersAction[Parser]) -> None:

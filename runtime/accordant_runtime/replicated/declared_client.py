@@ -21,7 +21,7 @@ from typing import Final, TypeAlias, TypeVar
 
 from accordant_runtime.calls import Values
 from accordant_runtime.codec import CodecError, Json
-from accordant_runtime.contract import NodeId
+from accordant_runtime.contract import NodeId, Role
 from accordant_runtime.host.channel import Channel
 from accordant_runtime.host.config import ConfigError, TlsFiles, read_config
 from accordant_runtime.host.tls import client_context
@@ -41,6 +41,7 @@ from accordant_runtime.services.connection import (
 )
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity, admit
+from accordant_runtime.services.snapshots import Reading
 from accordant_runtime.versions import upgrade_from
 from accordant_runtime.wire.calls import LIMIT, ClientError, ClientsNotServed, Unavailable
 
@@ -71,6 +72,18 @@ async def connect(declaration: Declaration, place: str, caller: Caller) -> Conne
         await client.close()
         raise
     return client
+
+
+async def read(reading: Reading, place: str) -> Role:
+    """Return the state of a cluster by reads alone. Raises `ServiceError` and `Unknown`."""
+    try:
+        client = _Client(reading.provisional, place, Caller("reader", None))
+    except ConfigError as error:
+        raise ServiceError(f"{reading.provisional.name}: {error}") from None
+    try:
+        return await client.read(reading)
+    finally:
+        await client.close()
 
 
 class _Client:
@@ -299,6 +312,17 @@ class _Client:
             opening = Channel.open(self._servers[id].address, self._tls, id)
             task = self._channels[id] = asyncio.create_task(opening)
         return await asyncio.shield(task)
+
+    async def read(self, reading: Reading) -> Role:
+        """Read the whole state in place of `open`, without proposing an identity."""
+        about = await self._about(commands.Describe())
+        stored = about.identity.text if about else None
+        self._declaration, identity = reading.declared(stored, about.nodes if about else None)
+        self.instance = identity.instance
+        try:
+            return (await self.state()).code
+        except CodecError:
+            raise Unknown(f"{identity.service} was upgraded while it was read") from None
 
     async def state(self) -> State:
         """Read the whole state, which keeps a server busy for a time in proportion to it."""

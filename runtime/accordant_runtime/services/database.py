@@ -67,6 +67,8 @@ from accordant_runtime.services.transaction import (
     Unusable,
     statement,
 )
+from accordant_runtime.services.view_dialects import Dialect
+from accordant_runtime.services.views import refresh_views
 
 PATIENCE = 15.0
 """For so many seconds a database may be locked or silent."""
@@ -146,6 +148,7 @@ class DatabaseConnection:
     def __init__(self, declaration: Declaration, database: Database, caller: Caller) -> None:
         self.instance, self._keeps_outputs = caller.instance, caller.keep_outputs
         self._declaration, self._database = declaration, database
+        self._logger = caller.logger
         self._plain = PlainCodec(declaration.module)
         self._stored: dict[str, Table] = {}
         self._tables: dict[str, Table] = {}
@@ -173,10 +176,13 @@ class DatabaseConnection:
         """A mark of the latest state that this connection has seen."""
         return self._marks.text
 
-    async def opened(self) -> DatabaseConnection:
-        """Create, migrate or check the stored state. Raises `ServiceError`."""
+    async def opened(self, views: Dialect) -> DatabaseConnection:
+        """Create, migrate or check the stored state and its `views`. Raises `ServiceError`."""
         try:
             await self._ask(self._open_state)
+            await self._ask(
+                partial(refresh_views, self._database, views, self._declaration, self._logger)
+            )
         except BaseException as error:
             await self.close()
             raise ServiceError(str(error)) if isinstance(error, Unknown) else error from None

@@ -19,7 +19,7 @@ import errno
 import os
 import re
 import time
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
@@ -31,10 +31,12 @@ from uuid import uuid4
 
 from accordant_common.files import sync, sync_directory
 
-from accordant_runtime.services import bucket
+from accordant_runtime.contract import Role
+from accordant_runtime.services import bucket, bucket_snapshots
 from accordant_runtime.services.bucket import IDENTITY, OBJECTS
 from accordant_runtime.services.connection import Caller, Connection, ServiceError, Unknown
 from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.snapshots import Reading
 from accordant_runtime.storage.locations import Locations
 
 PATIENCE = 1.0
@@ -46,10 +48,20 @@ _PRIVATE: Final = 0o700
 
 async def connect(declaration: Declaration, place: str, caller: Caller) -> Connection:
     """Open `file:DIRECTORY` or `file:///ABSOLUTE`."""
+    folder = caller.directory / _folder(declaration, place)
+    return await bucket.connect(declaration, caller, lambda: Directory(folder.absolute()))
+
+
+async def read(reading: Reading, place: str) -> Role:
+    """Return the state in a directory; see `bucket_snapshots.read`."""
+    folder = _folder(reading.provisional, place)
+    return bucket_snapshots.read(reading, lambda: Directory(folder.absolute()))
+
+
+def _folder(declaration: Declaration, place: str) -> Path:
     if not (found := re.fullmatch("file:(?://(/.*)|(?!//)(.+))", place)):
         raise ServiceError(f"{declaration.name}: write its URL as file:DIRECTORY or file:///PATH")
-    folder = caller.directory / (found[2] or unquote(found[1])) / declaration.name
-    return await bucket.connect(declaration, caller, lambda: Directory(folder.absolute()))
+    return Path(found[2] or unquote(found[1]), declaration.name)
 
 
 class Directory:
@@ -111,6 +123,15 @@ class Directory:
                 own.stat()  # fails if the lock was broken meanwhile
             sync_directory(self._folder / folder)
         return (name for name in names if name[0] != ".")
+
+    def stamps(self, folder: str) -> Mapping[str, object]:
+        """Return the identities of the files, each of which is written once. It takes no lock."""
+        found: dict[str, object] = {}
+        for name in os.listdir(self._folder / folder):
+            with suppress(FileNotFoundError):
+                status = (self._folder / folder / name).stat()
+                found[name] = status.st_ino, status.st_ctime_ns
+        return {name: stamp for name, stamp in found.items() if name[0] != "."}
 
     def least(self, folder: str, after: str) -> str | None:
         """Return the least name above `after`."""

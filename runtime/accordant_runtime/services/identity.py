@@ -30,6 +30,9 @@ runtimes that would write without doing either."""
 INSTANCE_OF: Final = "service "
 """With a service's name, the entry of `Identity.founding` that has its instance (deployment.py)."""
 
+NODES_OF: Final = "nodes of the role "
+"""With a role's name, the entry of `Identity.founding` that has its nodes (host/identity.py)."""
+
 
 class OtherState(ServiceError):
     """A place does not have the instance that its caller has used. It has `found`, or nothing."""
@@ -66,7 +69,7 @@ def admit(
     """
     module, name, settings = declaration.module, declaration.name, declaration.settings
     own, variables = module.SPEC_SHA256, stored_variables(declaration)
-    old = None if stored is None else _parse(name, stored)
+    old = None if stored is None else parse_identity(name, stored)
     if old is not None and (old.protocol, old.service) != (module.PROTOCOL, name):
         raise ServiceError(
             f"{name}: its URL leads to the state of {old.protocol}.{old.service}, not of "
@@ -167,7 +170,8 @@ def _founding(declaration: Declaration, old: Identity) -> dict[str, str]:
     return founding
 
 
-def _parse(name: str, stored: str | bytes) -> Identity:
+def parse_identity(name: str, stored: str | bytes) -> Identity:
+    """Return the identity that the service `name` has stored. Raises `ServiceError`."""
     try:
         if (found := json.loads(stored)["format"]) in (FORMAT, GROWN_FORMAT, INDEXED_FORMAT):
             return msgspec.json.decode(stored, type=Identity)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Protocol
 
 
@@ -32,6 +32,9 @@ class Store(Protocol):
 
     def names(self, folder: str, wanted: int) -> Iterator[str]:
         """Yield the names in a folder in any order, fetching `wanted` at a time."""
+
+    def stamps(self, folder: str) -> Mapping[str, object]:
+        """Return for each name in a folder what changes with every write. It changes nothing."""
 
     def least(self, folder: str, after: str) -> str | None:
         """Return the least name in a folder that is above `after`, if there is one."""

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from dataclasses import replace
 from importlib import import_module
+from types import ModuleType
 from typing import Final
 
+from accordant_runtime.contract import Role
 from accordant_runtime.services.connection import ADAPTED, Caller, Connection, ServiceError
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity, OtherState, described
+from accordant_runtime.services.snapshots import Reading
 
 _ADAPTER: Final = "accordant_runtime.services.adapter"
 _MODULES: Final = {
@@ -20,7 +23,7 @@ _MODULES: Final = {
     "raft": "accordant_runtime.replicated.declared_client",
     "python": _ADAPTER,
 }
-"""Each has a `connect` like the one below. They are imported on use, with their libraries."""
+"""Each has a `connect` and, except for adapters, a `read` as below. They are imported on use."""
 
 _EXTRAS: Final = {"psycopg": "postgresql", "boto3": "s3", "botocore": "s3"}
 _FORMS: Final = (
@@ -66,9 +69,30 @@ async def stored_identity(
 async def connect(declaration: Declaration, place: object, caller: Caller) -> Connection:
     """Open a service at a URL, or behind an adapter. Raises `ServiceError`."""
     check_kind(declaration, place, caller)
+    connection: Connection = await _module(declaration, place).connect(declaration, place, caller)
+    return connection
+
+
+async def read(reading: Reading, place: str) -> Role:
+    """Return a service's code in its present state, and change nothing at its place.
+
+    Raises `ServiceError`, and `Unknown` if another attempt may succeed.
+    """
+    declaration = reading.provisional
+    check_kind(declaration, place, Caller("reader", None))
+    if is_adapter(place):
+        raise ServiceError(
+            f"{declaration.name}: an adapter has only operations, so its state cannot be read; "
+            "use the tools of the system behind it"
+        )
+    code: Role = await _module(declaration, place).read(reading, place)
+    return code
+
+
+def _module(declaration: Declaration, place: object) -> ModuleType:
     name = _MODULES[place.partition(":")[0]] if isinstance(place, str) else _ADAPTER
     try:
-        module = import_module(name)
+        return import_module(name)
     except ModuleNotFoundError as error:
         if (extra := _EXTRAS.get(error.name or "")) is None:
             raise
@@ -76,5 +100,3 @@ async def connect(declaration: Declaration, place: object, caller: Caller) -> Co
             f"{declaration.name} needs the package {error.name}; install Accordant with its extra "
             f"`{extra}`, as in `pip install '.[{extra}]'`"
         ) from None
-    connection: Connection = await module.connect(declaration, place, caller)
-    return connection

@@ -24,11 +24,13 @@ from psycopg.conninfo import conninfo_to_dict
 from psycopg.pq import DiagnosticField, ExecStatus, TransactionStatus
 from psycopg.pq.abc import PGconn, PGresult
 
+from accordant_runtime.contract import Role
 from accordant_runtime.services import database, postgresql_session
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.index_upkeep import index_table
-from accordant_runtime.services.tables import digest
+from accordant_runtime.services.snapshots import Reading
+from accordant_runtime.services.tables import digest, table_name
 from accordant_runtime.services.transaction import (
     SQL,
     Conflict,
@@ -38,6 +40,7 @@ from accordant_runtime.services.transaction import (
     Statement,
     Unusable,
 )
+from accordant_runtime.services.view_dialects import PostgreSQLViews
 
 _OVERLAP: Final = "accordant: the transaction has overlapped another one, and is repeated"
 _MICROSECONDS: Final = "(extract(epoch FROM clock_timestamp()) * 1e6)::int8"
@@ -178,10 +181,35 @@ _array: Final = json.JSONEncoder(ensure_ascii=False).encode
 
 async def connect(declaration: Declaration, place: str, caller: Caller) -> Connection:
     """Open `postgresql://USER:PASSWORD@HOST:PORT/DATABASE?OPTIONS`. Raises `ServiceError`."""
+    tables = [*database.table_names(declaration), index_table(declaration)]
+    server = _PostgreSQL(_options(declaration, place), tables)
+    return await database.DatabaseConnection(declaration, server, caller).opened(PostgreSQLViews())
+
+
+async def read(reading: Reading, place: str) -> Role:
+    """Return the state in a database, from a snapshot of it. Raises `ServiceError`."""
+    declaration = reading.provisional
+    own = table_name(declaration)
+    server = _PostgreSQL(_options(declaration, place), [own], session="primary")
+
+    def select(table: str, condition: str) -> Result:
+        return server.run([(f'SELECT key, value FROM $schema."{table}" WHERE {condition}', ())])[0]
+
+    try:
+        begin = "BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY DEFERRABLE"
+        _, exists = server.run([(begin, ()), (_SQL["exists"], [own])])
+        return reading.of_tables(select, is_used=bool(exists))
+    except Failure as error:
+        reason = str(error).replace(_RIGHTS, "the user needs SELECT on the service's tables")
+        raise ServiceError(f"{declaration.name}: {reason}") from None
+    finally:
+        server.close()
+
+
+def _options(declaration: Declaration, place: str) -> dict[str, Any]:
     if (options := _parse(place)) is None:
         raise ServiceError(f"{declaration.name}: {_URL}")
-    server = _PostgreSQL(options, [*database.table_names(declaration), index_table(declaration)])
-    return await database.DatabaseConnection(declaration, server, caller).opened()
+    return options
 
 
 def open_database(url: str, tables: list[str]) -> Database:
@@ -212,9 +240,11 @@ class _PostgreSQL:
 
     sql: Mapping[str, str] = _SQL
 
-    def __init__(self, options: dict[str, Any], tables: list[str]) -> None:
+    def __init__(
+        self, options: dict[str, Any], tables: list[str], session: str = "read-write"
+    ) -> None:
         defaults = {"connect_timeout": 10, "fallback_application_name": "accordant"}
-        fixed = {"client_encoding": "UTF8", "target_session_attrs": "read-write"}
+        fixed = {"client_encoding": "UTF8", "target_session_attrs": session}
         self._options: dict[str, Any] = defaults | options | fixed
         self._tables = tables
         self._schema: str | None = None  # chosen once, so that it never changes under a node

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from itertools import chain, islice, pairwise
 from typing import Any, Final
 from urllib.parse import unquote
@@ -13,10 +13,12 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import ClientError, NoCredentialsError, PartialCredentialsError
 
-from accordant_runtime.services import bucket
+from accordant_runtime.contract import Role
+from accordant_runtime.services import bucket, bucket_snapshots
 from accordant_runtime.services.bucket import Refused, persistently
 from accordant_runtime.services.connection import Caller, Connection, ServiceError, Unknown
 from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.snapshots import Reading
 
 _URL: Final = re.compile(r"s3://([\w.-]+)((?:/(?!\.\.?(?:[/?]|$))[^/?#@]+)*)/?(?:\?(.*))?")
 _OPTION: Final = re.compile(r"endpoint=https?://[\w.:\[\]-]+/?|region=[a-zA-Z0-9-]+")
@@ -43,6 +45,15 @@ _ADVICE: Final = {
 
 async def connect(declaration: Declaration, place: str, caller: Caller) -> Connection:
     """Open `s3://BUCKET/PREFIX?endpoint=URL&region=NAME`."""
+    return await bucket.connect(declaration, caller, _opener(declaration, place))
+
+
+async def read(reading: Reading, place: str) -> Role:
+    """Return the state under a prefix; see `bucket_snapshots.read`."""
+    return bucket_snapshots.read(reading, _opener(reading.provisional, place))
+
+
+def _opener(declaration: Declaration, place: str) -> Callable[[], S3]:
     found = _URL.fullmatch(place)
     given = [unquote(one) for one in found[3].split("&")] if found and found[3] else []
     options = {one.partition("=")[0]: one.partition("=")[2] for one in given}
@@ -52,7 +63,7 @@ async def connect(declaration: Declaration, place: str, caller: Caller) -> Conne
             f"?endpoint=https://HOST:PORT&region=NAME. It takes no credentials: {_CREDENTIALS}"
         )
     name, prefix = found[1], f"{found[2]}/{declaration.name}/"[1:]
-    return await bucket.connect(declaration, caller, lambda: S3(name, prefix, **options))
+    return lambda: S3(name, prefix, **options)
 
 
 class S3:
@@ -171,6 +182,11 @@ class S3:
         """List a folder."""
         return chain.from_iterable(self._pages(folder, "", wanted))
 
+    def stamps(self, folder: str) -> Mapping[str, object]:
+        """Return the ETag and the time of each object."""
+        listed = chain.from_iterable(self._listing(folder, "", 1000))
+        return {name: (one.get("ETag"), one.get("LastModified")) for name, one in listed}
+
     def least(self, folder: str, after: str) -> str | None:
         """Return the first name that is listed after `after`, unless its page is out of order."""
         page: list[str] = next(filter(None, self._pages(folder, after, _PAGE)), [])
@@ -179,15 +195,18 @@ class S3:
         return page[0] if page else None
 
     def _pages(self, folder: str, after: str, size: int) -> Iterator[list[str]]:
+        return ([name for name, _ in page] for page in self._listing(folder, after, size))
+
+    def _listing(self, folder: str, after: str, size: int) -> Iterator[list[tuple[str, Any]]]:
         """Yield the pages of a listing. One can be short or empty without being the last."""
         prefix = self._prefix + folder
         start = {"StartAfter": prefix + after} if after else {}
         tokens = set[str]()
         while True:
             page = self._send("list_objects_v2", Prefix=prefix, MaxKeys=size, **start)
-            keys = (one["Key"] for one in page.get("Contents", ()))
+            listed = ((one["Key"], one) for one in page.get("Contents", ()))
             # Consoles store a folder as an object with the folder's own name.
-            yield [key.removeprefix(prefix) for key in keys if key != prefix]
+            yield [(key.removeprefix(prefix), one) for key, one in listed if key != prefix]
             if page.get("IsTruncated") is False:
                 return
             token = page.get("NextContinuationToken")

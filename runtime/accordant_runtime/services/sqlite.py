@@ -7,15 +7,19 @@ import re
 import sqlite3
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import closing
 from pathlib import Path
 from typing import Final
 
+from accordant_runtime.contract import Role
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
 from accordant_runtime.services.database import DatabaseConnection
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.fork_guard import ForkGuard
 from accordant_runtime.services.identity import admit
+from accordant_runtime.services.snapshots import Reading
 from accordant_runtime.services.sqlite_file import SharedFile, create, other_name
+from accordant_runtime.services.tables import table_name
 from accordant_runtime.services.transaction import (
     SQL,
     Conflict,
@@ -25,6 +29,7 @@ from accordant_runtime.services.transaction import (
     Statement,
     Unusable,
 )
+from accordant_runtime.services.view_dialects import SQLiteViews
 from accordant_runtime.storage.locations import Locations
 
 _BEGIN: Final = "BEGIN IMMEDIATE"
@@ -90,7 +95,37 @@ async def connect(declaration: Declaration, place: str, caller: Caller) -> Conne
         database = open_database(place, caller.directory)
     except Unusable as error:
         raise ServiceError(f"{declaration.name}: {error}") from None
-    return await DatabaseConnection(declaration, database, caller).opened()
+    return await DatabaseConnection(declaration, database, caller).opened(SQLiteViews())
+
+
+async def read(reading: Reading, place: str) -> Role:
+    """Return the state in a file, without the write lock. Raises `ServiceError`."""
+    declaration = reading.provisional
+    try:
+        path = _path(place, Path()).resolve()
+        if not path.exists():
+            reading.declared(None)  # refuses
+        if problem := other_name(path):
+            raise Unusable(f"{path}: {problem}")
+        # A read-only connection would leave a new log behind, and any other would copy an old one.
+        mode = "ro" if Path(f"{path}-wal").exists() else "rw"
+        with closing(sqlite3.connect(f"{path.as_uri()}?mode={mode}", uri=True)) as file:
+            file.execute("PRAGMA query_only = ON")
+            file.execute("BEGIN")
+            is_used = bool(file.execute(_SQL["exists"], [table_name(declaration)]).fetchall())
+
+            def select(table: str, condition: str) -> Result:
+                query = f'SELECT key, value FROM "{table}" WHERE {condition}'
+                return file.execute(query).fetchall()
+
+            return reading.of_tables(select, is_used=is_used)
+    except Unusable as error:
+        raise ServiceError(f"{declaration.name}: {error}") from None
+    except (sqlite3.Error, OSError) as error:
+        raise ServiceError(
+            f"{declaration.name}: {place}: {error}; it must be an intact SQLite file that this "
+            "user can read. While no node runs, the user must also be able to write its directory"
+        ) from None
 
 
 def open_database(url: str, directory: Path) -> Database:

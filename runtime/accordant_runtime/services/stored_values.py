@@ -51,16 +51,16 @@ def grown(
 
     Raises `CodecError` if the stored names of a record's fields are not distinct.
     """
-    before, known = dict(_records(old)), _by_class(old, recorded)
+    before, known = dict(_records(old)), by_class(old, recorded)
     plain, defaults = PlainCodec(module), field_defaults(module)
     found = {}
     for path, record in _records(new):
-        names = _names(record)
+        names = field_names(record)
         if len(set(names)) < len(names):
             raise CodecError(f"two fields of `{record.make.__name__}` differ only in underscores")
         if path not in before:
             continue
-        fields = known.get(before[path].make) or Fields(_names(before[path]), {})
+        fields = known.get(before[path].make) or Fields(field_names(before[path]), {})
         added, declared = dict(fields.added), defaults.get(record.make, {})
         for name, attribute, part in zip(names, record.names, record.parts, strict=True):
             if name not in fields.first and name not in added:
@@ -76,7 +76,7 @@ class StoredCodec(PlainCodec):
 
     def __init__(self, module: Module, shape: Shape, recorded: Mapping[str, Fields]) -> None:
         super().__init__(module)
-        self._changed = _by_class(shape, recorded)
+        self._changed = by_class(shape, recorded)
         self._defaults: dict[tuple[type, str], object] = {}
         self.positional = _Positional(module, self) if self._changed else self._codec
 
@@ -88,7 +88,7 @@ class StoredCodec(PlainCodec):
         if (fields := self._changed.get(type(value))) is None:
             return None
         shape = self.types.of_class(type(value))
-        own = dict(zip(_names(shape), shape.names, strict=True))
+        own = dict(zip(field_names(shape), shape.names, strict=True))
         added = [
             own[name]
             for name in fields.added
@@ -98,7 +98,7 @@ class StoredCodec(PlainCodec):
 
     def _default(self, shape: ClassShape, name: str) -> object:
         if (shape.make, name) not in self._defaults:
-            part = shape.parts[_names(shape).index(name)]
+            part = shape.parts[field_names(shape).index(name)]
             data = self._changed[shape.make].added[name]
             self._defaults[shape.make, name] = self.decode(part, data)
         return self._defaults[shape.make, name]
@@ -127,7 +127,7 @@ class StoredCodec(PlainCodec):
             data = _named(fields, data)
         if not isinstance(data, dict):
             return super()._record(shape, data)
-        names = _names(shape)
+        names = field_names(shape)
         if unknown := data.keys() - names:
             raise CodecError(f"`{shape.make.__name__}` has no field `{min(unknown)}`")
         if fields is None:
@@ -173,11 +173,13 @@ def _name(attribute: str) -> str:
     return attribute.rstrip("_") or attribute
 
 
-def _names(record: ClassShape) -> tuple[str, ...]:
+def field_names(record: ClassShape) -> tuple[str, ...]:
+    """Return the names under which the fields of a record are stored."""
     return tuple(map(_name, record.names))
 
 
-def _by_class(shape: Shape, recorded: Mapping[str, Fields]) -> dict[type, Fields]:
+def by_class(shape: Shape, recorded: Mapping[str, Fields]) -> dict[type, Fields]:
+    """Return the `recorded` fields of the records within a type, by their classes."""
     return {record.make: recorded[path] for path, record in _records(shape) if path in recorded}
 
 
@@ -187,7 +189,7 @@ def _records(shape: Shape, path: str = "") -> Iterator[tuple[str, ClassShape]]:
     match shape:
         case ClassShape(ordered=False):
             yield path, shape
-            parts = dict(zip(_names(shape), shape.parts, strict=True))
+            parts = dict(zip(field_names(shape), shape.parts, strict=True))
         case UnionShape():
             parts = dict(zip(shape.names, shape.cases, strict=True))
         case TupleShape():

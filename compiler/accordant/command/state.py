@@ -1,0 +1,38 @@
+"""`accordant state`: print the state of a service as JSON lines."""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import sys
+
+from accordant_common.errors import without_passwords
+from accordant_runtime.calls import services
+from accordant_runtime.load import LoadError, load
+from accordant_runtime.services import places
+from accordant_runtime.services.connection import ServiceError, Unknown
+from accordant_runtime.services.snapshots import Reading
+from accordant_runtime.services.state_lines import state_lines
+
+from accordant.command.main import UNKNOWN
+from accordant.errors import UsageError
+
+
+def run(options: argparse.Namespace) -> int:
+    """Print the state, or nothing unless all of it was read."""
+    try:
+        module = load(options.module)
+        if options.service not in services(module):
+            known = ", ".join(services(module)) or "none"
+            raise UsageError(
+                f"{module.PROTOCOL} has no service `{options.service}`; there are: {known}"
+            )
+        reading = Reading(module, options.service)
+        code = asyncio.run(places.read(reading, options.place))
+    except (LoadError, ServiceError) as error:
+        raise UsageError(str(error)) from None
+    except Unknown as error:
+        sys.stderr.write(f"unknown: {without_passwords(str(error))}\n")
+        return UNKNOWN
+    sys.stdout.writelines(f"{line}\n" for line in state_lines(reading.provisional, code))
+    return 0

@@ -1,0 +1,83 @@
+"""Reading the state of a service as it was at one moment, without changing its place.
+
+Unlike a node, a reader creates, upgrades and records nothing, and needs only the right to read.
+Each kind of place has a function `read`, which gets a `Reading`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from types import SimpleNamespace
+from typing import Final
+
+from accordant_runtime.codec import CodecError
+from accordant_runtime.contract import Module, NodeId, Role
+from accordant_runtime.services.connection import ServiceError
+from accordant_runtime.services.declaration import Declaration, declared_with
+from accordant_runtime.services.identity import NODES_OF, Identity, parse_identity
+from accordant_runtime.services.tables import table_name, tables_of
+from accordant_runtime.services.transaction import Result
+
+UNREADABLE: Final = (CodecError, ValueError, TypeError)
+"""What decoding a damaged row raises."""
+
+
+class Reading:
+    """The service `name` of a module, whose parameters and constants only its place knows.
+
+    `provisional` serves for names and types until `declared` has returned the real declaration.
+    """
+
+    def __init__(self, module: Module, name: str) -> None:
+        nodes = {module.CLUSTER_FIELDS[role]: (role,) for role in module.ROLES}
+        self.provisional = Declaration(module, name, SimpleNamespace(**nodes))
+
+    def declared(
+        self, stored: str | bytes | None, nodes: Mapping[str, Sequence[NodeId]] | None = None
+    ) -> tuple[Declaration, Identity]:
+        """Return the service with the `stored` identity's values. Raises `ServiceError`."""
+        module = self.provisional.module
+        name = self.provisional.name
+        if stored is None:
+            raise ServiceError(
+                f"{name}: its URL leads to no state of {module.PROTOCOL}.{name}; give the URL that "
+                "its nodes have used"
+            )
+        identity = parse_identity(name, stored)
+        if (identity.protocol, identity.service) != (module.PROTOCOL, name):
+            raise ServiceError(
+                f"{name}: its URL leads to the state of {identity.protocol}.{identity.service}; "
+                "give that module and service, or another URL"
+            )
+        if (version := identity.versions[-1]) != module.SPEC_SHA256:
+            raise ServiceError(
+                f"{name}: its state belongs to version {version[:12]} of the spec, and this is "
+                f"{module.SPEC_SHA256[:12]}; give the newest module that a node has run on it"
+            )
+        founders = {r: identity.founding.get(NODES_OF + r, r).split() for r in module.ROLES}
+        try:
+            return declared_with(
+                module, name, identity.admitted[version], nodes or founders
+            ), identity
+        except (*UNREADABLE, KeyError) as error:
+            raise ServiceError(f"{name}: its recorded constants do not fit: {error}") from None
+
+    def of_tables(self, select: Callable[[str, str], Result], *, is_used: bool) -> Role:
+        """Return the state in a database, which `is_used` if it has the service's own table.
+
+        `select(table, condition)` gives keys and values. All of its calls share a transaction.
+        """
+        rows = select(table_name(self.provisional), "id = 'identity'") if is_used else []
+        declaration, identity = self.declared(rows[0][1] if rows else None)
+        # Decoding comes last, since a server ends a transaction that is idle for long.
+        stored = {t: select(t.name, "1 = 1") for t in tables_of(declaration, identity).values()}
+        writes = []
+        for table, found in stored.items():
+            try:
+                decoded = [table.decode(*row) for row in found]
+            except UNREADABLE as error:
+                raise ServiceError(
+                    f"{declaration.name}: a row of {table.name} is damaged ({error}); restore it"
+                ) from None
+            writes += (declaration.module.Write(table.variable, *row) for row in decoded)
+        return declaration.code(writes)

@@ -1,0 +1,103 @@
+"""Keeps a typed view of each variable in a database, for people and their tools.
+
+No node reads a view. So they change in transactions of their own, after a node has started, and a
+failure is only logged: a missing right, a reader or a dependent view never holds up the service.
+Each view has a mark with the digest of its query, and one without a mark is never touched.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from functools import partial
+from typing import Any, Final
+
+import msgspec
+
+from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.outcomes import Committed, Draft, commit
+from accordant_runtime.services.stored_identity import Identity
+from accordant_runtime.services.tables import digest, table_name, tables_of
+from accordant_runtime.services.transaction import Database, statement
+from accordant_runtime.services.view_dialects import Dialect
+from accordant_runtime.services.view_queries import view_query
+
+_PATIENCE: Final = 1.0
+
+
+def view_name(declaration: Declaration, identity: Identity, variable: str) -> str:
+    """Return the name of a variable's view, which is that of no table."""
+    name = f"{variable}__view"
+    is_taken = name in (*identity.variables, *identity.removed)
+    return table_name(declaration, f"{variable}$view" if is_taken else name)
+
+
+def refresh_views(
+    database: Database, dialect: Dialect, declaration: Declaration, logger: Any
+) -> None:
+    """Make the views those of a module, if it is the newest version of the stored state."""
+    views = _Views(database, dialect, declaration)
+    failure = views.change(None)
+    if failure is not None and len(views.stale) > 1:  # one of them may be in the others' way
+        failures = [views.change({name}) for name in views.stale]
+        failure = next(filter(None, failures), None)
+    if failure is not None:
+        logger.warning(
+            "views are missing or out of date",
+            service=declaration.name,
+            views=views.stale,
+            reason=str(failure),
+            advice="remove the cause, and start any node again; the service does not need them",
+        )
+
+
+class _Views:
+    """The views of a service. `stale` names those that are known to need a change."""
+
+    def __init__(self, database: Database, dialect: Dialect, declaration: Declaration) -> None:
+        self._dialect = dialect
+        self._database = database
+        self._declaration = declaration
+        self._own = table_name(declaration)
+        self.stale: list[str] = []
+
+    def change(self, only: Collection[str] | None) -> Exception | None:
+        """Change all views or `only` some in one transaction; return why that has failed."""
+        outcome = commit(self._database, partial(self._draft, only), _PATIENCE)
+        if not isinstance(outcome, Committed):
+            return outcome.cause
+        self.stale = [name for name in self.stale if name not in outcome.value]
+        return None
+
+    def _draft(self, only: Collection[str] | None, _again: bool) -> Draft[list[str]]:
+        database = self._database
+        dialect = self._dialect
+        sql = partial(statement, database)
+        # With the lock `alone`, no other node upgrades the state or changes the views.
+        first = sql("setup", self._own), sql("alone", self._own), *dialect.preparation()
+        *_, [(_, stored, _)] = database.run([*first, sql("rows", self._own, ["identity"])])
+        identity = msgspec.json.decode(stored, type=Identity)
+        if identity.versions[-1] != self._declaration.module.SPEC_SHA256:
+            return Draft([])
+        prefix = f"accordant {self._own} "
+        found = dialect.marked(database.run, prefix)
+        queries = self._queries(identity)
+        marks = {name: prefix + digest(query)[:32] for name, query in queries.items()}
+        self.stale = sorted(name for name in found | marks if found.get(name) != marks.get(name))
+        chosen = [name for name in self.stale if only is None or name in only]
+        for name in chosen:
+            if name in queries:
+                dialect.replace(
+                    database.run, name, queries[name], marks[name], exists=name in found
+                )
+            else:
+                database.run([(f"DROP VIEW {dialect.name(name)}", ())])
+        return Draft(chosen)
+
+    def _queries(self, identity: Identity) -> dict[str, str]:
+        declaration = self._declaration
+        return {
+            view_name(declaration, identity, variable): view_query(
+                declaration, table, identity.records_of(variable), self._dialect
+            )
+            for variable, table in tables_of(declaration, identity).items()
+        }

@@ -1,0 +1,230 @@
+"""The typed views of a service's variables, as a client of the database sees them."""
+
+import asyncio
+import json
+import sqlite3
+from contextlib import closing
+from functools import cache
+from uuid import UUID, uuid4
+
+import psycopg
+import pytest
+import structlog
+from accordant_runtime.payloads import pack
+from accordant_runtime.plain_json import PlainCodec
+from accordant_runtime.services import database, places
+from accordant_runtime.services.connection import Caller
+
+from tests.compiling import ROOT
+from tests.servers.postgresql import shared
+from tests.services import changes
+from tests.services.test_change_deployments import modules
+from tests.services.test_databases import declared, of_text, sql
+from tests.upgrade.verified import edited
+
+READABLE = (ROOT / "tests/services/specs/readable.accord").read_text()
+ROW = {
+    "order": "it's",
+    "select": -3,
+    "status": "Done",
+    "paid": True,
+    "gift": {"Card": {"worth": 2}},
+    "address": {"city": "Zürich", "zip": 8001},
+    "lines": [1, 2],
+    "key": 7,
+}
+
+
+@pytest.fixture(params=["sqlite", pytest.param("postgresql", marks=pytest.mark.ci)])
+def url(request, tmp_path):
+    return f"sqlite:///{tmp_path}/s.db" if request.param == "sqlite" else shared().database()
+
+
+@cache
+def shop():
+    return of_text(READABLE, "Shop")
+
+
+def run(service, url, *calls):
+    """Start a node, and make calls with arguments in plain JSON. Return what it has logged."""
+    codec = PlainCodec(service.module)
+    logger = structlog.testing.CapturingLogger()
+
+    async def main():
+        connection = await places.connect(service, url, Caller("n", logger))
+        try:
+            for name, *given in calls:
+                shapes = service.operations[name].parameters.values()
+                await connection.call(name, tuple(map(codec.decode, shapes, given)))
+        finally:
+            await connection.close()
+
+    asyncio.run(main())
+    return [one.kwargs for one in logger.calls]
+
+
+def view(url, name):
+    """Return the rows of a view by their columns' names, in a fixed order."""
+    if url.startswith("sqlite"):
+        client = closing(sqlite3.connect(url.removeprefix("sqlite:///")))
+    else:
+        client = psycopg.connect(url)
+    with client as connection:
+        cursor = connection.execute(f'SELECT * FROM "{name}"')
+        names = [column[0] for column in cursor.description]
+        return sorted((dict(zip(names, row, strict=True)) for row in cursor), key=str)
+
+
+def values(url, variable):
+    return [tuple(row.values()) for row in view(url, f"readable__shop__{variable}__view")]
+
+
+def view_names(url):
+    query = "SELECT viewname FROM pg_views WHERE schemaname = 'public'"
+    if url.startswith("sqlite"):
+        query = "SELECT name FROM sqlite_master WHERE type = 'view'"
+    return {name for (name,) in sql(url, query)}
+
+
+def test_a_record_has_a_typed_column_for_each_field(url):
+    other = ROW | {"paid": False, "gift": "Nothing", "address": None}
+    run(shop(), url, ("put", "a", ROW), ("put", "b", other))
+    first = {
+        "key": "a",
+        "order": "it's",
+        "select": -3,
+        "status": "Done",
+        "paid": True,
+        "gift": "Card",
+        "gift_card_worth": 2,
+        "address_city": "Zürich",
+        "address_zip": 8001,
+        "lines": "[1,2]" if url.startswith("sqlite") else [1, 2],
+        "key_2": 7,
+    }
+    absent = dict.fromkeys(("gift_card_worth", "address_city", "address_zip"))
+    second = first | absent | {"key": "b", "paid": False, "gift": "Nothing"}
+    assert view(url, "readable__shop__rows__view") == [first, second]
+    query = 'SELECT sum("select") FROM readable__shop__rows__view WHERE paid AND address_zip > 900'
+    assert sql(url, query) == [(-3,)]
+
+
+def test_collections_show_their_elements_and_initial_values(url):
+    run(shop(), url)
+    assert [values(url, one) for one in ("total", "statuses")] == [[(5,)], [("Open",)]]
+    assert values(url, "primed") == [(0, 1), (1, 2)]
+    run(shop(), url, ("note", "a", 10), ("note", "a", 9), ("note", "b", 8), ("advance", "a"))
+    assert [values(url, one) for one in ("total", "statuses")] == [[(6,)], [("Done",)]]
+    assert values(url, "primed") == [(0, 2), (1, 3)]
+    assert values(url, "queue") == [(0, 9), (1, 8)]
+    assert values(url, "open") == [("a",), ("b",)]
+    assert values(url, "history") == [("a", 0, "a"), ("a", 1, "a"), ("b", 0, "b")]
+    assert view(url, "readable__shop__stock__view")[0] == {"key_1": "a", "key_2": 10, "value": 10}
+    shades = view(url, "readable__shop__shades__view")
+    assert shades == [{"key_1": "a", "key_2": "Open", "present": False}]
+
+
+def test_text_stays_text(url):
+    same = ["'; DROP TABLE x; --", '"\\', "123", "null", "{}", "", "$schema", "😀\n", "\\\\ud800"]
+    escaped = {"a\0b": r"a\u0000b", "\ud800": r"\ud800", "\\\0": r"\\u0000"}
+    run(shop(), url, *(("note", text, 1) for text in (*same, *escaped)))
+    expected = sorted((*same, *escaped.values()))
+    assert sorted(text for (text,) in values(url, "open")) == expected
+    assert sorted(row[2] for row in values(url, "history")) == expected
+
+
+def test_a_uuid_is_shown_as_one(url):
+    ids = [UUID(int=0), UUID(int=2**128 - 1), *(uuid4() for _ in range(20))]
+    packed = [PlainCodec(shop().module)._codec.encode(pack(one)) for one in ids]
+    run(shop(), url, *(("note", one, 1) for one in (*packed, {"bytes": "AAAA"})))
+    *found, (other,) = sorted(values(url, "open"))
+    assert found == sorted((str(one),) for one in ids)
+    assert json.loads(other) == {"bytes": "AAAA"}
+
+
+def test_no_integer_is_rounded(url):
+    small = [0, 2**63 - 1, -(2**63) + 1]
+    large = [2**63 + 1, -(10**40) - 1]
+    huge = [-(2**3000) - 5, 2**2100 + 11]
+    hexadecimal = [{"hex": f"{one:x}"} for one in huge]
+    run(shop(), url, *(("note", "a", one) for one in (*small, *large, *hexadecimal)))
+    if url.startswith("sqlite"):
+        large = [*map(str, large)]
+        huge = [json.dumps(one, separators=(",", ":")) for one in hexadecimal]
+    assert [value for _, value in values(url, "queue")] == [*small, *large, *huge]
+
+
+def test_long_and_equal_names_get_columns_and_views(url):
+    long = "n" * 70
+    text = (
+        f"protocol P\nrecord R({long}a: int, {long}b: int)\nrecord Twins(x: int, x_: int)\n"
+        f"request Go\nservice S:\n    {long}: R = R(1, 2)\n    a: Twins = Twins(3, 4)\n"
+        f"    a__view: int\n    operation f(): a__view += {long}.{long}a + a.x\n"
+        "role N:\n    async on request Go: await S.f()\n"
+    )
+    assert run(of_text(text, "S"), url, ("f",)) == []
+    rows = [row for name in view_names(url) for row in view(url, name)]
+    assert len(rows) == 3
+    assert {long[:63]: 1, f"{long[:61]}_2": 2} in rows
+    assert {"value": 4} in rows
+    assert {"value": "[3,4]" if url.startswith("sqlite") else [3, 4]} in rows
+
+
+def test_an_existing_database_gets_its_views(url, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(database, "refresh_views", lambda *_: None)
+        run(shop(), url, ("note", "a", 1))
+    assert view_names(url) == set()
+    sql(url, "CREATE VIEW readable__shop__total__view AS SELECT 99 AS mine")
+    (warning,) = run(shop(), url)
+    assert warning["views"] == ["readable__shop__total__view"]
+    assert (values(url, "open"), values(url, "total")) == ([("a",)], [(99,)])
+    sql(url, "DROP VIEW readable__shop__total__view")
+    assert (run(shop(), url), values(url, "total")) == ([], [(5,)])
+
+
+@pytest.mark.ci
+def test_the_views_follow_upgrades(url, tmp_path):
+    signed = edited(
+        changes.FIELD,
+        ("boxes: int = 1", "boxes: int = 9"),
+        ("Card(worth: int)", "Card(worth: int, signed: bool = true)"),
+        ("Card(2)", "Card(2, true)"),
+        ("tags", "labels"),
+    )
+    first, second, third = (
+        declared(one, "Shop") for one in modules(tmp_path, changes.ORDERS, changes.FIELD, signed)
+    )
+    run(first, url, ("place", "a", 0), ("place", "b", 0))
+    old = view(url, "orders__shop__orders__view")
+    run(second, url, ("change", "b"))
+    run(first, url)
+    grown = [old[0] | {"boxes": 1}, old[1] | {"boxes": 3}]
+    assert view(url, "orders__shop__orders__view") == grown
+    assert [row["key_colour"] for row in view(url, "orders__shop__tags__view")] == [7, 7, 8]
+    assert run(third, url) == []
+    expected = [row | {"gift_card_signed": True} for row in grown]
+    assert view(url, "orders__shop__orders__view") == expected
+    sql(url, "DROP TABLE orders__shop__tags")
+    assert "orders__shop__tags__view" not in view_names(url)
+
+
+@pytest.mark.ci
+def test_readers_keep_their_rights_and_never_stop_an_upgrade(tmp_path):
+    url = shared().database()
+    versions = modules(tmp_path, changes.ORDERS, changes.MIGRATION, proved="stop")
+    old, new = (declared(one, "Shop") for one in versions)
+    run(old, url, ("place", "a", 0))
+    total = "orders__shop__total__view"
+    reader = f"Reader {uuid4().hex}"
+    sql(url, f'CREATE ROLE "{reader}"; GRANT SELECT ON {total} TO "{reader}"')
+    sql(url, f"CREATE VIEW report AS SELECT * FROM {total}")
+    (warning,) = run(new, url, ("place", "b", 0))
+    assert (warning["views"], "depend" in warning["reason"]) == ([total], True)
+    sql(url, "DROP VIEW report")
+    with psycopg.connect(url) as busy:
+        busy.execute(f"LOCK {total} IN ACCESS SHARE MODE")
+        assert [one["views"] for one in run(new, url)] == [[total]]
+    assert run(new, url) == []
+    assert view(url, total) == [{"tenths": 20}]
+    assert sql(url, f"SELECT has_table_privilege('{reader}', '{total}', 'SELECT')") == [(True,)]
