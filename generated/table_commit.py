@@ -51,6 +51,15 @@ __all__ = [
     "ORDEREDS", "TIMERS", "SINGLE", "NEVER_CRASHES", "GIVEN_UP", "PAUSES", "VOLATILE_OUTPUTS",
     "SENDS", "SERVICES", "NEEDS_CLUSTER", "TASKS", "CALLS", "AWAIT_LINES", "FRESH", "FIXED_ROLES",
     "TYPES",
+    # What calls to services become.
+    "WriterPublishAwaits", "WriterTableCurrentCall", "WriterTableCurrentRuns",
+    "TableCurrentReturns", "WriterTableCurrentAnswered", "WriterTableCurrentUnknown",
+    "WriterTablePutCall", "WriterTablePutRuns", "TablePutReturns", "WriterTablePutAnswered",
+    "WriterTablePutUnknown", "WriterTableSwapCall", "WriterTableSwapRuns", "TableSwapReturns",
+    "WriterTableSwapAnswered", "WriterTableSwapUnknown", "WriterTableDeleteCall",
+    "WriterTableDeleteRuns", "TableDeleteReturns", "WriterTableDeleteAnswered",
+    "WriterTableDeleteUnknown", "WriterTablePutDelayed", "TablePutLands", "WriterTableSwapDelayed",
+    "TableSwapLands", "WriterTableDeleteDelayed", "TableDeleteLands",
 ]  # fmt: skip
 
 PROTOCOL: Final = "TableCommit"

@@ -56,6 +56,14 @@ __all__ = [
     "MESSAGES", "REQUESTS", "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS", "RECORDS", "ORDEREDS",
     "TIMERS", "SINGLE", "NEVER_CRASHES", "GIVEN_UP", "PAUSES", "VOLATILE_OUTPUTS", "SENDS",
     "SERVICES", "NEEDS_CLUSTER", "TASKS", "CALLS", "AWAIT_LINES", "FIXED_ROLES", "TYPES",
+    # What calls to services become.
+    "ShopPayAwaits", "ShopQueryAwaits", "ShopPaymentsChargeCall", "ShopPaymentsChargeRuns",
+    "PaymentsChargeReturns", "ShopPaymentsChargeAnswered", "ShopPaymentsChargeUnknown",
+    "ShopDatabaseRecordCall", "ShopDatabaseRecordRuns", "DatabaseRecordReturns",
+    "ShopDatabaseRecordAnswered", "ShopDatabaseRecordUnknown", "ShopDatabaseLookupCall",
+    "ShopDatabaseLookupRuns", "DatabaseLookupReturns", "ShopDatabaseLookupAnswered",
+    "ShopDatabaseLookupUnknown", "ShopPaymentsChargeDelayed", "PaymentsChargeLands",
+    "ShopDatabaseRecordDelayed", "DatabaseRecordLands",
 ]  # fmt: skip
 
 PROTOCOL: Final = "Checkout"

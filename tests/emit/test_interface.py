@@ -54,7 +54,8 @@ def test_exports_docstrings_and_tables(built):
     exec(text, names)
     assert names["__all__"][:4] == ["Key", "Add", "Added", "StoreAdapter"]
     assert {"Writer", "Cluster", "Send", "ROLES"} <= set(names["__all__"]) <= names.keys()
-    assert not [name for name in names["__all__"] if name.startswith(("WriterStore", "_"))]
+    assert set(re.findall(r"^class ([^_]\w*)", text, re.MULTILINE)) <= set(names["__all__"])
+    assert not [name for name in names["__all__"] if name.startswith("_")]
     assert "About the service." in names["StoreAdapter"].__doc__
     assert "About the procedure." in text
     assert "safety stored:\n# About the claim.\n" in text

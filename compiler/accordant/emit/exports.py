@@ -16,12 +16,13 @@ _DEFINITION: Final = re.compile(r"(?:class|def) (?!_)(\w+)|(?!_)(\w+): ")
 
 
 def exports(protocol: checked.Protocol, names: Names, body: Iterable[str]) -> list[str]:
-    """Return `__all__` for the lines of a module. It leaves out what calls to services become."""
+    """Return `__all__` for the lines of a module: every public name, as `import *` had it."""
     hidden = {name for call in protocol.calls for name in events(call).values()}
     signatures: list[checked.Request | checked.Output] = [*protocol.requests, *protocol.outputs]
     internal = {names.signature(one) for one in signatures if one.name in hidden}
     internal.update(names.type(enum) for enum in protocol.enums if "." in enum.name)
-    defined = [name for name in _defined(body) if name not in internal]
+    public = list(_defined(body))
+    defined = [name for name in public if name not in internal]
     own = {names.signature(one) for one in signatures}
     own.update(names.question(question) for question in protocol.questions)
     types: list[Type] = [*protocol.opaques, *protocol.ordereds, *protocol.enums]
@@ -34,6 +35,7 @@ def exports(protocol: checked.Protocol, names: Names, body: Iterable[str]) -> li
         "__all__ = [",
         *_group("For applications.", [name for name in defined if name in own]),
         *_group("For drivers and tools.", [name for name in defined if name not in own]),
+        *_group("What calls to services become.", [name for name in public if name in internal]),
         "]  # fmt: skip",
     ]
 
