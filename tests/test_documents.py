@@ -59,7 +59,7 @@ CLAIMS = {
         "docs/verifying.md": "sh",
     },
     "tests/embedding/test_documentation.py": {"docs/embedding.md": "python=2 sh=2 toml=1"},
-    "tests/embedding/test_submit.py": {"docs/web-applications.md": "python=1"},
+    "tests/embedding/test_submit.py": {"docs/web-applications.md": "python=2"},
     "tests/emit/test_documentation.py": {"docs/generated-code.md": "python=2"},
     "tests/examples/test_documentation.py": {"docs/embedding.md#examples": "console"},
     "tests/conformance/test_command.py": {"docs/existing-code.md#logs": "console python=2"},

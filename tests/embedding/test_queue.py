@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 
 import pytest
+from accordant.pipeline.modules import module_of
 from accordant_runtime import (
     ConfigError,
     HostError,
@@ -16,6 +17,7 @@ from accordant_runtime import (
     start,
 )
 
+from tests.compiling import compile_text
 from tests.embedding.tallies import PATIENCE, Store, front, tally, until
 from tests.servers.postgresql import _free_port
 
@@ -171,3 +173,31 @@ def test_a_client_can_queue(tmp_path):
 def test_a_bad_limit_is_refused(option):
     with pytest.raises(ConfigError, match=next(iter(option))):
         front(Store(), **option)
+
+
+NAPS = """\
+protocol Naps
+record Item(key: int, count: int)
+request Nap(item: Item)
+output Busy
+service Store:
+    operation ping(): bool = true
+role Front:
+    async on request Nap(Item(key, _)) by key: await sleep(600000)
+    on request Nap(_): output Busy
+"""
+
+
+def test_a_task_that_is_kept_through_a_pause_is_listed_and_waited_for(tmp_path):
+    module = module_of(compile_text(NAPS).protocol)
+    nap = module.Nap(module.Item(1, 1))
+
+    async def main():
+        async with start(module, "f1", data=tmp_path, pause_on_stop=True) as node:
+            await node.request(nap)
+        async with start(module, "f1", data=tmp_path, pause_on_stop=True) as node:
+            with pytest.raises(Unavailable, match="its turn did not come"):
+                await node.call(nap, module.Busy, queue=True, timeout=0.05)
+            assert [task.awaits for task in node.health().tasks] == ["sleep"]
+
+    asyncio.run(main())

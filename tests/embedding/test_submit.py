@@ -268,6 +268,57 @@ def test_other_programs_insert_rows_and_bad_ones_hold_up_nothing(database, capsy
     asyncio.run(main())
 
 
+def test_no_error_in_decoding_a_row_ends_the_node(database, monkeypatch):
+    def from_row(codec, name, fields):
+        raise OverflowError("before \0 after" + "x" * 10_000)
+
+    monkeypatch.setattr(submissions.SubmissionCodec, "from_row", from_row)
+
+    async def main():
+        async with database.front(Store(), submission_attempts=1) as node:
+            database.submit(node, tally().Add("k"))
+            await until(lambda: node.health().set_aside == 1)
+
+    asyncio.run(main())
+    [(error,)] = database.rows("error")
+    assert r"before \x00 after" in error
+    assert len(error) < 2000
+
+
+def test_a_round_does_not_read_a_whole_backlog_and_reaches_suspects(sqlite, tmp_path):
+    with closing(SubmissionTable(TABLE, sqlite.url, tmp_path)) as table:
+        table.open()
+        sqlite.sql(
+            "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000) "
+            f"INSERT INTO {TABLE} (request, due) SELECT 'waiting', 2 FROM n"
+        )
+        instructions = []
+        table._database._file.connection.set_progress_handler(lambda: instructions.append(1), 1)
+        work = Round((), (), (), 60, 2, True)
+        assert len(table.exchange(work)) == 2
+        assert 0 < len(instructions) < 5000
+        sqlite.sql(f"INSERT INTO {TABLE} (request, due, attempts, claim) VALUES ('old', 1, 3, 'x')")
+        assert [claim.request for claim in table.exchange(work)] == ["waiting", "waiting", "old"]
+
+
+def test_a_table_that_another_node_has_made_anew_is_used(sqlite, tmp_path, monkeypatch):
+    monkeypatch.setattr(submissions, "_COUNT_EVERY", 0.01)
+
+    async def main():
+        store = Store()
+        async with sqlite.front(store) as node:
+            old = node.host.submissions.target
+            [(create,)] = sqlite.sql(f"SELECT sql FROM sqlite_master WHERE name = '{TABLE}'")
+            with sqlite.transaction() as connection:
+                create = create.replace(old.instance, "abc")
+                connection.executescript(f"BEGIN IMMEDIATE; DROP TABLE {TABLE}; {create}; COMMIT")
+            await until(lambda: node.host.submissions.target != old)
+            sqlite.submit(node, tally().Add("k"))
+            assert (await store.next()).key == "k"
+
+    asyncio.run(main())
+
+
 def test_an_old_claim_changes_no_row(database, tmp_path):
     """SQLite gives the new row the id of the deleted one."""
 
@@ -502,3 +553,40 @@ def test_django(kind, tmp_path):
     command = [sys.executable, "-c", DJANGO, database.url, json.dumps(settings)]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=300)
     assert done.stdout.split("\n") == ["100%", "100%", ""], done.stderr
+
+
+DJANGO_TESTS = """
+import django
+from django.conf import settings
+from django.db import transaction
+from django.test import TransactionTestCase
+from django.test.runner import DiscoverRunner
+
+class Orders(TransactionTestCase):
+    def setUp(self):
+        front()
+    def tearDown(self):
+        front().close()
+        front.cache_clear()
+    def test_first(self):
+        with transaction.atomic():
+            front().submit(jobs.Enqueue("order"), connection)
+        self.assertEqual(next(front().outputs(timeout=60)).job, "order")
+    test_second = test_first
+
+database = {"ENGINE": "django.db.backends.sqlite3", "NAME": "real.db", "TEST": {"NAME": "test.db"}}
+settings.configure(DATABASES={"default": database | {"OPTIONS": {"transaction_mode": "IMMEDIATE"}}})
+django.setup()
+raise SystemExit(DiscoverRunner().run_tests(["__main__"]))
+"""
+
+
+@pytest.mark.ci
+def test_the_manual_on_tests_in_django(tmp_path):
+    program = f"import sys\nsys.path.append({str(ROOT)!r})\n"
+    program += block("docs/web-applications.md", "python", "@cache") + DJANGO_TESTS
+    command = [sys.executable, "-c", program]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=300)
+    assert done.returncode == 0, done.stderr
+    assert "Ran 2 tests" in done.stderr
+    assert not (tmp_path / "real.db").exists()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -9,13 +10,13 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from accordant.emit.open_roles import anonymous_roles
 from accordant.pipeline.modules import module_of
-from accordant_runtime import ConfigError, HostError, RequestError, ServiceError, start
+from accordant_runtime import ConfigError, HostError, HostOptions, RequestError, ServiceError, start
 from accordant_runtime.calls import node_roles
 from accordant_runtime.node_command.main import main as node_main
 
 from tests.command.running import run
 from tests.compiling import ROOT, compile_text
-from tests.embedding.tallies import SPEC, tally
+from tests.embedding.tallies import PATIENCE, SPEC, Store, tally
 
 
 class Echo:
@@ -55,6 +56,30 @@ def test_failures_reach_the_program():
         front.do(lambda: node.host.fail(ValueError("broken")))
     with pytest.raises(HostError, match="started already"):
         node.open()
+
+
+def test_a_database_in_memory_is_refused():
+    services = {"Store": "sqlite:///file:memorydb_default?mode=memory&cache=shared"}  # Django's
+    with pytest.raises(ServiceError, match="give a test database a file"):
+        start(tally(), role="Front", services=services).open()
+
+
+def test_a_queued_call_whose_event_loop_ends_may_have_run():
+    module = tally()
+    store = Store()
+    options = HostOptions(stop_timeout=0)
+    node = start(module, role="Front", services={"Store": store}, options=options)
+    with asyncio.Runner() as runner, ThreadPoolExecutor(1) as thread:
+
+        async def begin():
+            await node.__aenter__()
+            call = thread.submit(node.blocking.call, module.Add("k"), module.Added, queue=True)
+            await store.next()
+            return call
+
+        error = runner.run(begin()).exception(PATIENCE)
+        runner.run(node.__aexit__())
+    assert type(error) is HostError
 
 
 ROLES = """\
@@ -175,3 +200,46 @@ def test_each_child_of_a_fork_gets_its_own_node(tmp_path):
     command = [sys.executable, "-c", FORKS, str(tmp_path.resolve())]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=300)
     assert (done.returncode, done.stdout) == (0, "done\n"), done.stderr
+
+
+INHERITED = """
+import os, signal, sys, threading, time
+from accordant_runtime import start
+from accordant_runtime.host.logger import node_logger
+from generated import job_queue as jobs
+
+class SlowStream:
+    lock = threading.Lock()
+    def write(self, line):
+        with self.lock:
+            writing.set()
+            time.sleep(0.2)
+    def flush(self): pass
+
+os.chdir(sys.argv[1])
+os.mkdir("elsewhere")
+options = {"role": "Front", "services": {"Database": "sqlite:///app.db"}}
+front = start(jobs, **options).open()
+later = start(jobs, **options)
+inherited_name = later.id
+writing = threading.Event()
+threading.Thread(target=node_logger("n", stream=SlowStream()).info, args=["line"]).start()
+writing.wait()
+if (pid := os.fork()) == 0:
+    assert not SlowStream.lock.locked(), "the log's stream is locked"
+    assert signal.getsignal(signal.SIGTERM) == signal.SIG_DFL
+    os.chdir("elsewhere")
+    front.open()
+    assert not os.listdir(), "the child has another database"
+    with later as opened:
+        assert opened.id == opened.host.id != inherited_name
+    sys.exit()
+sys.exit(os.waitpid(pid, 0)[1] != 0)
+"""
+
+
+@pytest.mark.ci
+def test_a_child_keeps_the_database_but_no_lock_and_no_signal_handler(tmp_path):
+    command = [sys.executable, "-c", INHERITED, str(tmp_path)]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=300)
+    assert done.returncode == 0, done.stderr

@@ -14,7 +14,7 @@ from typing import Any, Final, Self, TypeVar, cast, overload
 
 from accordant_runtime.contract import Message
 from accordant_runtime.embedding.endpoint import TIMEOUT, Endpoint, Outputs
-from accordant_runtime.host.application import RequestError
+from accordant_runtime.host.application import HostError, RequestError
 from accordant_runtime.host.bridge import Where
 
 T = TypeVar("T")
@@ -22,6 +22,10 @@ T = TypeVar("T")
 GRACE: Final = 0.25
 """Seconds after a timeout for which a thread waits for the event loop's more precise error."""
 FORKED: Final = "{} belongs to the process that opened it; open it after the fork"
+
+
+class _ClosedDuringCall(RequestError):
+    """The event loop has ended before the work did. A request may have run."""
 
 
 def wait(
@@ -86,17 +90,22 @@ class Blocking:
         queue: bool = False,
     ) -> Any:
         """Submit a request and return its answer; see `Endpoint.call`."""
-        return self.run(
-            lambda: self._endpoint.call(
-                request,
-                answer,
-                where=where,
-                timeout=timeout,
-                wait_if_ignored=wait_if_ignored,
-                queue=queue,
-            ),
-            timeout,
-        )
+        try:
+            return self.run(
+                lambda: self._endpoint.call(
+                    request,
+                    answer,
+                    where=where,
+                    timeout=timeout,
+                    wait_if_ignored=wait_if_ignored,
+                    queue=queue,
+                ),
+                timeout,
+            )
+        except _ClosedDuringCall as error:
+            if queue:  # there, `RequestError` promises that the request has not run
+                raise HostError(f"{error}; the request may have run") from None
+            raise
 
     def outputs(
         self, *kinds: type, timeout: float | None = None, **options: Any
@@ -154,7 +163,7 @@ class Blocking:
                 "still take effect"
             )
         if future.cancelled():
-            raise RequestError(f"{self.id} was closed during the call")
+            raise _ClosedDuringCall(f"{self.id} was closed during the call")
         return future.result()
 
 

@@ -120,6 +120,7 @@ class BlockingNode(Blocking):
         except BaseException:
             self._thread.close()
             raise
+        self.id = node.id  # it is new if `start` was called before a fork
         termination.install()
         atexit.register(self._close_at_exit)
 

@@ -97,6 +97,8 @@ def start(
         options = replace(options, serve_clients=True)
     if node is None and options.stop_timeout is None:
         options = replace(options, stop_timeout=STOP_TIMEOUT)
+    # The child of a fork must find the same files, even if it changes its directory.
+    working_directory = Path.cwd() if node is None else None
 
     def make() -> tuple[Host, _Program]:
         name = anonymous.new_name() if node is None else node
@@ -105,7 +107,9 @@ def start(
         config = configuration(file, code)
         directory = None if data is None else Path(data)
         logger = node_logger(name, log_level)
-        return Host(code, name, config, directory, program, options=options, logger=logger), program
+        host = Host(code, name, config, directory, program, options=options, logger=logger)
+        host.working_directory = working_directory
+        return host, program
 
     return EmbeddedNode(*make(), make if node is None else None)
 
@@ -203,7 +207,9 @@ class EmbeddedNode(LocalNode):
         if self.loop is not None:
             raise HostError(f"{self.id} was started already; call `start` again")
         if self._make is not None and self._made_by != os.getpid():  # each child needs its own name
+            is_watched = self.host.is_watched
             self.host, self._program = self._make()
+            self.host.is_watched = is_watched
             self.id = self.host.id
         await self.host.start()
         self.loop, self.process = asyncio.get_running_loop(), os.getpid()

@@ -19,7 +19,6 @@ _TO_CLOSE: Final = 5.0
 """Seconds that a node gets to close everything, after the time for its tasks."""
 
 _nodes: Final[dict[Any, None]] = {}
-os.register_at_fork(after_in_child=_nodes.clear)
 
 
 def add(node: Any) -> None:
@@ -37,6 +36,19 @@ def install() -> None:
 def remove(node: Any) -> None:
     """Forget a node that has stopped."""
     _nodes.pop(node, None)
+    _uninstall()
+
+
+def _in_child() -> None:
+    """The child of a fork has no node yet, so SIGTERM ends it at once, even inside C code."""
+    _nodes.clear()
+    _uninstall()
+
+
+os.register_at_fork(after_in_child=_in_child)
+
+
+def _uninstall() -> None:
     if not _nodes and _is_main_thread() and signal.getsignal(signal.SIGTERM) is _terminate:
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
 

@@ -182,6 +182,8 @@ class Host:
         self._peers: Peers | None = None
         self._application_started = False
         self._failure: BaseException | None = None
+        self.working_directory: Path | None = None
+        """Where relative paths in the options start, if not in the current directory."""
         self.is_watched = False
         """Whether the program has called `wait` or read `failed`."""
         self.is_failure_known = False
@@ -323,6 +325,7 @@ class Host:
             ) from error
         if begins == "go on" and PAUSED in notes:
             resume(self.code, notes[PAUSED])
+            self.running_tasks.resume()
         incarnation = store.incarnation + 1
         instances = await self.service_calls.connect(
             self._cluster_config, self._data, notes, owners

@@ -7,11 +7,19 @@ whoever reads it may have gone.
 from __future__ import annotations
 
 import logging
+import os
 import sys
+import threading
 from contextlib import suppress
-from typing import Any, TextIO
+from typing import Any, Final, TextIO
 
 import structlog
+
+_writing: Final = threading.RLock()
+"""A fork waits for a line that is being written, or its child would inherit a locked stream."""
+os.register_at_fork(
+    before=_writing.acquire, after_in_parent=_writing.release, after_in_child=_writing.release
+)
 
 
 def node_logger(node: str, level: str = "info", stream: TextIO | None = None) -> Any:
@@ -43,7 +51,7 @@ class _Lines:
 
     def msg(self, line: str) -> None:
         """Write a line, if that is possible."""
-        with suppress(OSError):
+        with _writing, suppress(OSError):
             self._stream.write(f"{line}\n")
             self._stream.flush()
 

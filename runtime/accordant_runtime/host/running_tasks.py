@@ -67,8 +67,15 @@ class RunningTasks:
     def stepped(self, event: Message, effects: Effects) -> None:
         """Learn that a handler has taken an event."""
         run = self._tasks.run_of(event) or self._tasks.run_in(effects)
-        if run is None:
-            return
+        if run is not None:
+            self._update(run)
+
+    def resume(self) -> None:
+        """Find the tasks that the node has kept through a pause. Their age counts from now."""
+        for run in self._tasks.runs(self._host.code):
+            self._update(run)
+
+    def _update(self, run: tuple[Task, Values]) -> None:
         task, keys = run
         awaits = task.waits_at(self._host.code, keys)
         if awaits is None:

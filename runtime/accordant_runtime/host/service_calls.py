@@ -86,7 +86,9 @@ class ServiceCalls:
         check_names(module, config, options)
         self._seen = SeenStates(data, host.logger)
         for name in sorted(called):
-            place, directory, stand_in = locate(module, name, config, options, data)
+            place, directory, stand_in = locate(
+                module, name, config, options, data, host.working_directory
+            )
             self.places[name] = place, directory
             used = notes.get(INSTANCE + name)
             instance = None if used == options.rebind.get(name) else used

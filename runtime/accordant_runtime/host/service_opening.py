@@ -62,7 +62,12 @@ def check_names(module: Module, config: ClusterConfig, options: Options) -> None
 
 
 def locate(
-    module: Module, name: str, config: ClusterConfig, options: Options, data: Path
+    module: Module,
+    name: str,
+    config: ClusterConfig,
+    options: Options,
+    data: Path,
+    working_directory: Path | None,
 ) -> tuple[object, Path, Path | None]:
     """Return a service's place, the directory from which a relative path starts, and `stand_in`.
 
@@ -71,7 +76,7 @@ def locate(
     if name in options.services:
         if options.services[name] is None:
             raise ConfigError(f"{name} needs a URL or an adapter, not None")
-        return options.services[name], Path.cwd(), None
+        return options.services[name], working_directory or Path.cwd(), None
     directory = data.absolute().parent if config.path is None else config.path.parent
     if name in config.services:
         return config.services[name], directory, None

@@ -24,9 +24,8 @@ from typing import Any, Final, TypeVar
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 
 from accordant_runtime.calls import client_requests
-from accordant_runtime.codec import CodecError
 from accordant_runtime.contract import Message
-from accordant_runtime.host.application import HostError, RequestError
+from accordant_runtime.host.application import HostError
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.host.tasks import Origin
 from accordant_runtime.services.connection import ServiceError
@@ -56,6 +55,8 @@ _SLOW: Final = 5.0
 _MOST: Final = 1000
 _LONGEST_DELAY: Final = 300.0
 _COUNT_EVERY: Final = 5.0
+_COUNT_SHARE: Final = 0.02
+"""Counting reads the whole table, so a node spends at most this share of its time on it."""
 _LONGEST_PAUSE: Final = 10.0
 _LAST_ROUND: Final = 2.0
 
@@ -81,7 +82,8 @@ class Submissions:
         self._released: list[Release] = []
         self._wake = asyncio.Event()
         self._renewed = monotonic()
-        self._counted = -inf
+        self._next_count = -inf
+        self._earliest_count = -inf
         self._took_suspect = -inf
         self._outcomes = dict.fromkeys(("ended", "failed"), 0)
 
@@ -100,7 +102,7 @@ class Submissions:
         if chosen is not True:
             if not is_database(chosen):  # it is not shown, since it may have a password
                 raise ConfigError("submissions: give the URL of a SQLite or PostgreSQL database")
-            places = [(chosen, Path.cwd())]
+            places = [(chosen, host.working_directory or Path.cwd())]
         for place, directory in places:
             if is_database(place):
                 self._thread = _TableThread(
@@ -182,12 +184,19 @@ class Submissions:
         wanted = max(0, min(_AT_ONCE - recent, _MOST - len(self._attempts)))
         for claim in await self._exchange(thread, 0 if self._host.turns.closed else wanted):
             self._attempts[claim] = asyncio.create_task(self._attempt(claim)), monotonic()
-        if now >= self._counted + _COUNT_EVERY:
-            self._counted = now
-            self.counts = await thread.run(SubmissionTable.count)
+        if now >= max(self._next_count, self._earliest_count):
+            await self._count(thread)
         if self.problem is not None:
             self.problem = None
             self._host.logger.info("submitted requests can be run again", table=self._name)
+
+    async def _count(self, thread: _TableThread) -> None:
+        """Count the rows, and notice a table that another node has created anew."""
+        self.target = await thread.run(SubmissionTable.open)
+        began = monotonic()
+        self.counts = await thread.run(SubmissionTable.count)
+        self._next_count = began + _COUNT_EVERY
+        self._earliest_count = began + min((monotonic() - began) / _COUNT_SHARE, _LONGEST_DELAY)
 
     async def _exchange(self, thread: _TableThread, wanted: int) -> list[Claim]:
         """Store what has become of the claims, and return new ones."""
@@ -210,7 +219,7 @@ class Submissions:
         if work.takes_suspect:
             self._took_suspect = now
         if any(release.set_aside for release in work.released):
-            self._counted = -inf
+            self._next_count = -inf
         return claims
 
     def _report(self, error: Failure) -> None:
@@ -244,7 +253,7 @@ class Submissions:
             return
         try:
             request = self._decoded(claim)
-        except (CodecError, RequestError, RecursionError) as error:
+        except Exception as error:  # any program can write a row, and none may end a node
             self._fail(claim, "this version of the spec cannot take the row", str(error))
             return
         with host.callers.expect(request, (), None, False) as waiting:

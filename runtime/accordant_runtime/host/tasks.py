@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from dataclasses import dataclass, field
-from itertools import chain
 from typing import Any, Final
 
 from accordant_runtime.calls import Call, Calls, Values, fields
@@ -80,6 +79,7 @@ class Tasks:
         self._running: dict[tuple[Task, Values], Origin] = {}
         self._ending: list[Origin] = []
         self._starting: set[type] = set()  # the events that can start a task
+        self._starts: dict[Task, set[type]] = {}  # the same, by task
         self._with_unknown_keys: dict[Origin, None] = {}
         self._uncaught: dict[type, str] = {}
         self._module = module
@@ -94,7 +94,8 @@ class Tasks:
         module = self._module
         if task.request is not None:
             self._started_by.setdefault(task.request, []).append(task)
-        self._starting.update(_starting_events(module, role, name))
+        self._starts[task] = set(_starting_events(module, role, name))
+        self._starting.update(self._starts[task])
         caught = optional_set(module, "CAUGHT_CALLS")
         for site in Calls(module).sites.values():
             if (site.role, site.task) == (role, name):
@@ -133,14 +134,23 @@ class Tasks:
         task, count = found
         return task, fields(event)[:count]
 
-    def resume(self, code: Role) -> None:
-        """Find the runs that a node has kept through a pause."""
-        for task in chain.from_iterable(self._started_by.values()):
-            held = getattr(code, task.awaits) if task.by else [()]
-            for key in held:
-                keys = (key,) if len(task.by) == 1 else key
+    def runs(self, code: Role) -> Iterator[tuple[Task, Values]]:
+        """Yield the task and the keys of each run in a node's state."""
+        for task, count in dict(self._events.values()).items():
+            for key in getattr(code, task.awaits) if count else [()]:
+                keys = (key,) if count == 1 else key
                 if task.is_running(code, keys):
-                    self._running[task, keys] = Origin(None, task=task)
+                    yield task, keys
+
+    def resume(self, code: Role) -> None:
+        """Find the runs of requests that a node has kept through a pause."""
+        requests = set(self._module.REQUESTS.values())
+        for task, keys in self.runs(code):
+            if task.request is not None:
+                self._running[task, keys] = Origin(None, task=task)
+            elif not requests.isdisjoint(self._starts[task]):
+                self._running[task, keys] = origin = Origin(None, task=task)
+                self._with_unknown_keys[origin] = None
 
     def of(self, request: Message) -> list[Task]:
         """Return the tasks that requests of this class can start."""
@@ -161,7 +171,11 @@ class Tasks:
 
     def in_the_way(self, request: Message) -> list[Origin]:
         """Return the runs that may have the keys of a request."""
-        unknown = (run for run in self._with_unknown_keys if type(run.request) is type(request))
+        unknown = (
+            run
+            for run in self._with_unknown_keys
+            if run.task is not None and type(request) in self._starts[run.task]
+        )
         return [*self.running(request), *unknown]
 
     def caller_of(self, call: Call) -> tuple[Task, Values]:

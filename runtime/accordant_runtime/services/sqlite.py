@@ -142,7 +142,12 @@ def open_database(url: str, directory: Path) -> Database:
 
 def _path(url: str, directory: Path) -> Path:
     name = url.removeprefix("sqlite:///")
-    if name in (url, "", ":memory:") or "?" in name or "\0" in name:
+    if name == ":memory:" or "mode=memory" in name:
+        raise Unusable(
+            "its URL should be sqlite:///FILE, since nodes cannot share a database in memory; give "
+            "a test database a file too"
+        )
+    if name in (url, "") or "?" in name or "\0" in name:
         raise Unusable(
             "its URL should be sqlite:///FILE, without options; an absolute path makes four slashes"
         )

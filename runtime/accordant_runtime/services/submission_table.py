@@ -32,6 +32,8 @@ T = TypeVar("T")
 _PATIENCE: Final = 5.0
 """Seconds for which a transaction is repeated while the database is locked."""
 
+_ERROR_LENGTH: Final = 1000
+
 _SUSPECT: Final = "(claim IS NOT NULL AND attempts >= 3)"
 """Selects requests whose latest attempt was cut short, and which may be what ends their nodes."""
 
@@ -211,28 +213,36 @@ class SubmissionTable:
             self._database.run(statements)
         rows = self._due(f"NOT {_SUSPECT}", work.wanted) if work.wanted else []
         if work.wanted and work.takes_suspect:
-            rows += self._due(_SUSPECT, 1)
+            # In a backlog, only rows before those just found are searched, and not all of it.
+            is_backlog = len(rows) == work.wanted
+            rows += self._due(_SUSPECT, 1, int(rows[-1][-1]) - 1 if is_backlog else None)
         claims = [
             Claim(int(id), token_hex(8), int(attempts) + 1, request, fields)
-            for id, attempts, request, fields in rows
+            for id, attempts, request, fields, _ in rows
         ]
         if claims:
             self._database.run([self._claim(claim, work.lease) for claim in claims])
         return claims
 
-    def _is_due(self) -> str:
-        return f"NOT set_aside AND due <= {self._dialect.now}"
+    def _is_due(self, latest: str | None = None) -> str:
+        return f"NOT set_aside AND due <= {latest or self._dialect.now}"
 
-    def _due(self, condition: str, limit: int) -> Result:
+    def _due(self, condition: str, limit: int, latest: int | None = None) -> Result:
+        """Return rows that are due now, or that were at the earlier time `latest`."""
+        is_due = self._is_due()
+        values = [limit]
+        if latest is not None:
+            is_due = self._is_due("CAST($2 AS bigint)")
+            values.append(latest)
         # SQLite lets any value into any column, and a row must not keep others from being read.
         texts = "request, fields"
         if self._dialect is _SQLITE:
             texts = "CAST(request AS blob), CAST(fields AS blob)"
         rows = self._query(
-            f"SELECT id, CAST(attempts AS integer), {texts} FROM {self._table} "
-            f"WHERE {self._is_due()} AND {condition} "
+            f"SELECT id, CAST(attempts AS integer), {texts}, CAST(due AS bigint) AS since "
+            f"FROM {self._table} WHERE {is_due} AND {condition} "
             f"ORDER BY due LIMIT CAST($1 AS integer) {self._dialect.lock}",
-            limit,
+            *values,
         )
         return [tuple(map(_text, row)) for row in rows]
 
@@ -265,7 +275,8 @@ class SubmissionTable:
             change = "attempts = attempts - 1"
         else:
             change = f"error = $4, set_aside = {'true' if release.set_aside else 'false'}"
-            values.append(release.error.encode("ascii", "backslashreplace").decode())
+            text = release.error[:_ERROR_LENGTH].replace("\0", "\\x00")
+            values.append(text.encode("ascii", "backslashreplace").decode())
         return self._statement(
             f"UPDATE {self._table} SET claim = NULL, due = {self._dialect.now} + $3, {change} "
             "WHERE id = $1 AND claim = $2",
