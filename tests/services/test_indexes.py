@@ -203,6 +203,23 @@ def test_rows_that_are_written_by_hand_reach_the_indexes(url):
     asyncio.run(main())
 
 
+@pytest.mark.ci
+def test_several_connections_share_the_work(url, monkeypatch):
+    monkeypatch.setattr(index_rows, "WORK_AT_ONCE", 5)
+    rows = ", ".join(f"""('"{n}" ', '"{n}"', '"Waiting"')""" for n in range(100))
+
+    async def main():
+        async with AsyncExitStack() as stack:
+            connections = [
+                await stack.enter_async_context(opened(of_text(SMALL), url)) for _ in range(3)
+            ]
+            sql(url, f"INSERT INTO small__store__stage VALUES {rows}")
+            return await asyncio.gather(*(one.call("waiting", ()) for one in connections))
+
+    monkeypatch.delattr(Transaction, "scan")
+    assert asyncio.run(main()) == [100, 100, 100]
+
+
 def test_a_service_without_searches_keeps_its_format(tmp_path):
     url = f"sqlite:///{tmp_path}/s.db"
     call(of_text(), url, "add")

@@ -75,6 +75,7 @@ PATIENCE = 15.0
 
 _BATCH: Final = 128
 _MANY_STEPS: Final = 5
+_WORK_LOCKS: Final = {Way.SHARING_WORK: "share_work", Way.FINISHING_WORK: "finish_work"}
 
 _Answers: TypeAlias = Sequence[tuple[asyncio.Future[Any], object]]
 """Futures, each with its result or exception."""
@@ -236,7 +237,9 @@ class DatabaseConnection:
         self._habits = {}
         self._upkeep.layout.usual.clear()
         steps = 0
-        while self._upkeep.are_listed and self._commit(self._index_work):
+        while self._upkeep.are_listed and any(
+            self._commit(partial(self._index_work, way)) for way in _WORK_LOCKS
+        ):
             steps += 1
         if steps >= _MANY_STEPS:  # every search would pass the deleted work until the next vacuum
             with suppress(Failure):
@@ -248,11 +251,12 @@ class DatabaseConnection:
         self._compares = identity.format == INDEXED_FORMAT and not self._takes_turns
         self._overlaps_timed = self._compares and identity.timed is True
 
-    def _index_work(self, again: bool) -> _Draft[bool]:
+    def _index_work(self, way: Way, again: bool) -> _Draft[bool]:
         """Do some of the work that remains for the indexes; return whether there was any."""
-        way = Way.ALONE if again else Way.FOR_INDEXES
+        way = Way.ALONE if again else way
         begun = self._begin(iter(()), (), way, changes=False, compared=self._compares)
-        work = self._upkeep.next_work(begun.rows) if self._upkeep.are_listed else None
+        shares = way is Way.SHARING_WORK and self._compares
+        work = self._upkeep.next_work(begun.rows, shares=shares)
         if work is None:
             return Draft((False, self._marks.seen))
         compare = self._comparison(begun, work.footprint, {}, timed=False)
@@ -362,6 +366,7 @@ class DatabaseConnection:
             if identity.format == INDEXED_FORMAT and not was_indexed and not self._takes_turns:
                 create = self._database.sql["create_commits"].format
                 run([(create(self._commits, digest(self._commits)[:32]), ())])
+                run([sql("store_plainly", self._commits)])  # compressing them would take longer
             changes: Changes = {}
             if before is not None:
                 changes = migration_changes(self._database, self._declaration, before, identity)
@@ -432,8 +437,8 @@ class DatabaseConnection:
         first.append(sql("setup" if compared else "begin"))
         in_turn = way is Way.IN_TURN and not exclusive
         first += [sql("turn", self._commits)] if in_turn else []
-        if way is Way.FOR_INDEXES and compared:
-            first.append(sql("work_lock", self._commits))
+        if way in _WORK_LOCKS and compared:
+            first.append(sql(_WORK_LOCKS[way], self._commits))
         first.append(sql("exclusive" if exclusive else "shared"))
         since = sql("since", self._commits) if compared and not exclusive else None
         work = self._upkeep.layout.work_query() if searches else None

@@ -60,9 +60,9 @@ class Layout:
         """Return a statement on the table."""
         return statement(self.database, kind, self.table, *values)
 
-    def work_query(self) -> Statement:
+    def work_query(self, kind: str = "some") -> Statement:
         """Return the statement that reads the remaining work, and one row more than is done."""
-        return self.sql("some", *work_of(self.indexes.name), str(WORK_AT_ONCE + 1))
+        return self.sql(kind, *work_of(self.indexes.name), str(WORK_AT_ONCE + 1))
 
 
 def work_of(name: str) -> Range:

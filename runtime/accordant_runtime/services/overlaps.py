@@ -122,7 +122,8 @@ class Way(Enum):
 
     FREELY = "beside any others"
     IN_TURN = "after the others that take turns"
-    FOR_INDEXES = "after the others that do the indexes' remaining work"
+    SHARING_WORK = "beside the others that do the indexes' remaining work"
+    FINISHING_WORK = "after the others that do that work"
     ALONE = "with the service locked"
 
 

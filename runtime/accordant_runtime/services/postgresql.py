@@ -91,11 +91,15 @@ _OVERLAPS: Final = {
     # A crash empties the table, but it also ends all transactions that could need its rows.
     "create_commits": 'CREATE UNLOGGED TABLE IF NOT EXISTS "{0}" (number int8 CONSTRAINT "id${1}" '
     "PRIMARY KEY, reads text[], writes text[], starts text[], stops text[])",
+    "store_plainly": 'ALTER TABLE "{0}" ALTER reads SET STORAGE EXTERNAL, '
+    "ALTER writes SET STORAGE EXTERNAL",
     "check_commits": 'WITH old AS (DELETE FROM "{0}" WHERE false) '
     'INSERT INTO "{0}" SELECT * FROM "{0}" WHERE false',
     "since": 'SELECT coalesce(max(number), 0) FROM "{0}"',
     "commit_lock": f"SELECT pg_advisory_xact_lock({_LOCKS}, 0)",
-    "work_lock": f"SELECT pg_advisory_xact_lock({_LOCKS}, 2)",
+    "share_work": f"SELECT pg_advisory_xact_lock_shared({_LOCKS}, 2)",
+    "finish_work": f"SELECT pg_advisory_xact_lock({_LOCKS}, 2)",
+    "unclaimed": f"{SQL['some']} FOR UPDATE SKIP LOCKED",
     "turn": "SELECT set_config('lock_timeout', usual, true) FROM ("
     f"SELECT usual, pg_advisory_xact_lock({_LOCKS}, 1) FROM ("
     "SELECT usual, set_config('lock_timeout', '250ms', true) FROM ("
