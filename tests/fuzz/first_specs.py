@@ -10,8 +10,11 @@ class FirstSpec(DataSpec):
         if self.chance(0.5):
             return super().assignment(place)
         rows, count = self.table(place)
-        each, chosen, key = self.name("k"), self.name(), self.name("k")
-        own, number = f"{rows}[{each}]", self.value("int", place, 0)
+        each = self.name("k")
+        chosen = self.name()
+        key = self.name("k")
+        own = f"{rows}[{each}]"
+        number = self.value("int", place, 0)
         choice = self.random.choice(
             [
                 f"first {each} in {rows} by {own}.number",

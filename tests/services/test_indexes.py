@@ -85,7 +85,9 @@ def batch_of(service, random, values):
 @pytest.mark.ci_cases("sqlite-plain", "postgresql-long")
 @pytest.mark.parametrize("values", VALUES)
 def test_indexed_calls_return_what_scans_do(url, values, monkeypatch):
-    service, random, observed = built(), Random(1), Observed(monkeypatch)
+    service = built()
+    random = Random(1)
+    observed = Observed(monkeypatch)
 
     async def main():
         memory = Scanning(service)
@@ -115,10 +117,13 @@ def test_they_are_built_and_stay_right_beside_other_modules(url, most_work, monk
     monkeypatch.setattr(index_rows, "WORK_AT_ONCE", 4)
     monkeypatch.setattr(index_upkeep, "MOST_WORK", most_work)
     services = built(indexes=False), built(), upgraded(SEARCHES, NEXT)
-    random, observed, listed = Random(2), Observed(monkeypatch), []
+    random = Random(2)
+    observed = Observed(monkeypatch)
+    listed = []
 
     async def main():
-        connections, writes = [], []
+        connections = []
+        writes = []
         async with AsyncExitStack() as stack:
             for service in services:
                 connections.append(await stack.enter_async_context(opened(service, url)))
@@ -251,8 +256,10 @@ def served(machine, service, name, arguments):
 @pytest.mark.parametrize("keys", ["abcdefghijkl", (1, 1.0, True, 2, "2", 10, ("a",))])
 def test_replicas_with_and_without_indexes_stay_equal(keys, monkeypatch):
     monkeypatch.setattr(counted_tree, "WIDEST", 3)
-    random, observed = Random(3), Observed(monkeypatch)
-    indexed, scanning = machine_of(built()), machine_of(built(indexes=False))
+    random = Random(3)
+    observed = Observed(monkeypatch)
+    indexed = machine_of(built())
+    scanning = machine_of(built(indexes=False))
     scanning._indexes._searcher.failed = True
     for step in range(700):
         one = random_call(built(), random, keys)
@@ -267,8 +274,10 @@ def test_replicas_with_and_without_indexes_stay_equal(keys, monkeypatch):
 @pytest.mark.ci
 def test_on_raft_they_follow_the_writes_of_the_previous_version(monkeypatch):
     services = built(), upgraded(SEARCHES, NEXT)
-    random, observed = Random(4), Observed(monkeypatch)
-    indexed, scanning = machine_of(*services), machine_of(*services)
+    random = Random(4)
+    observed = Observed(monkeypatch)
+    indexed = machine_of(*services)
+    scanning = machine_of(*services)
     scanning._indexes._searcher.failed = True
     for _ in range(500):
         service = random.choice(services)
@@ -281,7 +290,9 @@ def test_on_raft_they_follow_the_writes_of_the_previous_version(monkeypatch):
 
 def test_a_counted_tree_agrees_with_a_sorted_list(monkeypatch):
     monkeypatch.setattr(counted_tree, "WIDEST", 3)
-    random, tree, ranks = Random(5), counted_tree.CountedTree(), {}
+    random = Random(5)
+    tree = counted_tree.CountedTree()
+    ranks = {}
     for step in range(3000):
         text, start, stop = (f"{random.randrange(200):03}" for _ in range(3))
         if text in ranks:
@@ -310,8 +321,10 @@ def test_positions_sort_as_their_values():
 
 @pytest.mark.ci_cases("sqlite")
 def test_a_search_reads_few_of_many_rows(url, monkeypatch):
-    service, scanned = built(), set()
-    stage, version = service.module.Stage.WAITING, service.module.Version(1)
+    service = built()
+    scanned = set()
+    stage = service.module.Stage.WAITING
+    version = service.module.Version(1)
     scan = Transaction.scan
 
     def scanning(rows, table, prefix):
@@ -325,7 +338,8 @@ def test_a_search_reads_few_of_many_rows(url, monkeypatch):
             writes += ("pair", (key, 1)), ("cell", (key, 1)), ("rate", (key, key, version))
             tasks += [asyncio.ensure_future(connection.call(*one)) for one in writes]
         await asyncio.gather(*tasks)
-        run, found = connection._database.run, Counter()
+        run = connection._database.run
+        found = Counter()
 
         def counting(statements):
             results = run(statements)
@@ -436,7 +450,8 @@ def test_the_validator_confirms_code_with_searches(text):
     ids=["unchanged", "query", "entry", "table"],
 )
 def test_an_edit_that_only_an_index_sees_is_not_validated(old, new, status, tmp_path):
-    spec, module = tmp_path / "p.accord", tmp_path / "p.py"
+    spec = tmp_path / "p.accord"
+    module = tmp_path / "p.py"
     spec.write_text(with_operation("any(due[k] <= n for k in open)"))
     accordant.build(spec, output=tmp_path, unproved=True)
     assert old in module.read_text()

@@ -85,7 +85,9 @@ async def overtaken(connection, paused, meanwhile):
 
     The third result says whether the call was repeated.
     """
-    gate, run, commits = Gate(connection), connection._database.run, count()
+    gate = Gate(connection)
+    run = connection._database.run
+    commits = count()
 
     def counting(statements):
         if statements and statements[-1][0] == "COMMIT" and len(statements) > 1:
@@ -221,11 +223,14 @@ def disturb(connection, random):
 
 
 def history(calls, seed=0):
-    random, numbers, made = Random(seed), count(1), {}
+    random = Random(seed)
+    numbers = count(1)
+    made = {}
 
     async def worker(connection):
         for _ in range(calls):
-            job, time_ = random.randrange(8), random.randrange(-5, 20)
+            job = random.randrange(8)
+            time_ = random.randrange(-5, 20)
             name, *arguments = random.choice(
                 [
                     ("add", job, time_),
@@ -235,7 +240,8 @@ def history(calls, seed=0):
                     ("overdue",),
                 ]
             )
-            number, began = next(numbers), time.time() * 1000
+            number = next(numbers)
+            began = time.time() * 1000
             with suppress(Unknown):
                 result = await connection.call(name, (number, *arguments))
                 made[number] = result, began, time.time() * 1000

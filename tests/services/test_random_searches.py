@@ -43,7 +43,8 @@ SIGNS = ("<", "<=", ">", ">=", "=", "!=")
 
 def condition(random, stored, depth):
     own = stored if random.random() < 0.7 else random.choice(STORED)
-    given, sign = random.choice(GIVEN), random.choice(SIGNS)
+    given = random.choice(GIVEN)
+    sign = random.choice(SIGNS)
     if not depth:
         return random.choice(
             [
@@ -63,7 +64,8 @@ def condition(random, stored, depth):
 
 def search(random):
     """Return the result type and the body of an operation."""
-    stored, source = random.choice(STORED), random.choice(SOURCES)
+    stored = random.choice(STORED)
+    source = random.choice(SOURCES)
     test = condition(random, stored, random.choice((0, 0, 1, 1, 2)))
     key = random.choice(
         (stored, stored, f"({stored}, k)", f"(b[k], {stored})", f"x - ({stored})", "0")
@@ -107,15 +109,18 @@ def spec_of(random, searches):
     ],
 )
 def test_indexed_and_scanning_searches_agree(seed, monkeypatch):
-    random, observed = Random(seed), Observed(monkeypatch)
+    random = Random(seed)
+    observed = Observed(monkeypatch)
     text = spec_of(random, 20)
     service = built(text)
     assert len(service.module.Store._INDEXES["indexes"]) > 8
-    indexed, scanning = machine_of(service), machine_of(service)
+    indexed = machine_of(service)
+    scanning = machine_of(service)
     scanning._indexes._searcher.failed = True
     for _ in range(1000):
         name = random.choice([*service.operations, *("w0", "w0", "w1", "w2") * 2])
-        x, y = random.randrange(-3, 6), random.randrange(-3, 6)
+        x = random.randrange(-3, 6)
+        y = random.randrange(-3, 6)
         arguments = x, y, random.choice((None, random.randrange(-3, 6)))
         expected = served(scanning, service, name, arguments)
         observed.scanning.clear()

@@ -250,7 +250,9 @@ class Terms:
     def comparison(self, node: Expression) -> Comparison:
         """Return a comparison with its stored terms on the left. Raises `NoIndex`."""
         assert isinstance(node, checked.Compare)
-        own, operator, given = node.left, node.operator, node.right
+        own = node.left
+        operator = node.operator
+        given = node.right
         if isinstance(own.type, IntType):
             left, right = self.split(checked.Arithmetic("-", own, given, node.span))
             if left.added:

@@ -165,7 +165,8 @@ def _serves(index: Index, wanted: Index) -> bool:
 
 
 def _membership(index: Index) -> Expression:
-    source, span = index.source, index.source.span
+    source = index.source
+    span = index.source.span
     assert source.role is not None
     whole = checked.Read(checked.SelfNode(source.role, span), source, span)
     collection = terms.looked_up(whole, index.row[:-1])

@@ -90,7 +90,8 @@ def _inlined(names: Names, let: object, rest: Statements) -> Statements | None:
         and isinstance(let.value, checked.SetOf | checked.Keys | checked.Changed)
     ):
         return None
-    value, number = let.value, let.pattern.binding.number
+    value = let.value
+    number = let.pattern.binding.number
     if any(asks(value)) or is_used_after_write(rest, number, variables_read((value,))):
         return None
 

@@ -609,7 +609,8 @@ class DatabaseConnection:
         declaration = self._declaration
         plain = self._plain
         habits = dict[str, set[Read]]()
-        rows, upkeep = begun.rows, self._upkeep
+        rows = begun.rows
+        upkeep = self._upkeep
         code = Loader(declaration, self._tables, rows).code
         entries = IndexRows(upkeep.layout, rows, begun.work, reserves=reserves)
         searcher = Searcher(upkeep.indexes, entries, code)

@@ -150,7 +150,8 @@ class IndexRows:
         """From the second group of an index on, guess the next ones, and read them together."""
         if not values:
             return
-        indexes, asked = self._layout.indexes, self._groups[index.number, counting]
+        indexes = self._layout.indexes
+        asked = self._groups[index.number, counting]
         if (own := indexes.group_text(index, values)) in asked:
             return
         guesses = [
@@ -219,7 +220,8 @@ class IndexRows:
             digits = len(entry.key) if index.counts == "ranges" else 0
             for length in range(digits + 1):
                 steps[self._counter(entry.group + entry.key[:length])] += step
-        gone, kept = list(self._done or ()), []
+        gone = list(self._done or ())
+        kept: list[tuple[str, str, str]] = []
         for at, (index, entry) in sorted(self._changed.items()):
             if at in self._stored and self._stored[at] == entry:
                 self.footprint.reads.add(at)
@@ -262,7 +264,8 @@ class IndexRows:
 
     def _load(self, index: Index, ranges: Sequence[Range], limit: int) -> None:
         """Read the first entries of some ranges, and all whose positions are cut like the last."""
-        sql, ranges = self._layout.sql, [*map(widened, ranges)]
+        sql = self._layout.sql
+        ranges = [*map(widened, ranges)]
         results = self._layout.database.run([sql("page", *one, str(limit)) for one in ranges])
         for (start, stop), result in zip(ranges, results, strict=True):
             if len(result) < limit:
@@ -330,8 +333,10 @@ class IndexRows:
                 self._stored[row[0]] = self._decoded(counted[row[0]][0], *row)
         for at, (index, new) in counted.items():
             if (old := self._stored[at]) != new:
-                yield from [(index, old, -1)] if old else []
-                yield from [(index, new, 1)] if new else []
+                if old is not None:
+                    yield index, old, -1
+                if new is not None:
+                    yield index, new, 1
 
 
 def written_changes(tables: Mapping[str, Table], work: Result) -> list[Change]:

@@ -107,7 +107,8 @@ class IndexUpkeep:
         self, before: Identity | None, after: Identity, *, migrated: bool = False
     ) -> list[Statement]:
         """Return the statements that create and drop indexes as the identity says."""
-        layout, name = self.layout, self.indexes.name
+        layout = self.layout
+        name = self.indexes.name
         had = set(before.listed_indexes if before else ())
         kept = set() if migrated else had.intersection(after.listed_indexes)
         is_new = name in after.listed_indexes and name not in kept
@@ -135,7 +136,8 @@ class IndexUpkeep:
 
     def triggers(self, identity: Identity) -> list[Statement]:
         """Return the statements that create the missing triggers, in an open transaction."""
-        database, own = self.layout.database, identity.listed_indexes.get(self.indexes.name)
+        database = self.layout.database
+        own = identity.listed_indexes.get(self.indexes.name)
         tables = (
             {one: variable_table(self._declaration, one) for one in own.variables} if own else {}
         )
@@ -185,7 +187,8 @@ class IndexUpkeep:
 
     def abandoned(self) -> list[str]:
         """Return the names of the indexes that have too much work, in an open transaction."""
-        layout, names = self.layout, list(self._listed)
+        layout = self.layout
+        names = list(self._listed)
         queries = [layout.sql("beyond", *index_rows.work_of(n), str(MOST_WORK)) for n in names]
         return [n for n, rows in zip(names, layout.database.run(queries), strict=True) if rows]
 
@@ -220,7 +223,8 @@ class IndexUpkeep:
 
     def _next_rows(self, code: Any, building: Sequence[str]) -> tuple[list[Change], Statement]:
         """Return the next rows of a source, and the statement that records how far they go."""
-        layout, most = self.layout, index_rows.WORK_AT_ONCE
+        layout = self.layout
+        most = index_rows.WORK_AT_ONCE
         place: Any = loads(building[2])
         variable, start = place
         table = layout.tables[variable]

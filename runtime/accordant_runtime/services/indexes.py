@@ -137,7 +137,8 @@ class Indexes(Sequence[Index]):
         """Return the entry that a row has in the state of some code."""
         if (found := getattr(code, index.entry)(*row)) is None:
             return None
-        group, key = self.group_text(index, found[0]), self.key_text(index, found[1])
+        group = self.group_text(index, found[0])
+        key = self.key_text(index, found[1])
         tie = positions.tie_text(self._ties[index.ties](row[-1]))
         outer = positions.key_text(self._canonical(row[:-1])) if len(row) > 1 else ""
         return Entry(row, group + key + tie + outer, group, key)
@@ -214,7 +215,8 @@ class Searcher:
         """Bring the indexes up to date with the state of the code, given the rows that differ."""
         if self.failed:
             return
-        indexes, store = self._indexes, self._store
+        indexes = self._indexes
+        store = self._store
         try:
             for index in indexes.helpers_first if only is None else only:
                 if rows := list(dict.fromkeys(self._affected(index, changes))):

@@ -106,7 +106,8 @@ def comparison(
     `announced` if it must leave its footprint even without writes.
     """
     ranges = own.merged_ranges()
-    starts, stops = [one.start for one in ranges], [one.stop for one in ranges]
+    starts = [one.start for one in ranges]
+    stops = [one.stop for one in ranges]
     writes = {name[:LONGEST] for name in own.writes}
     reads = [*({name[:LONGEST] for name in own.reads} - writes)]
     given = reads, [*writes], starts, stops

@@ -96,12 +96,12 @@ _OVERLAPS: Final = {
     "check_commits": 'WITH old AS (DELETE FROM "{0}" WHERE false) '
     'INSERT INTO "{0}" SELECT * FROM "{0}" WHERE false',
     "since": 'SELECT coalesce(max(number), 0) FROM "{0}"',
-    "commit_lock": f"SELECT pg_advisory_xact_lock({_LOCKS}, 0)",
-    "share_work": f"SELECT pg_advisory_xact_lock_shared({_LOCKS}, 2)",
-    "finish_work": f"SELECT pg_advisory_xact_lock({_LOCKS}, 2)",
+    "commit_lock": f"SELECT pg_advisory_xact_lock({_LOCKS}, hashtext('commit'))",
+    "share_work": f"SELECT pg_advisory_xact_lock_shared({_LOCKS}, hashtext('work'))",
+    "finish_work": f"SELECT pg_advisory_xact_lock({_LOCKS}, hashtext('work'))",
     "unclaimed": f"{SQL['some']} FOR UPDATE SKIP LOCKED",
     "turn": "SELECT set_config('lock_timeout', usual, true) FROM ("
-    f"SELECT usual, pg_advisory_xact_lock({_LOCKS}, 1) FROM ("
+    f"SELECT usual, pg_advisory_xact_lock({_LOCKS}, hashtext('turn')) FROM ("
     "SELECT usual, set_config('lock_timeout', '250ms', true) FROM ("
     "SELECT current_setting('lock_timeout') AS usual OFFSET 0) AS a OFFSET 0) AS b OFFSET 0) AS c",
     # The parameters are reads, writes, starts, stops, since, timed and kept. The cast raises.
