@@ -3,6 +3,7 @@
 import pytest
 from accordant.diagnostics import SpecError
 from accordant.model.term import symbols_of
+from accordant.model.text import show_term
 from accordant.modelcheck.search import Search
 from accordant.pipeline import upgrade_modes
 from accordant.upgrade import compose
@@ -305,3 +306,10 @@ def test_the_verdicts_pass_the_independent_checks(tmp_path, name, verdict):
     assert f"{verdict}: Orders" in result.out
     meets = "an old node meets a stored value that its version lacks" in result.out
     assert meets == (name in ("MEMBER", "CASE", "FIELD"))
+
+
+def test_the_lemma_on_old_rows_reads_each_row_once():
+    system = composed("rolling", ORDERS, changes.UNUSED_FIELD)
+    (lemma,) = (one for one in system.lemmas if one.name.startswith("Shop_orders_"))
+    formula = system.extended([lemma]).model.properties[-1].formula
+    assert show_term(formula).count("Shop.orders(") == 1

@@ -149,8 +149,11 @@ class Structure:
     def _old_values(self) -> Iterator[tuple[str, Expression]]:
         """The variables of an old node have values of the old types."""
         pairing = self._pairing
+        unversioned = {r.type.name for r in self._composed.roles if r.service} - {*self._migrated}
         for (role, name), before in variables_of(pairing.old).items():
             pair = pairing.pairs.get((role, name))
+            if role in unversioned:
+                continue
             if not role or pair is None or pair.old is None or before.role is None:
                 continue
             node, entry = self._local("n", before.role, before.span), terms.entries(before.type)[1]
