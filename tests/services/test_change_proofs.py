@@ -313,3 +313,24 @@ def test_the_lemma_on_old_rows_reads_each_row_once():
     (lemma,) = (one for one in system.lemmas if one.name.startswith("Shop_orders_"))
     formula = system.extended([lemma]).model.properties[-1].formula
     assert show_term(formula).count("Shop.orders(") == 1
+
+
+@pytest.mark.parametrize(
+    ("update", "is_kept"),
+    [("row.done := true", True), ("row := Row(true, 0)", False)],
+    ids=["field", "whole"],
+)
+def test_a_late_update_of_a_field_keeps_the_added_ones(update, is_kept):
+    old = (
+        "protocol P\nrecord Row(done: bool, size: int)\nrequest Go\nservice S:\n    row: Row\n"
+        f"    operation f(): {update}\n"
+        "role N:\n    async on request Go: await S.f()\n"
+    )
+    new = edited(
+        old,
+        ("size: int)", "size: int, fee: int = 0)"),
+        ("    row: Row\n", "    row: Row\n    paid: bool\n"),
+        (update, "\n        row.fee := 5\n        paid := true"),
+    )
+    system = composed("stop", old, f"{new}safety charged: S.paid implies S.row.fee = 5\n")
+    assert is_proved(system) == is_kept

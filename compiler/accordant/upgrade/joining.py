@@ -24,6 +24,7 @@ from accordant.upgrade.pairing import Operation, Pairing, periodic, state_variab
 from accordant.upgrade.programs import Programs
 from accordant.upgrade.renaming import Translation, owner_of
 from accordant.upgrade.result import Incompatible, Key, Kind, Lemma, Mode, Step, incompatible
+from accordant.upgrade.service_updates import keeping_added_fields
 from accordant.upgrade.texts import Block, Spec
 from accordant.upgrade.views import View, viewed
 
@@ -380,6 +381,8 @@ class Joining:
             roles[name].handlers if name in roles else () for roles in (self._olds, self._news)
         )
         olds = [pairing.from_old.handler(role.type, handler) for handler in before]
+        if role.service:
+            olds = [keeping_added_fields(handler, pairing.extension) for handler in olds]
         news = viewed(
             tuple(pairing.from_new.handler(role.type, h) for h in after), views, self._numbers
         )
