@@ -41,6 +41,30 @@ def test_the_former_flag_for_the_time_limit_is_an_alias(command: str) -> None:
     assert 7 in vars(new).values()
 
 
+@pytest.mark.parametrize(
+    ("command", "old", "new"),
+    [
+        ("verify x {}", "--check", "--recheck"),
+        ("build x {}", "--check", "--dry-run"),
+        ("fmt x {}", "--check", "--dry-run"),
+        ("simulate x {} off", "--check", "--evaluate"),
+        ("torture x {} 7", "--check-seconds", "--validation-timeout"),
+    ],
+)
+def test_a_flag_that_was_named_check_keeps_that_name_as_an_alias(command, old, new):
+    def parsed(text):
+        return vars(command_line().parse_args(text.split()))
+
+    assert parsed(command.format(old)) == parsed(command.format(new))
+    assert parsed(command.format(new)) != parsed(command.partition("{")[0])
+
+
+def test_the_help_leads_with_the_five_commands_that_everyone_needs():
+    first_group = command_line().format_help().split("\n\n")[2]
+    names = re.findall(r"(?m)^  (\S+)", first_group)
+    assert names == ["init", "verify", "simulate", "build", "node"]
+
+
 def test_every_command_that_gives_a_verdict_has_a_time_limit() -> None:
     flags = {n: {f for a in options(p) for f in a.option_strings} for n, p in commands().items()}
     assert [
@@ -255,7 +279,7 @@ def test_the_help_of_verify_lists_every_exit_code(capsys: pytest.CaptureFixture[
 @pytest.mark.parametrize(
     ("command", "terms"),
     [
-        ((), ("SMT proof", "inductive invariants", "explicit-state model", "trace validation")),
+        ((), ("async handlers", "services", "inductive invariants", "trace validation")),
         (("verify",), ("SMT solver", "inductive invariants", "liveness", "counterexample")),
         (("infer",), ("inductive invariants",)),
         (("explore",), ("explicit-state model checking", "symmetry reduction")),

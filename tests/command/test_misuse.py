@@ -189,7 +189,7 @@ def test_a_module_of_another_spec_than_there_is_now(work: Path, module: str) -> 
     (work / "once.accord").unlink()
     missing = run("simulate", module, "--seeds", "1")
     assert missing.code == 2
-    assert "name it with --spec, or run without checks with --check off" in missing.err
+    assert "name it with --spec, or run without checks with --evaluate off" in missing.err
     named = run("simulate", module, "--seeds", "1", "--spec", ROOT / "specs/paxos.accord")
     assert named.code == 2
 

@@ -309,7 +309,12 @@ def add_torture(
     )
     parser.flag("--no-trace", "skip trace recording and trace validation")
     parser.add_argument(
-        "--check-seconds", type=seconds, metavar="S", help="time limit for trace validation alone"
+        "--validation-timeout",
+        "--check-seconds",
+        dest="check_seconds",
+        type=seconds,
+        metavar="SECONDS",
+        help="time limit for trace validation alone",
     )
     parser.add_argument(
         "--timeout", type=seconds, metavar="SECONDS", help=f"{TIME_LIMIT} (default: none)"

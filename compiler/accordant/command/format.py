@@ -19,7 +19,7 @@ DIFFERENT = 1
 def run(options: argparse.Namespace) -> int:
     """Format files in place, or standard input to standard output.
 
-    With `--check` nothing is written, and the exit code is 1 if a file would be. A file with
+    With `--dry-run` nothing is written, and the exit code is 1 if a file would be. A file with
     mistakes stays as it is, and so do those after it.
     """
     if Path("-") in options.files:

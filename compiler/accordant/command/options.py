@@ -28,10 +28,11 @@ from accordant.errors import UsageError
 from accordant.options import settings
 
 _GROUPS = {
-    "start here": "init check verify simulate build",
+    "start here": "init verify simulate build node",
     "learn": "guide explain library example",
-    "explore and prove": "explore step infer show export check-proof validate",
-    "run": "cluster node members state certs",
+    "write specs": "check fmt step show export",
+    "model check and prove": "explore infer check-proof validate",
+    "operate": "cluster members state certs",
     "test real systems": "torture check-trace check-history check-adapter",
 }
 """The commands in the order of the help. The others are listed as tools."""
@@ -77,9 +78,9 @@ def command_line() -> argparse.ArgumentParser:
     parser = _Overview(
         prog="accordant",
         description=(
-            "A compiler for distributed protocols: SMT proofs with inductive invariants, "
-            "explicit-state model checking, code generation, deterministic simulation and trace "
-            "validation."
+            "A compiler for distributed protocols. A spec describes nodes that exchange messages, "
+            "or async handlers that call services such as a database. Accordant proves it, and "
+            "generates the Python that runs it."
         ),
     )
     parser.add_argument("--version", action=Version)
@@ -123,19 +124,20 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
     check.set_defaults(run=lazily("checks", "check"))
     add(
         "verify",
-        help="prove safety with an SMT solver and inductive invariants; model check liveness",
+        help="prove the claims of a spec for any number of nodes, or show a counterexample",
         description=(
             "Prove safety properties and inductive invariants for any number of nodes with an SMT "
-            "solver, or print a counterexample. Liveness properties and scenarios are model "
-            "checked in small instances. Exit code 0: all checks passed; 1: a check failed; 2: "
-            "invalid input; 3: unknown; 4: the spec has nothing to check."
+            "solver, or print a counterexample. A liveness property with a `proof:` is proved too. "
+            "Other liveness properties and scenarios are model checked in small instances. Exit "
+            "code 0: all claims pass; 1: a claim fails; 2: invalid input; 3: unknown; 4: the spec "
+            "has no claims."
         ),
         kinds=[settings.VerifySettings],
         html=True,
     ).add_argument("files", nargs="+", type=library.spec, metavar="SPEC")
     add(
         "check-proof",
-        help="check a proof certificate with the independent proof checker",
+        help="recheck a proof certificate with the independent proof checker",
         description=(
             "Check a certificate from `verify --certificate`, with cvc5 if it is installed and "
             "otherwise with Z3. Exit code 0: all obligations are confirmed; 1: one is rejected; "
@@ -169,7 +171,7 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "build",
         help="verify specs and generate their Python modules",
         description=(
-            "Verify each spec, check the proof independently, generate its Python module, and "
+            "Verify each spec, recheck the proof independently, generate its Python module, and "
             "validate that against the model. "
             "Unproved specs are refused. If only a model-checked claim is undecided, the module is "
             "written, its header names the claim, and the exit code is 3."
@@ -295,7 +297,7 @@ def _export_options(commands: argparse._SubParsersAction[Parser]) -> None:
 
 def _node_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser = commands.add_parser(
-        "node", help="run one node of a generated module in this process", description=DESCRIPTION
+        "node", help="run one node of a generated module", description=DESCRIPTION
     )
     add_options(parser, library.module)
     override_options(parser)
@@ -398,7 +400,9 @@ def _step_options(commands: argparse._SubParsersAction[Parser]) -> None:
         help="start at the end of the first counterexample that `verify` finds, of that to the "
         "claim NAME, or of the scenario NAME",
     )
-    parser.add_argument("--web", action="store_true", help="explore in the browser")
+    parser.add_argument(
+        "--web", action="store_true", help="step through the instance in the browser"
+    )
     parser.add_argument(
         "--port",
         type=int,
@@ -454,7 +458,13 @@ def _format_options(commands: argparse._SubParsersAction[Parser]) -> None:
         ),
     )
     parser.add_argument("files", nargs="+", type=Path, metavar="FILE")
-    parser.flag("--check", "write nothing; exit code 1 if a file would change")
+    parser.add_argument(
+        "--dry-run",
+        "--check",
+        dest="check",
+        action="store_true",
+        help="write nothing; exit code 1 if a file would change",
+    )
     parser.set_defaults(run=lazily("format"))
 
 

@@ -96,7 +96,7 @@ class UpgradeSettings(Settings):
     previous: tuple[Path, ...] = _previous(
         "an earlier version to upgrade from: a spec, or a module whose spec is unchanged"
     )
-    mode: Mode | None = _mode("require this kind of upgrade, and check no other")
+    mode: Mode | None = _mode("require this kind of upgrade, and verify no other")
     timeout: float = option(SECONDS, TIME_LIMIT, 300.0)
 
 
@@ -105,7 +105,7 @@ class ProofSettings(UpgradeSettings):
     """The options that `verify` and `build` share."""
 
     liveness_states: int = option(
-        COUNT, "check liveness in up to N states per instance", LIVENESS_STATES
+        COUNT, "model check liveness in up to N states per instance", LIVENESS_STATES
     )
     size: tuple[tuple[str, int], ...] = option(
         kinds.SIZES,
@@ -123,7 +123,7 @@ class VerifySettings(ProofSettings):
     """The options of `verify`."""
 
     only: tuple[str, ...] = option(
-        kinds.NAMES, "check only this property, fact, scenario or action (repeatable)", ()
+        kinds.NAMES, "verify only this property, fact, scenario or action (repeatable)", ()
     )
     quick: bool = option(
         FLAG,
@@ -155,10 +155,14 @@ class VerifySettings(ProofSettings):
     save_executions: Path | None = _save_executions()
     itf: Path | None = _itf()
     check: bool = option(
-        FLAG, "check the verdicts again, with the independent proof checker and interpreter", False
+        FLAG,
+        "recheck the verdicts with the independent proof checker and interpreter",
+        False,
+        "--recheck",
+        "--check",
     )
     certificate: Path | None = option(
-        FILE, "check the proof, and write its certificate for `check-proof`"
+        FILE, "recheck the proof, and write its certificate for `check-proof`"
     )
 
     def __post_init__(self) -> None:
@@ -181,7 +185,9 @@ class BuildSettings(ProofSettings):
     unproved: bool = option(
         FLAG, "skip verification and validation; the module's header records this", False
     )
-    check: bool = option(FLAG, "write nothing; fail if a module is out of date", False)
+    check: bool = option(
+        FLAG, "write nothing; fail if a module is out of date", False, "--dry-run", "--check"
+    )
 
     @property
     def proof(self) -> VerifySettings:
@@ -267,6 +273,8 @@ class SimulateSettings(Settings):
         one_of("every", "end", "off"),
         "evaluate properties after every step or at the end; `off` also skips conformance checking",
         "every",
+        "--evaluate",
+        "--check",
     )
     safety_only: bool = option(
         FLAG, "evaluate safety properties, not invariants or `eventually` properties", False
@@ -335,21 +343,23 @@ class SimulateSettings(Settings):
             )
         others = self.previous or self.mode or self.workers or self.check != "every"
         if self.play is not None and others:
-            raise UsageError("--play cannot be combined with --from, --mode, --workers or --check")
+            raise UsageError(
+                "--play cannot be combined with --from, --mode, --workers or --evaluate"
+            )
         if self.on_demand and (
             self.previous or self.mode or self.safety_only or self.check == "off"
         ):
             raise UsageError(
-                "--on-demand cannot be combined with --from, --mode, --safety-only or --check off, "
-                "which leave out liveness"
+                "--on-demand cannot be combined with --from, --mode, --safety-only or "
+                "--evaluate off, which leave out liveness"
             )
         if self.call_time is not None and self.replay is not None:
             raise UsageError("--call-time cannot be combined with --replay: a schedule has its own")
         without_liveness = self.previous or self.mode or self.safety_only or self.check == "off"
         if self.call_time is not None and (without_liveness or self.maelstrom):
             raise UsageError(
-                "--call-time cannot be combined with --from, --mode, --safety-only, --check off or "
-                "--maelstrom, which have no stable phase"
+                "--call-time cannot be combined with --from, --mode, --safety-only, "
+                "--evaluate off or --maelstrom, which have no stable phase"
             )
 
 

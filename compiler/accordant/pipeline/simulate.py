@@ -73,7 +73,7 @@ def simulate(given: Path, settings: SimulateSettings, call: Call) -> runs.Run:
             work = partial(run, path, settings, call)
             return phase(f"simulating {path}", work, settings.timeout)
     except CheckingError as error:
-        advice = "" if settings.play else ", or run without checks with --check off"
+        advice = "" if settings.play else ", or run without checks with --evaluate off"
         raise UsageError(f"{error}{advice}") from None
     except (LoadError, ClusterError, ConfigError, CampaignError, PlayError) as error:
         raise UsageError(str(error)) from None
@@ -104,7 +104,9 @@ def _simulate(path: Path, settings: SimulateSettings, call: Call, files: ExitSta
         code, named = load(file), str(path)
         call.begin(code.PROTOCOL, Warnings.of(() if given is None else given.warnings))
         if check != "off":
-            advice = "restore the spec" if settings.play else "run without checks with --check off"
+            advice = (
+                "restore the spec" if settings.play else "run without checks with --evaluate off"
+            )
             one = given or compile_spec_of(code, path, settings.spec, advice)
             if settings.on_demand or replay is not None:
                 one = demanding(one, dict(one.model.on_demand))

@@ -140,7 +140,7 @@ def _check_selection(settings: VerifySettings, compiled: list[Compiled]) -> None
     handlers = {action.name for one in compiled for action in one.model.actions}
     if settings.check and (chosen := sorted(handlers.intersection(settings.only))):
         raise UsageError(
-            f"--check needs whole proofs, but --only selects the handler `{chosen[0]}`; "
+            f"--recheck needs whole proofs, but --only selects the handler `{chosen[0]}`; "
             "select claims instead"
         )
 

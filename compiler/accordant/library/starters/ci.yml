@@ -12,6 +12,6 @@ jobs:
         with:
           python-version: "3.12"
       - run: pip install -r requirements.txt "cvc5>=1.3"
-      - run: accordant verify --check $name.accord
-      - run: accordant build --check $name.accord
+      - run: accordant verify --recheck $name.accord
+      - run: accordant build --dry-run $name.accord
       - run: pytest

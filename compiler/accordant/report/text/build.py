@@ -42,7 +42,7 @@ def build_lines(document: Build) -> Iterator[str]:
 
 
 def comparison(document: Build) -> str:
-    """Return why `build --check` does not pass."""
+    """Return why `build --dry-run` does not pass."""
     return f"{document.module}: {_COMPARED[document.status]}"
 
 

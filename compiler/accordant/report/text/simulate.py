@@ -24,7 +24,7 @@ from accordant.report.text.plurals import plural
 _CHECKED: Final = {
     "every": "every step checked against the model, properties evaluated after every step",
     "end": "every step checked against the model, properties evaluated at the end",
-    "off": "nothing (--check off)",
+    "off": "nothing (--evaluate off)",
 }
 FAULTS: Final = {
     **{kind: f"messages {kind}" for kind in ("delayed", "duplicated", "forged", "lost")},
