@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable
 from dataclasses import replace
+from random import Random
 
 import pytest
 from accordant_runtime.history.check import Bounds, Illegal, Linearizable, Unknown, check
@@ -245,3 +246,44 @@ def test_any_model_will_do() -> None:
     swapped = [replace(right[0], result=2), right[1], replace(right[2], result=0)]
     assert isinstance(check(Queue(), [*puts, *right]), Linearizable)
     assert isinstance(check(Queue(), [*puts, *swapped]), Illegal)
+
+
+def test_equal_concurrent_operations_are_not_tried_in_every_order():
+    class Counting:
+        initial = 0
+        reads = frozenset({"get"})
+
+        def step(self, state, name, arguments):
+            return (state, state) if name == "get" else (state + 1, None)
+
+    adds = [Operation(f"c{n}", "add", (), n, 100 + n, None) for n in range(40)]
+    assert Search(Counting(), [*adds, Operation("r", "get", (), 200, 201, 41)]).run(5000) is False
+    late_first = [Operation("a", "add", (), 0, 9, None), Operation("b", "add", (), 1, 3, None)]
+    assert Search(Counting(), [*late_first, Operation("r", "get", (), 4, 5, 1)]).run(5000)
+
+
+def test_the_search_for_a_linear_model_finds_an_order_whenever_there_is_one():
+    class Recorded:
+        initial = 0
+        reads = frozenset({"get"})
+
+        def step(self, state, name, arguments):
+            if name == "get":
+                return state, state
+            return (state + 1, state % 2) if names[state : state + 1] == [name] else (state, None)
+
+    random, verdicts = Random(0), set()
+    for _ in range(1500):
+        names = random.choices("ab", k=random.randint(1, 6))
+        calls = [(name, number % 2) for number, name in enumerate(names)]
+        calls.insert(at := random.randint(0, len(names)), ("get", at))
+        history = []
+        for number, (name, result) in enumerate([*calls, (random.choice("ab"), None)]):
+            invoked = 4 * number + random.randint(-9, 4)
+            is_pending = result is None or (name != "get" and random.random() < 0.3)
+            responded = None if is_pending else invoked + random.randint(1, 12)
+            history.append(Operation(f"c{number}", name, (), invoked, responded, result))
+        found = Search(Recorded(), history, linear=True).run(10**6)
+        assert found == Search(Recorded(), history).run(10**6), history
+        verdicts.add(found)
+    assert verdicts == {True, False}

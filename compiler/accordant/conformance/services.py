@@ -321,7 +321,8 @@ def _order(service: _Service, calls: Sequence[Made], goes_on: Callable[[], bool]
 def _search(
     service: _Service, history: Sequence[Operation], goes_on: Callable[[], bool], *, track: bool
 ) -> tuple[bool, Search]:
-    search, bounds = Search(service, history, track=track), Bounds()
+    search = Search(service, history, track=track, linear=isinstance(service, _Recorded))
+    bounds = Bounds()
     while (found := search.run(10_000)) is None:
         if search.steps > bounds.steps or search.stored > bounds.stored or not goes_on():
             raise Unexplained("the search for the order of its calls took too long", certain=False)

@@ -8,7 +8,7 @@ is looked into once, however it was reached.
 
 An operation also waits for its `ties`: those that its client completed at the instant of its
 invocation. One without a response may be placed anywhere after its invocation, or not at all.
-Four things keep the search small, and none of them loses an order:
+Five things keep the search small, and none of them loses an order:
 
 - A read that gives the right result now is placed at once and nothing else is tried. It changes
   no state, so in any order that has it later it can be moved here.
@@ -21,6 +21,8 @@ Four things keep the search small, and none of them loses an order:
   a response is left out: what can follow it can follow the other, by the same operations.
 - Of operations without a response that are equal but for their clients and times only the
   first that was invoked is tried: where one is open, they all are, and may change places.
+- Of equal operations with equal responses that can come next, only the one that responded first
+  is tried. Whatever must follow another of them must follow that one, so they may change places.
 
 So: if there is an order from some configuration that was looked into, take the shortest.
 Its next configuration was looked into as well, or left out for one that was, from which
@@ -82,6 +84,10 @@ class Search:
     could be placed. With `until`, an instant, nothing is sought beyond configurations in
     which all that has responded by then is placed: `ends` becomes all of them, but for those
     that only have placed more than another one, and `run` never returns True.
+
+    A `linear` model has one sequence of states, and in each of them only operations with one name
+    and the same effect change it. Then one with a response is placed whenever one fits: in an order
+    that has a pending one there, the two may change places. So the search never has to go back.
     """
 
     def __init__(
@@ -92,6 +98,7 @@ class Search:
         *,
         track: bool = False,
         until: int | None = None,
+        linear: bool = False,
     ) -> None:
         self._step = model.step
         self.steps = 0
@@ -100,6 +107,7 @@ class Search:
         self.ends: list[Start] = []
         self._track = track
         self._until = until
+        self._linear = linear
         self._most = 0
         by_time = sorted(range(len(operations)), key=lambda i: operations[i].invoked)
         self._pending = [i for i in by_time if operations[i].responded is None]
@@ -117,7 +125,7 @@ class Search:
         if starts is None:
             starts = (Start(model.initial),)
         self._roots: list[Move] = [((), self._root(start)) for start in starts]
-        self._deepest: float = 1 if until is None else NEVER
+        self._deepest: float = 1 if until is None and not linear else NEVER
         self._cut_off = False
         self._seen: dict[tuple[int, int, Hashable], tuple[int, ...]] = {}
         self._stack: list[Iterator[Move | None]] = [iter(self._roots)]
@@ -162,7 +170,8 @@ class Search:
                     continue
             elif configuration[0] == total:
                 return True
-            stack.append(self._moves(configuration))
+            moves = self._moves(configuration)
+            stack.append(_only_first(moves) if self._linear else moves)
         return False
 
     def _deepen(self) -> bool:
@@ -266,8 +275,19 @@ class Search:
         for i in others:
             self.steps += 1
             after, result = self._step(state, self._names[i], self._arguments[i])
-            if result == self._results[i]:
+            if result == self._results[i] and not self._has_earlier_equal(i, others):
                 yield (*way, self._responded[i]), (*_placed(first, mask, i), used, after)
+
+    def _has_earlier_equal(self, i: int, others: list[int]) -> bool:
+        """Whether an equal operation among `others` has responded before this one."""
+        if self._until is not None:  # `ends` must have every way to get there
+            return False
+        ends, names, arguments, results = self._ends, self._names, self._arguments, self._results
+        return any(
+            (names[j], arguments[j], results[j]) == (names[i], arguments[i], results[i])
+            for j in others
+            if (ends[j], j) < (ends[i], i) and (ends[j] < ends[i] or not self._ties)
+        )
 
     def _with_pending(
         self, configuration: Configuration, reads: list[int], others: list[int], horizon: float
@@ -315,6 +335,14 @@ class Search:
                     yield from self._changes((first, mask, more, after), others, longer)
                     following.append((longer, more, after))
             level = following
+
+
+def _only_first(moves: Iterator[Move | None]) -> Iterator[Move | None]:
+    """Yield the first move, and the pauses before it."""
+    for move in moves:
+        yield move
+        if move is not None:
+            return
 
 
 def _placed(first: int, mask: int, index: int) -> tuple[int, int]:
