@@ -44,6 +44,7 @@ CLAIMS = {
         "benchmarks/mutations.md": "sh",
         "docs/kv.md": "console=1",
     },
+    "tests/job_queue/test_running.py": {"docs/job-queue.md": "python=1"},
     "tests/cluster/test_membership_page.py": {"docs/operating.md#changing-the-members": "toml=2"},
     "tests/cluster/test_documentation.py": {
         "docs/embedding.md#applications": "python=2 sh=1",

@@ -3,6 +3,8 @@
     uvicorn examples.jobs.app:app --port 8001
     curl -X PUT localhost:8001/jobs/order-17
     curl localhost:8001/jobs/order-17
+    curl localhost:8001/dead
+    curl -X POST localhost:8001/dead/order-17/retry
 
 `DATABASE` is a URL such as postgresql://app@db/app, in place of a SQLite file. `PAYMENTS` is the
 payment service's URL, in place of a stand-in on loopback. `DATA` names another directory than
@@ -50,7 +52,7 @@ app = FastAPI(lifespan=lifespan)
 @app.exception_handler(HostError)
 @app.exception_handler(Unavailable)
 async def unavailable(request: Request, error: Exception) -> JSONResponse:
-    """Tell the client to try again, which is safe for both routes."""
+    """Tell the client to try again, which is safe for all routes."""
     return JSONResponse({"detail": str(error)}, 503)
 
 
@@ -66,3 +68,17 @@ async def status(request: Request, job: str) -> dict[str, str | None]:
     """Show a job's outcome: Paid, Refused, or null if it has none yet."""
     found = await request.state.front.call(job_queue.Query(job), job_queue.Status, queue=True)
     return {"job": job, "outcome": None if found.outcome is None else found.outcome.value}
+
+
+@app.get("/dead")
+async def dead_letters(request: Request) -> list[str]:
+    """List the jobs that have used up their attempts. They may or may not have been paid."""
+    found = await request.state.front.call(job_queue.ListDead(), job_queue.DeadLetters, queue=True)
+    return sorted(found.jobs)
+
+
+@app.post("/dead/{job}/retry", status_code=202)
+async def retry(request: Request, job: str) -> dict[str, str]:
+    """Give a dead letter its attempts again."""
+    await request.state.front.call(job_queue.Retry(job), job_queue.Retried, queue=True)
+    return {"job": job}

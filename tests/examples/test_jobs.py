@@ -54,9 +54,9 @@ def test_each_job_is_charged_once_while_a_process_is_killed(database, tmp_path: 
             environment = os.environ | given
             return subprocess.Popen(command, cwd=ROOT, env=environment, stdout=log, stderr=log)
 
-    def ask(node: str, method: str, job: str):
+    def ask(node: str, method: str, job: str, route: str = "/jobs/"):
         with closing(http.client.HTTPConnection("127.0.0.1", web[node], timeout=30)) as connection:
-            connection.request(method, f"/jobs/{job}")
+            connection.request(method, f"{route}{job}")
             response = connection.getresponse()
             return response.status, json.load(response)
 
@@ -74,6 +74,8 @@ def test_each_job_is_charged_once_while_a_process_is_killed(database, tmp_path: 
         processes["a"] = start("a")
         for job, outcome in expected.items():
             assert until(lambda job=job: ask("a", "GET", job)[1].get("outcome")) == outcome
+        assert ask("b", "POST", "bad-card/retry", "/dead/") == (202, {"job": "bad-card"})
+        assert ask("b", "GET", "", "/dead") == (200, [])
         for node, process in processes.items():
             process.terminate()
             process.wait(60)

@@ -31,6 +31,7 @@ from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.places import connect
 
 from generated import job_queue
+from tests.job_queue.versions import FIRST_QUEUE
 
 SECRET = "hunter2"
 SPEC = '''protocol Owners
@@ -108,9 +109,10 @@ def test_a_result_is_packed_and_may_name_any_node() -> None:
         return {"order": 1}, 2
 
     database = SimpleNamespace(claim=claim, enqueue=print, record=print, lookup=print)
+    queue = load(FIRST_QUEUE)
 
     async def main():
-        declaration = Declaration(job_queue, "Database", make_cluster(job_queue))
+        declaration = Declaration(queue, "Database", make_cluster(queue))
         return await (await connect(declaration, database, Caller("w", None))).call("claim", ())
 
     assert asyncio.run(main()) == (pack({"order": 1}), 2)
@@ -127,15 +129,15 @@ def test_a_result_is_packed_and_may_name_any_node() -> None:
 
 def test_an_adapter_sees_the_classes_of_its_own_copy_of_the_module() -> None:
     class Database:
-        enqueue = claim = lookup = print
+        enqueue = any_due = claim = lookup = dead_letters = retry = purge_one = print
 
-        def record(self, job, attempt, outcome):
+        def record(self, job, outcome):
             assert outcome is job_queue.Outcome.PAID
 
     copy = load(Path(job_queue.__file__))
     assert copy is not job_queue
     assert called(Paying(), module=copy) is copy.Outcome.PAID
-    arguments = "j", 1, copy.Outcome.PAID
+    arguments = "j", copy.Outcome.PAID
     assert called(Database(), "record", *arguments, module=copy, service="Database") is None
 
 

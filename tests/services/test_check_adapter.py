@@ -25,6 +25,7 @@ from accordant_runtime.services.declaration import Declaration
 from generated import bucket_log, job_queue, table_commit
 from generated.job_queue import Charged, Outcome
 from tests.command.running import run
+from tests.job_queue.versions import FIRST_QUEUE
 from tests.manual import ROOT, blocks
 
 
@@ -73,7 +74,7 @@ class Bank:
 
 
 class Queue:
-    """The job queue with a clock that jumps. With `atomic` off, a claim reads and then writes."""
+    """The first job queue, on a clock that jumps. Unless `atomic`, a claim reads, then writes."""
 
     def __init__(self, atomic):
         self.open, self.done, self.attempts = {}, {}, Counter()
@@ -150,8 +151,8 @@ def test_a_key_with_the_workers_name_is_caught(seed, faults, accordant_adapter) 
 
 @pytest.mark.ci
 def test_a_service_with_picks_and_a_clock(accordant_adapter) -> None:
-    assert "durations" in accordant_adapter(job_queue, "Database", Queue(True), rounds=12).text
-    assert accordant.check_adapter(job_queue, "Database", Queue(False)).status == "violation"
+    assert "durations" in accordant_adapter(FIRST_QUEUE, "Database", Queue(True), rounds=12).text
+    assert accordant.check_adapter(FIRST_QUEUE, "Database", Queue(False)).status == "violation"
 
 
 @pytest.mark.ci

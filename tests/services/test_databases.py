@@ -287,7 +287,7 @@ def test_tables_are_readable(url):
     jobs = load(ROOT / "generated" / "job_queue.py")
     service = declared(jobs, "Database")
     call(service, url, "enqueue", "käse")
-    call(service, url, "record", *call(service, url, "claim"), jobs.Outcome.PAID)
+    call(service, url, "record", call(service, url, "claim", 500, 1).job, jobs.Outcome.PAID)
     assert sql(url, "SELECT key, value FROM job_queue__database__result") == [('"käse"', '"Paid"')]
     assert sql(url, "SELECT * FROM job_queue__database__open") == []
     assert call(declared(jobs, "Payments"), url, "charge", "käse") in jobs.Outcome

@@ -423,7 +423,7 @@ def test_commands_that_cannot_run_services_say_so(
 
 def test_a_node_answers_fresh_itself(built: Any) -> None:
     module = built("assuming").module
-    bridge = Bridge(module, NoApplication())
+    bridge = Bridge(module, NoApplication(), {})
     assert bridge.answer(module.FreshId()) != bridge.answer(module.FreshId())
 
 

@@ -2,7 +2,6 @@
 
 import json
 from dataclasses import replace
-from pathlib import Path
 from random import Random
 
 import accordant
@@ -15,9 +14,9 @@ from accordant_runtime.load import load
 from accordant_runtime.schedule import ScheduleError, dumps, loads
 from accordant_runtime.simulation.stable_time import StableTime
 
+from tests.job_queue.versions import FIRST_QUEUE
 from tests.testing.test_liveness import phases, plan_of, written
 
-QUEUE = Path(__file__).parents[2] / "generated/job_queue.py"
 BEATS = """
 protocol Beats
 clocks drift 5 percent
@@ -105,7 +104,7 @@ def test_a_drifting_clock_reaches_a_time_exactly_when_it_is_due():
 
 
 def test_the_most_specific_time_counts():
-    module = load(QUEUE)
+    module = load(FIRST_QUEUE)
     times = call_times(module, "Database.claim=0,5,Database=9")
     assert times == {
         "Database.enqueue": 9,
@@ -130,7 +129,7 @@ def test_the_most_specific_time_counts():
 )
 def test_a_wrong_call_time_is_refused(options, message):
     with pytest.raises(UsageError, match=message):
-        accordant.simulate(QUEUE, **options)
+        accordant.simulate(FIRST_QUEUE, **options)
 
 
 def test_a_call_time_that_could_have_no_effect_is_refused():
@@ -141,10 +140,12 @@ def test_a_call_time_that_could_have_no_effect_is_refused():
 
 
 @pytest.mark.slow
-def test_the_job_queue_never_ends_a_job_that_outlasts_its_lease(tmp_path):
+def test_the_first_job_queue_never_ends_a_job_that_outlasts_its_lease(tmp_path):
     saved = tmp_path / "stuck.json"
-    result = accordant.simulate(QUEUE, call_time="Payments.charge=700", seeds=8, save=saved, jobs=1)
+    result = accordant.simulate(
+        FIRST_QUEUE, call_time="Payments.charge=700", seeds=8, save=saved, jobs=1
+    )
     cause = "slow calls are the cause: `Payments.charge` takes 700 ms"
     assert cause in str(result)
-    assert cause in str(accordant.simulate(QUEUE, replay=saved))
-    assert accordant.simulate(QUEUE, call_time="Payments.charge=300", seeds=8, jobs=1).ok
+    assert cause in str(accordant.simulate(FIRST_QUEUE, replay=saved))
+    assert accordant.simulate(FIRST_QUEUE, call_time="Payments.charge=300", seeds=8, jobs=1).ok

@@ -233,7 +233,9 @@ def test_the_manual_shows_the_proof_of_the_starter():
     assert proof in (ROOT / "docs" / "liveness.md").read_text("utf-8")
 
 
-def test_no_bundled_spec_speaks_of_an_answer_under_way():
-    for path in (*STARTERS.glob("*.accord"), *(ROOT / "specs").rglob("*.accord")):
-        found = re.search(r"\.\w+\.(answered|delayed|\w+_answer)\b", path.read_text("utf-8"))
-        assert found is None, path
+def test_only_a_loop_of_calls_speaks_of_an_answer_under_way():
+    """The added steps do not cover an answer that leads to the same call, as the queue's claim."""
+    paths = (*STARTERS.glob("*.accord"), *(ROOT / "specs").rglob("*.accord"))
+    words = re.compile(r"\.\w+\.(answered|delayed|\w+_answer)\b")
+    found = [path.stem for path in paths if words.search(path.read_text("utf-8"))]
+    assert found == ["job_queue"]

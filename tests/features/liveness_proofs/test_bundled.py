@@ -159,9 +159,9 @@ MUTANTS = {
     ("safra", "announces"): [("        black := false\n", "", "shrinks (exists t")],
     ("job_queue", "ends"): [
         (
-            "if job in open and attempt = attempts[job]:",
-            "if job in open and attempt < attempts[job]:",
-            "never exists w: Worker: w.every.awaits = Database.record",
+            "for slot in range(concurrency): arm",
+            "for slot in range(concurrency - 1): arm",
+            "never exists w: Worker: w.every.awaits = Database.any_due",
         )
     ],
     ("primary_backup", "stores"): [

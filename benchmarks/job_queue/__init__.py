@@ -1,0 +1,1 @@
+"""The bundled job queue on PostgreSQL, beside SQL written by hand and released Python queues."""

@@ -1,0 +1,1 @@
+"""The bundled job queue, as its users run it."""

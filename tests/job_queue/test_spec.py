@@ -1,0 +1,72 @@
+"""What the queue's code does step by step, and that its claims notice wrong queues."""
+
+import re
+
+import accordant
+import pytest
+from accordant.diagnostics import Source
+from accordant.emit.scans import scans
+from accordant.frontend import compile_source
+from accordant_runtime.membership import make_cluster
+
+from generated import job_queue as queue
+from tests.compiling import ROOT, compile_spec
+from tests.features.liveness_proofs.steps import failures
+from tests.upgrade.verified import edited
+
+SPEC = ROOT / "specs/job_queue.accord"
+ALONE = re.sub(r"upgrades from .*", "", SPEC.read_text())
+
+
+def test_only_the_list_of_dead_letters_reads_a_whole_collection():
+    assert [name for _, name, _, _ in scans(compile_spec(SPEC).protocol)] == ["dead"]
+
+
+def test_a_worker_claims_again_at_once_until_nothing_is_due():
+    cluster = make_cluster(queue)
+    worker = queue.Worker(cluster.worker[0], cluster)
+    claim = queue.Tell(queue.WorkerDatabaseClaimCall(0, 500, 3))
+
+    def after(request):
+        return worker.request(request, now=0)
+
+    def claimed(result):
+        return after(queue.WorkerDatabaseClaimAnswered(0, 500, 3, result))
+
+    assert worker.timeout(queue.WorkTimer(0), {"lease": 500, "max_attempts": 3}, now=0) == [claim]
+    assert claimed(queue.GaveUp()) == [claim]
+    claimed(queue.Claimed("a"))
+    assert after(queue.WorkerPaymentsChargeUnknown(0, "a")) == [claim]
+    claimed(queue.Claimed("b"))
+    after(queue.WorkerPaymentsChargeAnswered(0, "b", queue.Outcome.PAID))
+    assert after(queue.WorkerDatabaseRecordAnswered(0, "b", queue.Outcome.PAID)) == [claim]
+    assert claimed(queue.NothingDue()) == []
+
+
+@pytest.mark.slow
+def test_a_queue_that_reports_a_dead_letter_as_refused_is_refuted(tmp_path):
+    spec, change = tmp_path / "wrong.accord", ("dead += job", "result[job] := some Refused")
+    spec.write_text(edited(ALONE.partition("eventually ends")[0], change))
+    result = accordant.verify(spec, only=["books_agree"], jobs=1, timeout=900)
+    assert result.claim("books_agree").status == "refuted"
+
+
+STALLING = {
+    "new jobs are due at 0": ("leased[job] := now\n", "leased[job] := 0\n", "shrinks k: Job"),
+    "no limit on attempts": ("failures[job] += 1", "pass", "shrinks Database.now"),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", STALLING)
+def test_the_proof_of_progress_fails_for_a_queue_that_can_stall(name):
+    old, new, step = STALLING[name]
+
+    def fails(text):
+        model = compile_source(Source(str(SPEC), text)).model
+        (claim,) = model.eventualities
+        line = text.count("\n", 0, text.index(step)) + 1
+        return bool(failures(model, claim, sum(one.span.line <= line for one in claim.proof)))
+
+    assert fails(edited(ALONE, (old, new)))
+    assert not fails(ALONE)

@@ -1,0 +1,6 @@
+"""The queue's earlier version."""
+
+from pathlib import Path
+
+FIRST_QUEUE = Path(__file__).parents[1] / "released/c13b8567/generated/job_queue.py"
+"""The module as it was released. It has a fixed lease, and its workers take any open job."""
