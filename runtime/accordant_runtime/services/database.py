@@ -107,7 +107,8 @@ class _Begun(NamedTuple):
     """An open transaction, with rows of the service's `own` table and the database's `clock` in µs.
 
     `marks` are all of them, and `work` is what remains for the indexes, if it has read these. If it
-    must be compared with later commits, `since` is the number of the last one before it.
+    must be compared with later commits, `since` is the number of the last one before it. The
+    `footprint` has what all runs of its calls have read of the indexes.
     """
 
     rows: Transaction
@@ -117,13 +118,13 @@ class _Begun(NamedTuple):
     marks: Seen | None
     since: str | None
     work: Result | None
+    footprint: Footprint
 
 
 class _Effects(NamedTuple):
     """What calls have returned and written, and their outputs and records if these are kept.
 
     `entries` has the changes of the module's indexes, unless it could not keep them right.
-    `footprint` has what was read of them in either case.
     """
 
     results: list[object]
@@ -131,7 +132,6 @@ class _Effects(NamedTuple):
     outputs: list[tuple[str, str]]
     records: list[Json]
     written: list[Change]
-    footprint: Footprint
     entries: IndexRows | None = None
 
 
@@ -470,6 +470,7 @@ class DatabaseConnection:
             found,
             None if since is None else results[first.index(since)][0][0],
             None if work is None else results[first.index(work)],
+            Footprint(),
         )
 
     def _transact(self, calls: Sequence[_Call], again: bool) -> _Draft[_Answers]:
@@ -507,7 +508,9 @@ class DatabaseConnection:
         while (effects := self._run(begun, calls, now, failed, reserves=reserves)) is None:
             pass
         changes: Changes = defaultdict(dict, effects.changes)
-        entries, counters, footprint = self._index_changes(effects)
+        entries, counters, footprint = self._index_changes(effects, begun.footprint)
+        if begun.since is not None and self._overlaps_timed and footprint.replaced:
+            entries.insert(0, self._upkeep.layout.sql("vacate", [*footprint.replaced]))
         compare = self._comparison(begun, footprint, changes, timed=timed)
         seen = self._mark(begun, changes)
         # Many transactions change the counters and the clock, so these follow the lock for commits.
@@ -518,6 +521,9 @@ class DatabaseConnection:
             changes[self._own]["clock"] = "null", str(now)
         if self._keeps_outputs:
             last += self._keep(begun, effects, changes, timed=timed)
+            if effects.records and self._skips_commit_lock(begun):
+                store = records.store_after_last(self._database, self._outputs, effects.records)
+                compare.insert(0, store)
         stores = list(self._statements(changes))
         if not stores and (entries or compare):  # those need not write to the log
             last.append(self._sql("confirm"))
@@ -539,6 +545,11 @@ class DatabaseConnection:
             announced=self._overlaps_timed,
         )
 
+    def _skips_commit_lock(self, begun: _Begun) -> bool:
+        """Whether a transaction, whose footprint is complete, is compared without that lock."""
+        takes_lock = overlaps.takes_lock(begun.footprint, announced=self._overlaps_timed)
+        return begun.since is not None and not takes_lock
+
     def _way(self, changing: set[str], *, again: bool, timed: bool) -> Way:
         if timed and not self._overlaps_timed:
             return Way.ALONE
@@ -546,10 +557,9 @@ class DatabaseConnection:
             return self._turns.next(again=again, changing=changing)
         return Way.ALONE if again else Way.FREELY
 
-    def _index_changes(self, effects: _Effects) -> IndexChanges:
+    def _index_changes(self, effects: _Effects, footprint: Footprint) -> IndexChanges:
         own = effects.entries
         entries, counters = own.statements() if own else ([], [])
-        footprint = effects.footprint
         if work := self._upkeep.work_for(effects.written, self._stored, also_own=own is None):
             entries.append(self._upkeep.layout.sql("replace", *columns(work)))
             footprint.writes.update(row[0] for row in work)
@@ -579,7 +589,7 @@ class DatabaseConnection:
         if self._compares:
             moment = begun.clock if timed else None
             store = records.store_at(self._database, self._outputs, effects.records, moment)
-            return [store] if effects.records else []
+            return [store] if effects.records and not self._skips_commit_lock(begun) else []
         if not self._takes_turns:
             reads, writes = records.touched(self._database, begun.rows, effects.changes)
             footprint = records.Footprint(count, begun.clock, effects.records, reads, writes)
@@ -612,10 +622,10 @@ class DatabaseConnection:
         rows = begun.rows
         upkeep = self._upkeep
         code = Loader(declaration, self._tables, rows).code
-        entries = IndexRows(upkeep.layout, rows, begun.work, reserves=reserves)
+        entries = IndexRows(upkeep.layout, rows, begun.work, begun.footprint, reserves=reserves)
         searcher = Searcher(upkeep.indexes, entries, code)
         searcher.failed = not upkeep.are_listed or upkeep.are_paused
-        effects = _Effects([], defaultdict(dict), [], [], [], entries.footprint)
+        effects = _Effects([], defaultdict(dict), [], [], [])
         left = Counter(call.operation for call in calls)
         for number, (_, name, arguments) in enumerate(calls):
             if number in failed:

@@ -90,11 +90,17 @@ class IndexRows:
     """A `Store` for one run of a transaction's calls. `work` is its `work_query`, if that has run.
 
     If it `reserves`, it prefers entries that no other open transaction is about to pick. `page` is
-    how many entries it reads at once.
+    how many entries it reads at once. It adds to the transaction's `footprint`.
     """
 
     def __init__(
-        self, layout: Layout, rows: Transaction, work: Result | None, *, reserves: bool
+        self,
+        layout: Layout,
+        rows: Transaction,
+        work: Result | None,
+        footprint: Footprint,
+        *,
+        reserves: bool,
     ) -> None:
         self._layout = layout
         self._rows = rows
@@ -102,7 +108,7 @@ class IndexRows:
         self._reserves = reserves
         self.page = 1
         self.searches = 0
-        self.footprint = Footprint()
+        self.footprint = footprint
         self._done: list[str] | None = None
         self._stored: dict[str, Entry | None] = {}
         self._changed: dict[str, tuple[Index, Entry | None]] = {}
@@ -112,6 +118,7 @@ class IndexRows:
         self._reserved: list[str] = []
         self._reserved_up_to: dict[Range, str] = {}
         self._counters: dict[str, int] = {}
+        self._totals: dict[Range, int] = {}
         self._loads = Counter[str]()
         self._groups = defaultdict[tuple[int, bool], set[str]](set)
         self._found = defaultdict[int, set[Keys]](set)
@@ -202,10 +209,9 @@ class IndexRows:
     def count(self, index: Index, group: str, within: Range) -> int:
         """Return the number of entries in a range of one group."""
         self.footprint.ranges.add(within)
-        weights = Counter(self._counters_below(group, within.stop))
-        weights.subtract(self._counters_below(group, within.start))
-        self._read_counters([at for at, weight in weights.items() if weight])
-        total = sum(weight * self._counters[at] for at, weight in weights.items() if weight)
+        if within not in self._totals:
+            self._totals[within] = self._stored_count(group, within)
+        total = self._totals[within]
         moves = self._moves()
         return total + sum(n for _, one, n in moves if within.start <= one.position < within.stop)
 
@@ -227,9 +233,11 @@ class IndexRows:
                 self.footprint.reads.add(at)
             elif entry is None:
                 gone.append(at)
+                self.footprint.replaced.add(at)
             else:
                 kept.append(self._encoded(index, at, entry))
                 self.footprint.writes.update((at, entry.position))
+                self.footprint.replaced.add(at)
         self.footprint.writes.update(gone)
         sql = self._layout.sql
         entries = [sql("delete", gone)] if gone else []
@@ -314,6 +322,17 @@ class IndexRows:
             self._counters |= dict.fromkeys(wanted, 0)
             for at, _, value in self._run(self._layout.sql("entries", wanted)):
                 self._counters[at] = int(value)
+
+    def _stored_count(self, group: str, within: Range) -> int:
+        weights = Counter(self._counters_below(group, within.stop))
+        weights.subtract(self._counters_below(group, within.start))
+        needed = [at for at, weight in weights.items() if weight]
+        if any(weight < 0 for weight in weights.values()):
+            # Entries outside the range cancel out only among counters that one statement has read.
+            for at in needed:
+                self._counters.pop(at, None)
+        self._read_counters(needed)
+        return sum(weights[at] * self._counters[at] for at in needed)
 
     def _counters_below(self, group: str, position: str) -> Iterator[str]:
         """Yield the counters that add up to the entries of a group before a position."""

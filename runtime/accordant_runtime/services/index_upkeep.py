@@ -204,7 +204,7 @@ class IndexUpkeep:
         if not work or not self.are_listed:
             return None
         code = Loader(self._declaration, layout.tables, rows).code
-        store = IndexRows(layout, rows, [], reserves=False)
+        store = IndexRows(layout, rows, [], Footprint(), reserves=False)
         searcher = Searcher(self.indexes, store, code)
         with suppress(CodecError, ValueError, TypeError):  # a row of a newer version
             if index_rows.is_building(work[0]):

@@ -27,6 +27,11 @@ A search reads the entry that it finds. `first`, `min` and `max` also read the r
 a search that finds nothing, or counts, reads its whole range. So nobody skips the least entry:
 two transactions that want it conflict. Reservations and turns only make conflicts rarer.
 
+Each statement sees the commits before it, also those after the moment of its transaction. So
+whatever is concluded from several statements needs all its reasons in the footprint. And a search
+can miss an entry that was there at its moment, so the position that an entry leaves is written too.
+Without `now` that is needless, since the entry is still gone when the search commits.
+
 A transaction that locks the whole service overlaps no other, and needs none of this. One that only
 reads needs no footprint, and no lock, unless rule 2 can apply to it.
 """
@@ -71,11 +76,15 @@ def widened(within: Range) -> Range:
 
 @dataclass(slots=True)
 class Footprint:
-    """The names of the rows and positions that a transaction has read and written."""
+    """The names of the rows and positions that a transaction has read and written.
+
+    `replaced` has the ids of the entries that it moves or removes, from positions it may not know.
+    """
 
     reads: set[str] = field(default_factory=set)
     ranges: set[Range] = field(default_factory=set)
     writes: set[str] = field(default_factory=set)
+    replaced: set[str] = field(default_factory=set)
 
     def add_variables(self, rows: Transaction, changes: Changes) -> None:
         """Add what has been read and changed in the tables of the variables."""
@@ -97,6 +106,11 @@ class Footprint:
         return merged
 
 
+def takes_lock(own: Footprint, *, announced: bool) -> bool:
+    """Whether a transaction takes the lock for commits; see `comparison`."""
+    return bool(own.writes) or announced
+
+
 def comparison(
     database: Database, table: str, since: str, own: Footprint, *, timed: bool, announced: bool
 ) -> list[Statement]:
@@ -112,7 +126,7 @@ def comparison(
     reads = [*({name[:LONGEST] for name in own.reads} - writes)]
     given = reads, [*writes], starts, stops
     compare = statement(database, "compare", table, *given, since, str(timed), str(KEPT))
-    if not writes and not announced:
+    if not takes_lock(own, announced=announced):
         return [compare]
     announce = statement(database, "announce", table, *given, str(KEPT))
     return [statement(database, "commit_lock", table), compare, announce]

@@ -45,6 +45,7 @@ from accordant_runtime.services.view_dialects import PostgreSQLViews
 _OVERLAP: Final = "accordant: the transaction has overlapped another one, and is repeated"
 _MICROSECONDS: Final = "(extract(epoch FROM clock_timestamp()) * 1e6)::int8"
 _LOCKS: Final = "hashtext($literal || '.{0}')"
+_VACATED: Final = "accordant.vacated"
 
 _INDEXES: Final = {
     "create_indexes": 'CREATE TABLE IF NOT EXISTS "{0}" (id text COLLATE "C" CONSTRAINT "id${1}" '
@@ -115,13 +116,21 @@ _OVERLAPS: Final = {
                 OR EXISTS (SELECT FROM unnest($2::text[]) AS w, unnest(starts, stops) AS r(a, b)
                     WHERE w COLLATE "C" >= a AND w COLLATE "C" < b))
         ) > 0 THEN '{_OVERLAP}' ELSE '0' END)::int FROM "{{0}}" WHERE number > $5::int8""",
+    # This keeps the present positions of some entries until `announce` adds them to the writes.
+    "vacate": f"SELECT FROM set_config('{_VACATED}', "
+    'ARRAY(SELECT key FROM "{0}" WHERE id = ANY ($1))::text, true)',
     "announce": 'WITH last AS (SELECT coalesce(max(number), 0) AS n FROM "{0}"), '
     'old AS (DELETE FROM "{0}" WHERE number = (SELECT n FROM last) - $5::int8) '
-    'INSERT INTO "{0}" SELECT n + 1, $1::text[], $2::text[], $3::text[], $4::text[] FROM last',
+    'INSERT INTO "{0}" SELECT n + 1, $1::text[], '
+    f"$2::text[] || nullif(current_setting('{_VACATED}', true), '')::text[], "
+    "$3::text[], $4::text[] FROM last",
     "raise_clock": "INSERT INTO \"{0}\" AS t VALUES ('clock', 'null', $1) ON CONFLICT (id) "
     "DO UPDATE SET value = greatest(t.value::int8, excluded.value::int8)::text",
     "moment": "INSERT INTO \"{0}\" VALUES ('~~~' || lpad(coalesce(nullif($1, ''), "
     f"{_MICROSECONDS}::text), 19, '0') || ' ' || $2, 'null', $3)",
+    "last_moment": 'INSERT INTO "{0}" '
+    "SELECT coalesce(left(max(id), 22), '~~~' || repeat('0', 19)) "
+    f"|| '+' || {_MICROSECONDS} || ' ' || $1, 'null', $2 FROM \"{{0}}\" WHERE id >= '~~~'",
 }
 """The statements of overlaps.py."""
 

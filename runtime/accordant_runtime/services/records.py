@@ -13,7 +13,8 @@ call its real result and agrees with real time. `check-trace` does not trust the
 the calls in it.
 
 From the format 3 on, a transaction in PostgreSQL knows its moment (overlaps.py), and stores its
-records under that.
+records under that. One that takes no lock for commits may not see a commit whose moment has passed,
+so its records go directly after the last ones that it sees.
 """
 
 from __future__ import annotations
@@ -101,6 +102,14 @@ def store_at(
     """Return the statement that stores records under their moment; None is that of the commit."""
     moment = "" if clock is None else str(clock)
     return statement(database, "moment", table, moment, uuid4().hex, dumps([*records]))
+
+
+def store_after_last(database: Database, table: str, records: Sequence[Json]) -> Statement:
+    """Return the statement that stores records after those that it sees, and before all others.
+
+    It must run before the transaction is compared with others, while what that has read is valid.
+    """
+    return statement(database, "last_moment", table, uuid4().hex, dumps([*records]))
 
 
 def queries(database: Database, table: str) -> list[Statement]:

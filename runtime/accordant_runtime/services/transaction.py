@@ -89,12 +89,16 @@ class Read(NamedTuple):
 
 
 class _Cache:
-    """What has been read of one table. `below` has the rows under each prefix of a scanned one."""
+    """What has been read of one table. `below` has the rows under each prefix of a scanned one.
+
+    `along` has the tables at whose keys its rows were read.
+    """
 
     def __init__(self) -> None:
         self.values: dict[Keys, Any] = {}
         self.scanned: set[Keys] = set()
         self.below: dict[Keys, dict[Keys, Any]] = defaultdict(dict)
+        self.along: set[Table] = set()
         self.asked = self.guessed = 0
         self.unreadable: Unreadable | None = None
 
@@ -146,6 +150,10 @@ class Transaction:
         """Yield the id of each row that calls depend on, with True, or the beginning of many."""
         for table, keys, _ in self.asked():
             yield table, table.id(keys), len(keys) == len(table.keys)
+            cache = self._caches[table]
+            if cache.values.get(keys) is ABSENT:
+                # The row was looked for only if the other table had its key in that statement too.
+                yield from ((other, other.id(keys), True) for other in cache.along)
         for table, span in self._spans.items():
             ends = [(span.start - 1,), (span.start,), (span.stop - 1,), (span.stop,)]
             for keys in ends if span else [()]:
@@ -207,7 +215,9 @@ class Transaction:
             if len(self._keep(table, result)) < len(result):
                 incomplete.add(table)
         for table, _, along in wide:
-            points[table] += self._caches[along].below[()] if along else ()
+            if along is not None:
+                points[table] += self._caches[along].below[()]
+                self._caches[table].along.add(along)
         for table in points.keys() - incomplete:
             for keys in points[table]:
                 self._caches[table].values.setdefault(keys, ABSENT)
