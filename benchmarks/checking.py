@@ -60,8 +60,9 @@ def simulate(tree: Path, protocol: str, *options: str) -> tuple[float, Any]:
     """Return the CPU time and the result of the command in a source tree."""
     words = ["simulate", f"generated/{protocol}.py", "--json", *options]
     words += ["--nodes", NODES[protocol]] if protocol in NODES else []
-    manual = tree / "docs" / "commands.md"  # an older tree has neither the flag nor stable phases
-    words += ["--safety-only"] * (manual.exists() and "--safety-only" in manual.read_text("utf-8"))
+    # An older tree has neither the flag nor stable phases.
+    if any("--safety-only" in page.read_text("utf-8") for page in tree.glob("docs/**/*.md")):
+        words.append("--safety-only")
     path = os.pathsep.join(str(tree / part) for part in ("compiler", "runtime"))
     environment = {**os.environ, "PYTHONPATH": path, "PYTHONDONTWRITEBYTECODE": ""}
     before = _children()

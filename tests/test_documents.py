@@ -147,7 +147,7 @@ def test_every_link_leads_somewhere(page: Path) -> None:
 
 def test_every_page_and_section_that_a_tracked_file_names_exists() -> None:
     """Docstrings, messages and specs name pages by their path in the repository."""
-    search = ["git", "grep", "-I", "-o", "-E", r"docs/[A-Za-z0-9_-]+\.md(#[A-Za-z0-9_-]+)?"]
+    search = ["git", "grep", "-I", "-o", "-E", r"docs/[A-Za-z0-9_/-]+\.md(#[A-Za-z0-9_-]+)?"]
     found = subprocess.run(search, cwd=ROOT, capture_output=True, text=True, check=True)
     broken = []
     for line in sorted(set(found.stdout.splitlines())):
@@ -157,6 +157,6 @@ def test_every_page_and_section_that_a_tracked_file_names_exists() -> None:
     assert broken == []
 
 
-def test_every_page_is_in_the_readme() -> None:
-    links = set(LINK.findall((ROOT / "README.md").read_text("utf-8")))
-    assert {f"docs/{page.name}" for page in (ROOT / "docs").glob("*.md")} <= links
+def test_every_page_is_in_the_table_of_contents() -> None:
+    pages = {page.relative_to(ROOT / "docs").as_posix() for page in (ROOT / "docs").rglob("*.md")}
+    assert pages - set(LINK.findall(read("docs/index.md"))) == {"index.md"}

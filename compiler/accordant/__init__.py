@@ -3,7 +3,7 @@
     import accordant
     assert accordant.verify("paxos").status == "proved"
 
-docs/commands.md lists the public names. Each is imported on first use.
+docs/reference/api.md lists the public names. Each is imported on first use.
 """
 
 from accordant_common import aliases

@@ -2,7 +2,6 @@
 
 import dataclasses
 import inspect
-import re
 import subprocess
 import sys
 from importlib import import_module
@@ -15,7 +14,7 @@ from accordant.conformance.logs.check import ATTEMPTS
 from accordant.options import settings
 from accordant_common.aliases import MOVED
 
-REFERENCE = (Path(__file__).parents[2] / "docs" / "commands.md").read_text("utf-8")
+REFERENCE = (Path(__file__).parents[2] / "docs/reference/api.md").read_text("utf-8")
 
 
 @pytest.mark.parametrize("package", [accordant, accordant_runtime])
@@ -24,7 +23,7 @@ def test_every_public_name_exists_and_is_documented(package):
     for name in package.__all__:
         value = getattr(package, name)
         assert not inspect.ismodule(value)
-        assert re.search(rf"`{name}[`(]", REFERENCE), name
+        assert f"### {package.__name__}.{name}\n" in REFERENCE
         if isinstance(value, type) and issubclass(value, Exception):
             assert issubclass(value, accordant.AccordantError)
 

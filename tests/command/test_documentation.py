@@ -19,19 +19,9 @@ import pytest
 from accordant.command.options import command_line
 from accordant.errors import UsageError
 
-from tests.command.reference import commands, options, with_tables
-from tests.command.running import ONCE, ROOT, assert_current, run
+from manual.reference.options import options, subcommands
+from tests.command.running import ONCE, ROOT, run
 from tests.manual import fenced
-
-COMMANDS = (ROOT / "docs/commands.md").read_text("utf-8")
-
-
-def test_every_option_is_documented_and_nothing_else() -> None:
-    assert_current(ROOT / "docs/commands.md", with_tables(COMMANDS))
-    sections = dict(re.findall(r"^## accordant ([\w-]+)\n(.*?)(?=^## |\Z)", COMMANDS, re.M | re.S))
-    assert set(sections) == set(commands())
-    for name, parser in commands().items():
-        assert (f"<!-- options: {name} -->" in sections[name]) == bool(options(parser)), name
 
 
 @pytest.mark.parametrize("command", ["infer", "explore"])
@@ -66,7 +56,8 @@ def test_the_help_leads_with_the_five_commands_that_everyone_needs():
 
 
 def test_every_command_that_gives_a_verdict_has_a_time_limit() -> None:
-    flags = {n: {f for a in options(p) for f in a.option_strings} for n, p in commands().items()}
+    commands = subcommands(command_line())
+    flags = {n: {f for a in options(p) for f in a.option_strings} for n, p in commands.items()}
     assert [
         name for name, own in flags.items() if "--junit" in own and "--timeout" not in own
     ] == []

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from pathlib import Path
 
 import pytest
 from accordant.diagnostics import Code, Source, SpecError
@@ -90,8 +89,3 @@ def test_a_wrong_call_shows_the_usage(name: str) -> None:
     (diagnostic,) = error.value.diagnostics
     assert diagnostic.code == Code.WRONG_ARGUMENT_COUNT
     assert re.fullmatch(rf"write `{name}\([^:]*\)`", diagnostic.help or "")
-
-
-def test_the_manual_has_each_function() -> None:
-    manual = (Path(__file__).parents[2] / "docs" / "language.md").read_text("utf-8")
-    assert [name for name in BUILTINS if not re.search(rf"`[^`\n]*\b{name}\b", manual)] == []

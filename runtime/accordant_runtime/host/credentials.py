@@ -140,7 +140,7 @@ class Credentials:
         """Yield the metrics, for a registry."""
         expiry = GaugeMetricFamily(
             "accordant_certificate_expiry_timestamp_seconds",
-            "Unix time at which the certificate in use, or its CA, expires.",
+            "Unix time at which a certificate in use expires. The label is node or ca.",
             labels=["certificate"],
         )
         for kind, period in self._periods.items():

@@ -478,9 +478,21 @@ class Links:
 
     def collect(self) -> Iterator[Metric]:
         """Yield the metrics, for a registry."""
-        size = _gauge("outbox_bytes", "Charged size of the unacknowledged messages to a node.")
-        count = _gauge("outbox_messages", "Unacknowledged messages to a node.")
-        blocked = _gauge("link_blocked", "Whether a message over the limits blocks the link.")
+        size = GaugeMetricFamily(
+            "accordant_outbox_bytes",
+            "Charged size of the unacknowledged fifo and reliable messages to a node.",
+            labels=["peer"],
+        )
+        count = GaugeMetricFamily(
+            "accordant_outbox_messages",
+            "Unacknowledged fifo and reliable messages to a node.",
+            labels=["peer"],
+        )
+        blocked = GaugeMetricFamily(
+            "accordant_link_blocked",
+            "1 while a message over the limits blocks the link.",
+            labels=["peer"],
+        )
         repeated = CounterMetricFamily(
             "accordant_link_interrupted",
             "Transmitted messages whose connection ended before their acknowledgement.",
@@ -495,9 +507,8 @@ class Links:
             blocked.add_metric([id], outgoing.blocked)
             repeated.add_metric([id], channel.interrupted)
         yield from (size, count, blocked, repeated)
-        text = "0 if nothing waits for an outbox, 1 if requests do, 2 if all events do."
-        yield GaugeMetricFamily("accordant_backpressure", text, value=self.level)
-
-
-def _gauge(name: str, text: str) -> GaugeMetricFamily:
-    return GaugeMetricFamily(f"accordant_{name}", text, labels=["peer"])
+        yield GaugeMetricFamily(
+            "accordant_backpressure",
+            "0 if nothing waits for an outbox, 1 if requests do, 2 if all events do.",
+            value=self.level,
+        )

@@ -154,12 +154,17 @@ class RunningTasks:
         groups = defaultdict[tuple[str, str, str], list[RunningTask]](list)
         for one in self.listed(keys=show_keys):
             groups[one.task, one.awaits, one.line].append(one)
-        labels = ["task", "awaits", "line"]
-        counts = GaugeMetricFamily("accordant_tasks", "Running tasks.", labels=labels)
+        key_label = ["key"] if show_keys else []
+        counts = GaugeMetricFamily(
+            "accordant_tasks",
+            "Tasks that wait at this line of the spec.",
+            labels=["task", "awaits", "line"],
+        )
         ages = GaugeMetricFamily(
             "accordant_oldest_task_seconds",
-            "The age of the oldest task that waits at this line.",
-            labels=[*labels, "key"] if show_keys else labels,
+            "The age of the oldest task that waits at this line. With --show-keys, its key is "
+            "a further label.",
+            labels=["task", "awaits", "line", *key_label],
         )
         for group, tasks in groups.items():
             oldest = tasks[0]

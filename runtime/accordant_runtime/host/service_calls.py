@@ -262,12 +262,17 @@ class ServiceCalls:
 
     def collect(self) -> Iterator[Metric]:
         """Yield the metrics, for a registry."""
-        for name, text, values in (
-            ("calls", "Calls to services, by outcome.", self._counts),
-            ("call_seconds", "Time that those calls took together.", self._seconds),
-        ):
-            labels = ["service", "operation", "outcome"]
-            family = CounterMetricFamily(f"accordant_{name}", text, labels=labels)
+        calls = CounterMetricFamily(
+            "accordant_calls",
+            "Calls to services. The outcome is answered or unknown.",
+            labels=["service", "operation", "outcome"],
+        )
+        seconds = CounterMetricFamily(
+            "accordant_call_seconds",
+            "Time that the calls to services took together.",
+            labels=["service", "operation", "outcome"],
+        )
+        for family, values in ((calls, self._counts), (seconds, self._seconds)):
             for key, value in list(values.items()):
                 family.add_metric(key, value)
             yield family

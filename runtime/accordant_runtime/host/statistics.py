@@ -89,21 +89,54 @@ class Statistics:
 
     def collect(self) -> Iterator[Metric]:
         """Yield the metrics, for a registry."""
-        yield _counter("steps", "Steps taken, by event.", "event", self.steps)
-        yield _counter(
-            "ignored", "Events that no handler accepted, by event.", "event", self.ignored
+        yield _filled(
+            CounterMetricFamily(
+                "accordant_steps", "Steps taken, by message, request or timer.", labels=["event"]
+            ),
+            self.steps,
         )
-        yield _counter("sent", "Messages sent to a peer.", "peer", self.sent)
-        yield _counter("received", "Messages received from a peer.", "peer", self.received)
-        yield _counter("dropped", "Messages that this node dropped.", "peer", self.dropped)
-        yield _counter("refused", "Frames and connections refused.", "reason", self.refused)
+        yield _filled(
+            CounterMetricFamily(
+                "accordant_ignored", "Events that no handler accepted.", labels=["event"]
+            ),
+            self.ignored,
+        )
+        yield _filled(
+            CounterMetricFamily("accordant_sent", "Messages sent to a peer.", labels=["peer"]),
+            self.sent,
+        )
+        yield _filled(
+            CounterMetricFamily(
+                "accordant_received", "Messages received from a peer.", labels=["peer"]
+            ),
+            self.received,
+        )
+        yield _filled(
+            CounterMetricFamily(
+                "accordant_dropped",
+                "Messages dropped before sending, and large ones dropped because the disk "
+                "was too slow.",
+                labels=["peer"],
+            ),
+            self.dropped,
+        )
+        yield _filled(
+            CounterMetricFamily(
+                "accordant_refused",
+                "Frames and connections refused. The reasons are frame, role, ahead, hello, "
+                "cluster, certificate, tls, handshake, strangers (too many pending handshakes), "
+                "client, disk, removed and link.",
+                labels=["reason"],
+            ),
+            self.refused,
+        )
         yield CounterMetricFamily(
             "accordant_evicted_handshakes",
             "Connections closed because too many handshakes were pending.",
             self.refused.get("strangers", 0),  # a second label value would count them twice
         )
         connected = GaugeMetricFamily(
-            "accordant_connected", "Whether there is a connection to a peer.", labels=["peer"]
+            "accordant_connected", "1 while the peer is connected.", labels=["peer"]
         )
         for peer, value in list(self.connected.items()):
             connected.add_metric([peer], value)
@@ -151,13 +184,18 @@ class Variables:
         if code is None:
             return
         variables = GaugeMetricFamily(
-            "accordant_variable", "A numeric variable of the spec.", labels=["variable"]
+            "accordant_variable",
+            "A numeric variable of the spec, or the number of an ordered one. Beyond the range of "
+            "a float it is infinite.",
+            labels=["variable"],
         )
         for name, attribute in code.VARIABLES.items():
             value = getattr(code, attribute)
             if isinstance(value, enum.Enum) and name == "state":
                 state = GaugeMetricFamily(
-                    "accordant_state", "1 for the state of the node.", labels=["role", "state"]
+                    "accordant_state",
+                    "1 for the current state, if the role has states.",
+                    labels=["role", "state"],
                 )
                 state.add_metric([self._node.role, str(value.value)], 1)
                 yield state
@@ -177,8 +215,12 @@ class Lag:
 
     def collect(self) -> Iterator[Metric]:
         """Yield the metric, for a registry."""
-        text = "Committed entries that a peer has not acknowledged to this leader."
-        family = GaugeMetricFamily("accordant_peer_lag_entries", text, labels=["peer"])
+        family = GaugeMetricFamily(
+            "accordant_peer_lag_entries",
+            "Committed entries that a peer has not acknowledged to this Raft leader. Alert if it "
+            "stays above 0 and does not fall.",
+            labels=["peer"],
+        )
         if (code := getattr(self._node, "code", None)) is not None:
             for peer, lag in lags(code, list(self._statistics.connected)).items():
                 family.add_metric([peer], lag)
@@ -193,8 +235,7 @@ def _sample(value: int) -> float:
         return math.inf if value > 0 else -math.inf
 
 
-def _counter(name: str, text: str, label: str, values: dict[str, int]) -> Metric:
-    family = CounterMetricFamily(f"accordant_{name}", text, labels=[label])
+def _filled(family: CounterMetricFamily, values: dict[str, int]) -> Metric:
     for key, value in list(values.items()):
         family.add_metric([key], value)
     return family

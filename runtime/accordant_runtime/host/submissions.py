@@ -302,16 +302,22 @@ class Submissions:
         """Yield the metrics, for a registry."""
         counts = self.counts
         rows = GaugeMetricFamily(
-            "accordant_submitted_requests", "Rows of the role's table.", labels=["state"]
+            "accordant_submitted_requests",
+            "Submitted requests of the whole role. The state is open or set_aside.",
+            labels=["state"],
         )
         rows.add_metric(["open"], counts.open)
         rows.add_metric(["set_aside"], counts.set_aside)
         yield rows
         yield GaugeMetricFamily(
-            "accordant_oldest_submitted_seconds", "The age of the oldest open row.", counts.oldest
+            "accordant_oldest_submitted_seconds",
+            "The age of the oldest open submitted request.",
+            counts.oldest,
         )
         attempts = CounterMetricFamily(
-            "accordant_submitted_attempts", "This node's attempts, by outcome.", labels=["outcome"]
+            "accordant_submitted_attempts",
+            "This node's attempts at submitted requests. The outcome is ended or failed.",
+            labels=["outcome"],
         )
         for outcome, count in self._outcomes.items():
             attempts.add_metric([outcome], count)

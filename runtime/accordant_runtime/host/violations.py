@@ -8,10 +8,7 @@ from typing import Any, Final
 
 from prometheus_client.core import CounterMetricFamily, Metric
 
-_KINDS: Final = {
-    "timer": ("timer lateness bound broken", "accordant_timer_violations", "Overdue timers."),
-    "peer": ("message delay bound broken", "accordant_delay_violations", "Overdue probes."),
-}
+_EVENTS: Final = {"timer": "timer lateness bound broken", "peer": "message delay bound broken"}
 
 
 class Violations:
@@ -28,7 +25,7 @@ class Violations:
         if (now := time.monotonic()) - self._logged.get(which, float("-inf")) >= 60:
             self._logged[which] = now
             self._logger.error(
-                _KINDS[self._label][0],
+                _EVENTS[self._label],
                 **{self._label: which},
                 reason=f"{reason}; the bound is {self.bound} ms",
                 risk="properties that depend on clocks may not hold",
@@ -36,7 +33,18 @@ class Violations:
 
     def collect(self) -> Iterator[Metric]:
         """Yield the counter, for a registry."""
-        counter = CounterMetricFamily(*_KINDS[self._label][1:], labels=[self._label])
+        if self._label == "timer":
+            counter = CounterMetricFamily(
+                "accordant_timer_violations",
+                "Timers that fired later than `timers late` allows.",
+                labels=["timer"],
+            )
+        else:
+            counter = CounterMetricFamily(
+                "accordant_delay_violations",
+                "Probes that took longer than `messages within` allows.",
+                labels=["peer"],
+            )
         for which, count in self.counts.items():
             counter.add_metric([which], count)
         yield counter

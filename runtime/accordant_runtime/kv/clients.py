@@ -55,7 +55,9 @@ class Clients:
         self._stopping = False
         self._server: asyncio.Server | None = None
         self._count = Gauge(
-            "accordant_kv_clients", "Clients that are connected.", registry=node.registry
+            "accordant_kv_clients",
+            "Clients that are connected to the key-value store.",
+            registry=node.registry,
         )
 
     async def listen(self, clients_address: str) -> None:

@@ -223,7 +223,7 @@ class Service(ABC, Generic[M]):
         commands = Counter(
             f"{self.metrics}_commands",
             "Commands of this node's clients that were executed.",
-            ["access"],
+            labelnames=["access"],
             registry=node.registry,
         )
         self._count_writes = commands.labels("log")

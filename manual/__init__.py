@@ -1,0 +1,1 @@
+"""The tools behind the manual, which generate its reference pages and build its site."""

@@ -1,0 +1,7 @@
+"""Writes the pages of docs/reference/."""
+
+from manual.reference import NAMES, page
+
+for name in NAMES:
+    path, text = page(name)
+    path.write_text(text, "utf-8")

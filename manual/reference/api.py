@@ -1,0 +1,188 @@
+"""The page of the Python API, from the signatures and docstrings of the exported names.
+
+It reads the source text, so that signatures appear as they are written, on every version of Python.
+"""
+
+from __future__ import annotations
+
+import ast
+import inspect
+import sys
+from collections.abc import Callable, Iterator
+from functools import cache
+from importlib import import_module
+from itertools import pairwise
+from pathlib import Path
+
+from manual.reference.markdown import ROOT, anchor, with_links
+
+_PACKAGES = {"accordant": "compiler/accordant", "accordant_runtime": "runtime/accordant_runtime"}
+_WIDTH = 80
+_Function = ast.FunctionDef | ast.AsyncFunctionDef
+
+
+def page() -> Iterator[str]:
+    """Yield the blocks of the page."""
+    yield "# Python API"
+    yield (
+        "These are all the names that `accordant` and `accordant_runtime` export. "
+        "[Commands](../commands.md#python-api) has an example, and the rules that all functions "
+        "share."
+    )
+    seen: dict[tuple[str, str], str] = {}
+    for package, folder in _PACKAGES.items():
+        exports = _exports(ROOT / folder / "__init__.pyi")
+        yield f"## {package}"
+        yield ", ".join(f"[`{name}`](#{anchor(f'{package}.{name}')})" for name in exports)
+        for name, (module, own_name) in exports.items():
+            yield f"### {package}.{name}"
+            first = seen.setdefault((module, own_name), f"{package}.{name}")
+            if first == f"{package}.{name}":
+                yield from _entry(name, module, own_name)
+            else:
+                yield f"The same as [`{first}`](#{anchor(first)})."
+
+
+@cache
+def _exports(stub: Path) -> dict[str, tuple[str, str]]:
+    """Return the module of each exported name, and its name there."""
+    found = {
+        alias.asname or alias.name: (node.module or "", alias.name)
+        for node in ast.parse(stub.read_text("utf-8")).body
+        if isinstance(node, ast.ImportFrom)
+        for alias in node.names
+    }
+    return {name: found[name] for name in sorted(found, key=lambda name: (name[0].isupper(), name))}
+
+
+@cache
+def _body(module: str) -> list[ast.stmt]:
+    return ast.parse(inspect.getsource(sys.modules[module])).body
+
+
+def _definition(value: Callable[..., object]) -> ast.ClassDef | _Function:
+    """Return the last definition of a class or function, which follows its overloads."""
+    return [
+        one
+        for one in _body(value.__module__)
+        if isinstance(one, ast.ClassDef | _Function) and one.name == value.__name__
+    ][-1]
+
+
+def _entry(name: str, module: str, own_name: str) -> Iterator[str]:
+    value = getattr(import_module(module), own_name)
+    if inspect.isclass(value) or inspect.isfunction(value):
+        node = _definition(value)
+        if isinstance(node, ast.ClassDef):
+            yield from _class(name, value)
+        else:
+            yield _code(_signature(name, node))
+            yield with_links(ast.get_docstring(node) or "")
+    else:
+        _, text = _variables(_body(module)).get(own_name, ("", ""))
+        yield with_links(text) or f"An instance of `{type(value).__name__}`."
+
+
+def _class(name: str, class_: type) -> Iterator[str]:
+    """Describe a class, with what it inherits from our classes that have no entry of their own."""
+    node = _definition(class_)
+    body: list[ast.stmt] = []
+    shown_base = ""
+    for base in class_.__mro__:
+        is_ours = base.__module__.startswith("accordant")
+        if base is class_ or (is_ours and not _is_exported(base)):
+            body = [*_definition(base).body, *body]
+        elif is_ours or issubclass(base, BaseException):
+            shown_base = f"({base.__name__})"
+            break
+    methods = {one.name: one for one in body if isinstance(one, _Function)}
+    variables = _variables(body)
+    header = f"class {name}{shown_base}"
+    if constructor := methods.get("__init__"):
+        header += "\n" + _signature(name, constructor).removeprefix("def ")
+        variables |= {key: one for key, one in _variables(constructor.body).items() if one[1]}
+    yield _code(header)
+    yield with_links(ast.get_docstring(node) or "")
+    members = [_member(declaration, text) for declaration, text in variables.values()]
+    for method in methods.values():
+        if not method.name.startswith("_"):
+            members.append(_member(_method(method), ast.get_docstring(method) or ""))
+    if members:
+        yield "\n".join(members)
+
+
+def _is_exported(class_: type) -> bool:
+    return any(
+        (class_.__module__, class_.__name__) in _exports(ROOT / folder / "__init__.pyi").values()
+        for folder in _PACKAGES.values()
+    )
+
+
+def _variables(body: list[ast.stmt]) -> dict[str, tuple[str, str]]:
+    """Return the declaration and the docstring of each public variable or attribute."""
+    found = {}
+    for statement, following in pairwise([*body, ast.Pass()]):
+        match statement:
+            case ast.AnnAssign(target=target):
+                declaration = ast.unparse(statement).removeprefix("self.")
+                declaration = declaration.partition(" = field(")[0]
+            case ast.Assign(targets=[target]):
+                declaration = ast.unparse(target).removeprefix("self.")
+            case _:
+                continue
+        name = ast.unparse(target).removeprefix("self.")
+        if name.isidentifier() and not name.startswith("_"):
+            match following:
+                case ast.Expr(value=ast.Constant(value=str(text))):
+                    found[name] = declaration, inspect.cleandoc(text)
+                case _ if isinstance(statement, ast.AnnAssign):
+                    found[name] = declaration, ""
+    return found
+
+
+def _member(declaration: str, docstring: str) -> str:
+    return f"- `{declaration}` {' '.join(with_links(docstring).split())}".rstrip()
+
+
+def _method(node: _Function) -> str:
+    if any(ast.unparse(one).endswith("property") for one in node.decorator_list):
+        return f"{node.name}: {_result(node).removeprefix(' -> ')}"
+    prefix = "async " if isinstance(node, ast.AsyncFunctionDef) else ""
+    return f"{prefix}{node.name}({', '.join(_parameters(node))}){_result(node)}"
+
+
+def _signature(name: str, node: _Function) -> str:
+    keyword = "async def" if isinstance(node, ast.AsyncFunctionDef) else "def"
+    result = "" if node.name == "__init__" else _result(node)
+    parameters = _parameters(node)
+    line = f"{keyword} {name}({', '.join(parameters)}){result}"
+    if len(line) <= _WIDTH:
+        return line
+    return "\n".join([f"{keyword} {name}(", *(f"    {one}," for one in parameters), f"){result}"])
+
+
+def _result(node: _Function) -> str:
+    return "" if node.returns is None else f" -> {ast.unparse(node.returns)}"
+
+
+def _parameters(node: _Function) -> list[str]:
+    def written(argument: ast.arg, default: ast.expr | None) -> str:
+        text = ast.unparse(argument)
+        return text if default is None else f"{text} = {ast.unparse(default)}"
+
+    arguments = node.args
+    positional = [*arguments.posonlyargs, *arguments.args]
+    without_default = [None] * (len(positional) - len(arguments.defaults))
+    found = list(map(written, positional, [*without_default, *arguments.defaults]))
+    if arguments.vararg:
+        found.append(f"*{ast.unparse(arguments.vararg)}")
+    elif arguments.kwonlyargs:
+        found.append("*")
+    found += map(written, arguments.kwonlyargs, arguments.kw_defaults)
+    if arguments.kwarg:
+        found.append(f"**{ast.unparse(arguments.kwarg)}")
+    return [one for one in found if one not in ("self", "cls")]
+
+
+def _code(text: str) -> str:
+    return f"```python\n{text}\n```"

@@ -1,0 +1,209 @@
+"""The page of limits. The table here names each constant, and the code supplies its value."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pkgutil import resolve_name
+
+from manual.reference.markdown import table
+
+
+@dataclass(frozen=True)
+class _Limit:
+    subject: str
+    constant: str
+    in_bytes: bool = False
+
+    @property
+    def value(self) -> str:
+        number: int = resolve_name(self.constant)
+        if not self.in_bytes:
+            return f"{number:,}"
+        for unit, size in (("MiB", 2**20), ("KiB", 2**10)):
+            if number % size == 0:
+                return f"{number // size:,} {unit}"
+        return f"{number:,} bytes"
+
+
+@dataclass(frozen=True)
+class _Section:
+    title: str
+    introduction: str
+    limits: tuple[_Limit, ...]
+
+
+_SECTIONS = (
+    _Section(
+        "Specs",
+        "A spec beyond one of these limits gets an error that says what to change.",
+        (
+            _Limit("levels of nesting in the text", "accordant.syntax.parser.DEEPEST"),
+            _Limit(
+                "levels of nesting, with functions and definitions expanded",
+                "accordant.typecheck.nesting.DEEPEST",
+            ),
+            _Limit("loops within each other", "accordant.typecheck.loops.DEEPEST"),
+            _Limit(
+                "statements of one async handler or operation, after it is cut at each `await`",
+                "accordant.typecheck.tasks.segments.LARGEST",
+            ),
+            _Limit(
+                "statements in a loop that skips elements, after they are copied into its branches",
+                "accordant.typecheck.skips.LARGEST",
+            ),
+            _Limit(
+                "nodes of the syntax tree to which one call expands",
+                "accordant.typecheck.calls.LARGEST",
+            ),
+            _Limit("subterms of one formula in the model", "accordant.lower.limits.LARGEST"),
+            _Limit("levels of one formula in the model", "accordant.lower.limits.DEEPEST"),
+            _Limit("files in a chain of imports", "accordant.typecheck.imports._LONGEST_CHAIN"),
+        ),
+    ),
+    _Section(
+        "Commands",
+        "",
+        (
+            _Limit("errors that are shown for one file", "accordant.command.main.MOST_ERRORS"),
+            _Limit(
+                "megabytes of a generated module", "accordant.pipeline.module_source.MOST_MEGABYTES"
+            ),
+            _Limit(
+                "megabytes of the cache, unless `ACCORDANT_CACHE_MB` is set",
+                "accordant.cache.store.DEFAULT_MEGABYTES",
+            ),
+            _Limit(
+                "states per instance for liveness, unless `--liveness-states` is given",
+                "accordant.modelcheck.LIVENESS_STATES",
+            ),
+            _Limit(
+                "state variables of an instance in bounded model checking",
+                "accordant.modelcheck.bmc.transition.MOST_VARIABLES",
+            ),
+            _Limit(
+                "operations of an instance when linearizability is model checked",
+                "accordant.modelcheck.linearizability.slots.MOST_OPERATIONS",
+            ),
+            _Limit(
+                "value of a counter in a log that `check-trace` reads",
+                "accordant.conformance.logs.nodes.LARGEST_COUNTER",
+            ),
+        ),
+    ),
+    _Section(
+        "Nodes",
+        "[The node](../node.md) says what happens to a request or message beyond its limit.",
+        (
+            _Limit(
+                "a message, unless `message_limit` in `HostOptions` is set",
+                "accordant_runtime.wire.fragments.DEFAULT_MESSAGE_LIMIT",
+                in_bytes=True,
+            ),
+            _Limit(
+                "a request, which is half of `message_limit`",
+                "accordant_runtime.host.requests.LARGEST",
+                in_bytes=True,
+            ),
+            _Limit(
+                "a frame; a larger message travels in chunks",
+                "accordant_runtime.wire.frames.DEFAULT_LIMIT",
+                in_bytes=True,
+            ),
+            _Limit("values in a message", "accordant_runtime.wire.value_count.MOST_VALUES"),
+            _Limit(
+                "values in a message whose type holds a list or map",
+                "accordant_runtime.wire.value_count.MOST_LIST_VALUES",
+            ),
+            _Limit("values in a request", "accordant_runtime.wire.messages._MOST_OWN"),
+            _Limit(
+                "bits of an integer in a request, an answer or a constant",
+                "accordant_runtime.integers.INPUT_BITS",
+            ),
+            _Limit("bits of an integer in a message", "accordant_runtime.integers.MESSAGE_BITS"),
+            _Limit(
+                "levels of tuples in a plain opaque value", "accordant_runtime.wire.values._DEEPEST"
+            ),
+            _Limit("levels of nesting in a payload", "accordant_runtime.payloads.DEEPEST"),
+            _Limit(
+                "connections whose handshake is pending",
+                "accordant_runtime.host.peers.MOST_STRANGERS",
+            ),
+        ),
+    ),
+    _Section(
+        "Clients",
+        "These apply to [clients of a deployed node](../embedding.md).",
+        (
+            _Limit(
+                "a frame of the client protocol",
+                "accordant_runtime.wire.calls.LIMIT",
+                in_bytes=True,
+            ),
+            _Limit(
+                "connections of clients to one node",
+                "accordant_runtime.host.sessions.MOST_SESSIONS",
+            ),
+            _Limit(
+                "unfinished operations of one connection",
+                "accordant_runtime.host.sessions.MOST_OPERATIONS",
+            ),
+            _Limit(
+                "data that a client may leave unread before it is disconnected",
+                "accordant_runtime.host.sessions.MOST_UNSENT",
+                in_bytes=True,
+            ),
+            _Limit(
+                "outputs that an iterator may leave unread before it misses some",
+                "accordant_runtime.embedding.client.MOST_UNREAD",
+            ),
+            _Limit(
+                "the arguments of a call to a replicated class",
+                "accordant_runtime.replicated.proxy.LARGEST_ARGUMENTS",
+                in_bytes=True,
+            ),
+        ),
+    ),
+    _Section(
+        "The key-value store",
+        "[The key-value store](../kv.md) explains the work budget.",
+        (
+            _Limit("a value", "accordant_runtime.kv.keyspace.LONGEST_VALUE", in_bytes=True),
+            _Limit(
+                "a transaction", "accordant_runtime.kv.session.LONGEST_TRANSACTION", in_bytes=True
+            ),
+            _Limit(
+                "a pattern for `KEYS`, `SCAN` or `CONFIG GET`",
+                "accordant_runtime.kv.pattern.LONGEST_PATTERN",
+                in_bytes=True,
+            ),
+            _Limit(
+                "the replies to one transaction or pipeline",
+                "accordant_runtime.kv.replies.LARGEST_REPLY",
+                in_bytes=True,
+            ),
+            _Limit(
+                "the replies to one log entry, which may hold writes of many clients",
+                "accordant_runtime.kv.replies.LARGEST_RESULTS",
+                in_bytes=True,
+            ),
+            _Limit(
+                "units of the work budget for matching and copying",
+                "accordant_runtime.kv.keyspace.MOST_EFFORT",
+            ),
+            _Limit("keys that one client watches", "accordant_runtime.kv.session.MOST_WATCHED"),
+            _Limit("databases", "accordant_runtime.kv.keyspace.DATABASES"),
+        ),
+    ),
+)
+
+
+def page() -> Iterator[str]:
+    """Yield the blocks of the page."""
+    yield "# Limits"
+    yield "[Options](options.md) has the defaults of time limits and of other options."
+    for section in _SECTIONS:
+        yield f"## {section.title}"
+        if section.introduction:
+            yield section.introduction
+        yield table(("item", "at most"), ((one.subject, one.value) for one in section.limits))
