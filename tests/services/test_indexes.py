@@ -8,6 +8,7 @@ import re
 import threading
 from collections import Counter
 from contextlib import AsyncExitStack
+from itertools import count
 from random import Random
 
 import accordant
@@ -20,6 +21,7 @@ from accordant_runtime.replicated.declared_rows import decoded
 from accordant_runtime.roster import by_role
 from accordant_runtime.services import index_rows, index_upkeep
 from accordant_runtime.services.connection import Unknown
+from accordant_runtime.services.database import DatabaseConnection
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import admit
 from accordant_runtime.services.index_positions import key_text, tie_text
@@ -223,6 +225,22 @@ def test_several_connections_share_the_work(url, monkeypatch):
 
     monkeypatch.delattr(Transaction, "scan")
     assert asyncio.run(main()) == [100, 100, 100]
+
+
+def test_a_node_starts_while_others_keep_leaving_work(tmp_path, monkeypatch):
+    url = f"sqlite:///{tmp_path}/s.db"
+    call(of_text(SMALL), url, "put", "a")
+    index_work = DatabaseConnection._index_work
+    steps = count()
+
+    def after_a_write(*arguments):
+        n = next(steps)
+        assert n < 10
+        sql(url, f"""INSERT INTO small__store__stage VALUES ('"{n}" ', '"{n}"', '"Waiting"')""")
+        return index_work(*arguments)
+
+    monkeypatch.setattr(DatabaseConnection, "_index_work", after_a_write)
+    assert call(of_text(SMALL), url, "waiting") == 1 + next(steps)
 
 
 def test_a_service_without_searches_keeps_its_format(tmp_path):

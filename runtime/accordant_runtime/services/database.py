@@ -252,15 +252,19 @@ class DatabaseConnection:
         self._overlaps_timed = self._compares and identity.timed is True
 
     def _index_work(self, way: Way, again: bool) -> _Draft[bool]:
-        """Do some of the work that remains for the indexes; return whether there was any."""
+        """Do some of the work that remains for the indexes; return whether to go on.
+
+        What others leave meanwhile is done by calls, since there may always be some.
+        """
         way = Way.ALONE if again else way
         begun = self._begin(iter(()), (), way, changes=False, compared=self._compares)
         shares = way is Way.SHARING_WORK and self._compares
-        work = self._upkeep.next_work(begun.rows, shares=shares)
-        if work is None:
+        step = self._upkeep.next_work(begun.rows, shares=shares)
+        if step is None:
             return Draft((False, self._marks.seen))
+        work, is_behind = step
         compare = self._comparison(begun, work.footprint, {}, timed=False)
-        return Draft((True, self._marks.seen), [*work.entries, *compare, *work.counters])
+        return Draft((is_behind, self._marks.seen), [*work.entries, *compare, *work.counters])
 
     def _drop_abandoned_indexes(self) -> None:
         def find(_: bool) -> _Draft[list[str]]:
@@ -600,10 +604,11 @@ class DatabaseConnection:
         return []
 
     def _statements(self, changes: Changes) -> Iterator[Statement]:
+        """Yield the statements that store changes, in an order that makes deadlocks rare."""
         for table, rows in sorted(changes.items()):
-            if gone := [at for at, row in rows.items() if row is None]:
+            if gone := sorted(at for at, row in rows.items() if row is None):
                 yield self._sql("delete", table, gone)
-            if kept := [(at, *row) for at, row in rows.items() if row is not None]:
+            if kept := sorted((at, *row) for at, row in rows.items() if row is not None):
                 yield self._sql("put", table, *map(list, zip(*kept, strict=True)))
 
     def _run(

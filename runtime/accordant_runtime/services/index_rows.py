@@ -86,6 +86,11 @@ def is_building(row: Sequence[str]) -> bool:
     return "?build " in row[0]
 
 
+def is_behind(work: Result) -> bool:
+    """Whether the result of a `work_query` is more than a call's transaction should do."""
+    return len(work) > WORK_AT_ONCE or any(map(is_building, work))
+
+
 class IndexRows:
     """A `Store` for one run of a transaction's calls. `work` is its `work_query`, if that has run.
 
@@ -131,7 +136,7 @@ class IndexRows:
         layout = self._layout
         work = self._run(layout.work_query()) if self._work is None else self._work
         self.footprint.ranges.add(work_of(layout.indexes.name))
-        if len(work) > WORK_AT_ONCE or any(map(is_building, work)):
+        if is_behind(work):
             raise Behind("its indexes are being built")
         self._done = [row[0] for row in work]
         return written_changes(layout.tables, work)

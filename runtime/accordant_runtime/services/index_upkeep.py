@@ -192,17 +192,19 @@ class IndexUpkeep:
         queries = [layout.sql("beyond", *index_rows.work_of(n), str(MOST_WORK)) for n in names]
         return [n for n, rows in zip(names, layout.database.run(queries), strict=True) if rows]
 
-    def next_work(self, rows: Transaction, *, shares: bool) -> IndexChanges | None:
+    def next_work(self, rows: Transaction, *, shares: bool) -> tuple[IndexChanges, bool] | None:
         """Return the changes that do some of the remaining work, in an open transaction.
 
-        There are none if it is all done, or if it cannot be done. Then searches are paused. A row
-        that others add meanwhile need not be seen, since they update its entries or leave work. A
-        transaction that `shares` the work skips what others are doing.
+        The second result says whether there was more than a call should do. There are no results if
+        it is all done, or if it cannot be done. Then searches are paused. A row that others add
+        meanwhile need not be seen, since they update its entries or leave work. A transaction that
+        `shares` the work skips what others are doing.
         """
         layout = self.layout
         [work] = layout.database.run([layout.work_query("unclaimed" if shares else "some")])
         if not work or not self.are_listed:
             return None
+        is_behind = index_rows.is_behind(work)
         code = Loader(self._declaration, layout.tables, rows).code
         store = IndexRows(layout, rows, [], Footprint(), reserves=False)
         searcher = Searcher(self.indexes, store, code)
@@ -217,7 +219,7 @@ class IndexUpkeep:
             if not searcher.failed:
                 entries, counters = store.statements()
                 store.footprint.writes.update(row[0] for row in work)
-                return IndexChanges([*entries, rest], counters, store.footprint)
+                return IndexChanges([*entries, rest], counters, store.footprint), is_behind
         self.pause()
         return None
 
