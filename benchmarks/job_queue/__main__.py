@@ -97,11 +97,11 @@ def turn(side: str, url: str, processes: int, options: argparse.Namespace) -> Tu
 def measure(server: PostgreSQL, sides: list[str], options: argparse.Namespace) -> None:
     """Print the table."""
     backlogs = options.backlog or [1000, 100_000]
+    urls = {pair: server.database() for pair in itertools.product(backlogs, sides)}
+    for (backlog, side), url in urls.items():
+        asyncio.run(SIDES[side].fill(url, backlog))
     print("processes   backlog  side            jobs/s  CPU ms/job    MB")
     for processes in options.processes or [1, 4]:
-        urls = {pair: server.database() for pair in itertools.product(backlogs, sides)}
-        for (backlog, side), url in urls.items():
-            asyncio.run(SIDES[side].fill(url, backlog))
         turns = defaultdict[tuple[int, str], list[Turn]](list)
         for _, ((backlog, side), url) in itertools.product(range(options.rounds), urls.items()):
             turns[backlog, side].append(turn(side, url, processes, options))
