@@ -16,7 +16,11 @@ from pathlib import Path
 
 from manual.reference.markdown import ROOT, anchor, with_links
 
-_PACKAGES = {"accordant": "compiler/accordant", "accordant_runtime": "runtime/accordant_runtime"}
+_PACKAGES = {
+    "accordant": "compiler/accordant",
+    "accordant_runtime": "runtime/accordant_runtime",
+    "accordant_runtime.replicated": "runtime/accordant_runtime/replicated",
+}
 _WIDTH = 80
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
 
@@ -25,7 +29,8 @@ def page() -> Iterator[str]:
     """Yield the blocks of the page."""
     yield "# Python API"
     yield (
-        "These are all the names that `accordant` and `accordant_runtime` export. "
+        "These are all the names that `accordant`, `accordant_runtime` and "
+        "`accordant_runtime.replicated` export. "
         "[Commands](../commands.md#python-api) has an example, and the rules that all functions "
         "share."
     )

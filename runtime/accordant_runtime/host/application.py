@@ -23,7 +23,7 @@ from accordant_runtime.contract import Message, Module, NodeId, Role
 
 
 class RequestError(AccordantError, ValueError):
-    """A request or an answer holds a value that its declared type has no room for."""
+    """A request does not fit the node's role, or a request or an answer does not fit its type."""
 
 
 class HostError(AccordantError):
@@ -51,17 +51,17 @@ class Node(Protocol):
 
     @property
     def code(self) -> Role:
-        """The generated code of the node, to read its variables from; never to be written to.
+        """The generated role object, for reading its variables. Never write to it.
 
-        What it shows may not be durable yet. What has to be, comes as an output.
+        The values may not be durable yet. Use an output for a value that must be.
         """
 
     @property
     def output_number(self) -> int:
-        """The number of the output that is being told: what `Application.output` asks for.
+        """The sequence number of the output that is being delivered.
 
-        It is greater than those of all outputs before, and the same when an output is told again. 0
-        if outputs are not stored.
+        It is greater than all earlier ones, and the same on redelivery. It is 0 if outputs are not
+        stored.
         """
 
     @property
@@ -70,10 +70,9 @@ class Node(Protocol):
 
     @property
     def directory(self) -> Path:
-        """A directory for files of the application's own, which it has to make.
+        """A path for the application's own files, which backups include. Create it before use.
 
-        It lies in the node's, and backups have it. They have second names of its files: one that is
-        there is never written to, but replaced or removed.
+        Replace files instead of modifying them, because backups use hard links.
         """
 
     @property
@@ -82,7 +81,10 @@ class Node(Protocol):
 
     @property
     def client_tls(self) -> ssl.SSLContext | None:
-        """For the application's listener: TLS that asks clients for a certificate; None without."""
+        """The context for the application's listener, which requires client certificates.
+
+        It is None without TLS.
+        """
 
     @property
     def registry(self) -> CollectorRegistry:
@@ -95,22 +97,20 @@ class Node(Protocol):
     def request(self, request: Message) -> asyncio.Future[bool]:
         """Queue a request of the spec for the next batch of steps.
 
-        The result is whether a handler took it (else it was ignored as things were), and comes
-        when that step is durable; it is cancelled if the node stops, or has stopped, before. If the
-        node fails or has failed, the future raises `HostError`.
-        Raises `RequestError` if `request` is none that the spec declares, or holds a value that
-        its type has no room for.
+        The future resolves when the step is durable, to whether a handler accepted the request. It
+        is cancelled if the node stops first, and raises `HostError` if the node fails. This method
+        raises `RequestError` if the request does not fit the spec.
 
-        Requests are stepped in the order in which they are made, but for those with `bytes` of
-        1 MiB and more. These wait until the disk has the value, and later ones overtake them. Who
-        needs the order, or makes many of them, waits for the results.
+        Requests are handled in order, except for those with `bytes` of 1 MiB or more. These wait
+        until the disk has the value, and later ones overtake them. Await each result if you need
+        the order, or if you make many requests.
         """
 
     def send(self, peer: NodeId, body: bytes) -> bool:
-        """Send bytes to the application on another node, at best once, in order.
+        """Send bytes to the application on another node, in order and at most once.
 
-        Returns False if there is no connection to it or too much waits to be sent on it already;
-        True promises nothing. Raises `ValueError` if it is more than a message may have.
+        Returns False if there is no connection or its queue is full. True does not promise
+        delivery. Raises `ValueError` if `body` exceeds the limit of a message.
         """
 
     def fail(self, error: BaseException) -> None:
@@ -118,53 +118,54 @@ class Node(Protocol):
 
 
 class Application(Protocol):
-    """A program that runs on a node. Whatever a method raises stops the node, but for `received`.
+    """A program that runs on a node. A subclass defines only the methods that it needs.
 
-    `received` is where bytes of other processes come in: what it raises is logged and closes the
-    connection that the bytes came from.
+    The methods run on the node's event loop, so the node takes no step meanwhile. An exception
+    stops the node, except in `received`, where it closes that peer's connection.
 
-    An application may have an attribute `stored_outputs`. If it is False, outputs are not stored,
-    and those that a crash swallows are told to nobody: for one that can do without, or finds out
-    by itself what has happened when it starts.
+    An application may also have the following members.
 
-    It may have an attribute `operations`, which it adds to the client protocol (sessions.py).
+    With `stored_outputs = False`, outputs are not stored, so a crash may lose them. That saves
+    writes for an application that can catch up by itself.
 
-    It may have a method `peers_changed()`, which is called after nodes have joined or left.
+    With `pause_on_stop = True`, a graceful shutdown is a pause instead of a crash. The node resumes
+    with its volatile variables and its timers, and without `on recover`. Set it if the application
+    persists what it learns from outputs, or has nothing to remember. `goes_on` is an older name.
 
-    It may have an attribute `pause_on_stop`, formerly `goes_on`. True declares that it remembers
-    its outputs across restarts. Then a node that was stopped, and not killed, resumes with its
-    volatile variables and its timers, and without the step `recover`.
+    `peers_changed()` is called after nodes have joined or left.
+
+    `prepare(peer, message)` is called for the messages named in `awaited`, so that the application
+    can first fetch data that they refer to. It returns None if nothing is missing, or else a
+    future. If the future's result is false, the message is dropped. A fifo or reliable message is
+    offered again instead.
+
+    `operations` adds operations to the client protocol.
     """
 
     async def start(self, node: Node) -> None:
-        """Begin. The node has its durable state; its first step comes when this has returned.
+        """Called once, after the durable state is loaded and before the first step.
 
-        Requests that are made here come after that step, so their results are not to be waited for
-        here.
+        Requests that are made here follow that step, so awaiting their results would deadlock.
         """
 
     def output(self, output: Message) -> Awaitable[object] | None:
-        """Be told an output of the spec: in order, after its step is durable.
+        """Called for each output, in order, after its step is durable.
 
-        It is taken when this has returned, or, if it returns something that can be awaited, when
-        that is done. Until then it is stored, and told again when the node is back after a crash:
-        before its first step, with the same `Node.output_number`. After a loss of power that may
-        also happen to the last ones that were taken. An output that the spec declares `volatile` is
-        not told again after a crash.
+        The output is acknowledged when this returns, or when the awaitable that it returns is done.
+        Until then a crash causes it to be delivered again; see docs/node.md#output-delivery.
         """
 
     def answer(self, question: Message) -> object:
-        """Answer a question of the spec, at once. All outputs of earlier steps have been told.
+        """Return the answer to a question of the spec, immediately.
 
-        The same question may come again: nothing is known of an answer whose step was not durable
-        before a crash.
+        All outputs of earlier steps have been delivered. A question may be repeated after a crash.
         """
 
     def received(self, peer: NodeId, body: bytes) -> None:
-        """Get bytes that the application on another node has sent."""
+        """Called with bytes that the application on another node has sent with `Node.send`."""
 
     async def stop(self) -> None:
-        """End: close what `start` has opened. Also called when the node has failed."""
+        """Called at shutdown, and after the node has failed. Close what `start` has opened."""
 
 
 def forgets(application: Application) -> bool:

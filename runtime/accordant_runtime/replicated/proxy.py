@@ -57,8 +57,14 @@ def start(
     """Return a context manager that runs one replica, and yields a proxy for the object.
 
     In `async with` its methods are awaited; in `with` they block, and the node has a thread.
-    `cluster` is a cluster file, or the address of each node. Raises `ClassError`, `ConfigError` and
-    `LoadError`, and `StorageError` on entry.
+    `class_` is a class, a function that returns an instance, or None if you need only locks.
+    `cluster` is a cluster file, or the address of each node. `data` is this node's directory.
+
+    A call waits for `timeout` seconds. With `join`, the node joins a running cluster, and refuses
+    calls until it is added. `module` is the Raft module. docs/embedding.md#replicated-classes
+    explains `repair_from`, `skip_calls` and `drop_attributes`.
+
+    Raises `ClassError`, `ConfigError` and `LoadError`, and `StorageError` on entry.
     """
     skip = {} if skip_calls is None else skip_calls
     if not isinstance(skip, Mapping) or any(

@@ -7,22 +7,21 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Tuning:
-    """How a service runs; times are in seconds.
+    """Timeouts and sizes of a state machine on Raft. Times are in seconds.
 
-    `patience` is how long a client waits for a leader before it gets an error, `resend` after what
-    time something is sent again that was not answered. A batch of about `batch_bytes` at most is
-    sent when none is under way, after up to `gathering` for those who were just answered; if one is
-    under way for longer than `spacing`, another one, up to `in_flight`. So with a fast disk what
-    comes gathers into few large batches, which cost least, and a slow one is not waited for. Of
-    what nodes submit to a leader, `submitted_bytes` may be on their way through its log.
+    A client waits for a leader for `patience`, and then gets an error. That is below the 5 seconds
+    after which client libraries give up, since some then repeat the command as a new one. Whatever
+    has not been answered is sent again after `resend`.
 
-    Libraries give up after 5 seconds, and some then send the command again, as a new one.
-    `patience` is less, so that they are told before.
+    Commands are sent in batches of up to about `batch_bytes`. If no batch is under way, the next
+    waits up to `gathering` for the clients that were just answered. If one has been under way for
+    longer than `spacing`, another is sent, up to `in_flight`. So a fast disk gets a few large
+    batches, and a slow one is not waited for. A leader allows `submitted_bytes` to be on their way
+    through its log.
 
-    The state is handed over, and the log before it can go, when the log has grown by `log_bytes`
-    and by `log_factor` times the size of the state since the last time, or by `log_entries`: to
-    forget entries takes a node a moment for each. The log is in memory too, so it has a bound
-    there. A state larger than `part_bytes` is handed over in parts of about so much.
+    A node takes a snapshot when its log has grown by both `log_bytes` and `log_factor` times the
+    size of the state. It also does after `log_entries`, because the log is in memory too, and
+    discarding each entry takes time. A large snapshot has parts of about `part_bytes`.
     """
 
     patience: float = 4.0
