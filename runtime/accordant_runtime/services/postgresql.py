@@ -171,7 +171,7 @@ _DENIED: Final = "42501"
 _RIGHTS: Final = (
     "the user needs USAGE on the schema, and SELECT, INSERT, UPDATE and DELETE on the service's "
     "tables, with no row-level security. The first start and an upgrade also need CREATE on the "
-    "schema, as does the first start with indexes"
+    "schema. So does the first start with indexes, whose user must own the tables"
 )
 _CONNECTION_ADVICE: Final = {
     "unsupported startup parameter": "add it to `ignore_startup_parameters` in the pooler's "
