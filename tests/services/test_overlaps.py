@@ -209,14 +209,13 @@ def interpreted(records):
 
 
 def disturb(connection, random):
-    """Let a connection dawdle before some commits, and lose others."""
+    """Let a connection dawdle before some reads and commits, and lose other commits."""
     run = connection._database.run
 
     def disturbed(statements):
-        if len(statements) > 1 and statements[-1][0] == "COMMIT":
-            time.sleep(random.choice((0, 0, 0.002, 0.01)))
-            if random.random() < 0.05:
-                raise Failure("the connection is lost")
+        time.sleep(random.choice((0, 0, 0, 0.002, 0.01)))
+        if len(statements) > 1 and statements[-1][0] == "COMMIT" and random.random() < 0.05:
+            raise Failure("the connection is lost")
         return run(statements)
 
     connection._database.run = disturbed
