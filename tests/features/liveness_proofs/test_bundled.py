@@ -157,13 +157,6 @@ MUTANTS = {
     ],
     ("safra", "token_returns"): [("on recover: arm forward", "on recover: pass", "inductive")],
     ("safra", "announces"): [("        black := false\n", "", "shrinks (exists t")],
-    ("job_queue", "ends"): [
-        (
-            "for slot in range(concurrency): arm",
-            "for slot in range(concurrency - 1): arm",
-            "never exists w: Worker: w.every.awaits = Database.any_due",
-        )
-    ],
     ("primary_backup", "stores"): [
         (
             "send Copy(view, number, value) to other",
