@@ -9,14 +9,16 @@ This module knows nothing of models and terms, apart from the operators.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+import threading
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from functools import cached_property
 from math import inf
 from typing import Any, Final, TypeAlias
 
 import z3
 
-from accordant.deadline import Deadline, OutOfTime, spend
+from accordant.deadline import Deadline, OutOfTime, spend, time_left
 from accordant.model.term import Operator, calculate
 from accordant.modelcheck.bmc.sat import (
     FALSE_LITERAL,
@@ -40,6 +42,12 @@ _STEP_WORK: Final = 3e-7
 _MOST: Final = (1 << 32) - 1
 """The greatest value of Z3's limits."""
 
+_LARGE: Final = 5_000
+"""With fewer gates Z3 reads any clause quickly, which saves starting a timer."""
+
+_LATE: Final = 0.5
+"""Seconds after the time limit at which Z3 is interrupted while it reads clauses."""
+
 
 class IntegerCircuit(SolvedCircuit):
     """A growing circuit that Z3 solves.
@@ -62,6 +70,7 @@ class IntegerCircuit(SolvedCircuit):
         self._ranges: dict[Node, tuple[float, float]] = {}
         self._far: Node | None = None
         self._steps = 0
+        self._interrupted = False
         self.limits: dict[str, int] = {}
         self._assumed: dict[Literal, Any] = {}
         self._formulas[TRUE_LITERAL] = self._keep(z3.Z3_mk_true(self._context))
@@ -204,10 +213,39 @@ class IntegerCircuit(SolvedCircuit):
     # --- solving ------------------------------------------------------------------------------
 
     def require(self, clauses: Iterable[Sequence[Literal]]) -> None:
-        """Add clauses."""
-        for clause in clauses:
-            formula = self._formula(self.disjunction(clause))
-            z3.Z3_solver_assert(self._context, self._solver.solver, formula)
+        """Add clauses. Raises `OutOfTime` if Z3 has not read them by the enclosing time limit."""
+        formulas = [self._formula(self.disjunction(clause)) for clause in clauses]
+        with self._until_the_time_limit():
+            for formula in formulas:
+                z3.Z3_solver_assert(self._context, self._solver.solver, formula)
+
+    @contextmanager
+    def _until_the_time_limit(self) -> Iterator[None]:
+        """Interrupt Z3 if need be. It simplifies what is asserted, and obeys no limit meanwhile.
+
+        It may have lost a clause then, so the circuit is never solved again.
+        """
+        seconds = time_left() + _LATE
+        if self.count < _LARGE or seconds > threading.TIMEOUT_MAX:
+            yield
+            return
+        timer = threading.Timer(seconds, self._interrupt)
+        timer.daemon = True
+        timer.start()
+        try:
+            yield
+        except z3.Z3Exception:
+            if not self._interrupted:
+                raise
+        finally:
+            timer.cancel()
+            timer.join()
+        if self._interrupted:
+            raise OutOfTime
+
+    def _interrupt(self) -> None:
+        self._interrupted = True
+        self._solver.ctx.interrupt()
 
     def limit(self, what: str, size: int, literal: Literal) -> None:
         """Require what keeps the grounding finite, though the model does not require it."""
@@ -219,6 +257,8 @@ class IntegerCircuit(SolvedCircuit):
         """Return whether there is a solution in which `assumptions` hold. Raises `OutOfTime`."""
         self.count_work()
         deadline.check()
+        if self._interrupted:
+            raise OutOfTime
         if FALSE_LITERAL in assumptions:
             return False
         solver = self._solver
