@@ -1,8 +1,9 @@
 """The proof of one mode of an upgrade, or a counterexample to it.
 
 The cheap ways come first: the new version's invariants, or for a full stop those of both; a short
-search for a violation; all candidate lemmas; and inference, beside a longer search. Every proof is
-Houdini on all actions of the composed model, so no lemma and no other proof is trusted.
+search for a violation; all candidate lemmas; and inference, beside a longer search. If the old
+version has outlines or operations of its own, a rolling upgrade starts with all lemmas. Every proof
+is Houdini on all actions of the composed model, so no lemma and no other proof is trusted.
 Linearizability is proved by its linearization points in the same way, or else model checked.
 If the composition has payloads, all but inference is first tried with opaque ones.
 """
@@ -49,6 +50,7 @@ _FIRST_SEARCH = 3.0
 _OBJECT_SHARE = 4.0
 """Model checking of linearizability may take so many times the work of a search."""
 
+_BOTH = "by the invariants of both versions"
 _BRIDGE = (
     "Keep the name and type, or convert the old value in `on upgrade:` with `old(…)`.",
     "If the claim is about something else in the new version, give it another name.",
@@ -182,8 +184,11 @@ class _Proof:
         own = [lemma for lemma in plain if lemma.origin != "old"]
         losses = self._losses(own)
         if composed.steps[-1].mode != "stop":
-            if not self._filter(own, losses[0]).failed:
-                return self._proved("by the new version's invariants")
+            first = self._filter(composed.lemmas if _needs_old_lemmas(composed) else own, losses[0])
+            if not first.failed:
+                old = {lemma.property.name for lemma in composed.lemmas if lemma.origin == "old"}
+                uses_old = not old.isdisjoint(first.kept)
+                return self._proved(_BOTH if uses_old else "by the new version's invariants")
         elif any(not self._filter(plain, lost).failed for lost in losses):
             return self._proved("the old invariants and the migration imply the new ones")
         remembered = inferred.stored(composed.model, options.cache) if seconds >= 1 else ()
@@ -198,7 +203,7 @@ class _Proof:
         for lost in losses:
             starts[lost] = self._filter(composed.lemmas, lost, finish=True)
             if not starts[lost].failed:
-                return self._proved("by the invariants of both versions")
+                return self._proved(_BOTH)
         if self._opaque:
             return None
         self._notes += _failures("With the invariants of both versions", starts[losses[0]].failed)
@@ -351,6 +356,16 @@ class _Proof:
             place = f"{span.source.path}:{span.line}"
             how = f"an old node meets a stored value that its version lacks ({place})"
         return Attempt(self._composed, False, how, execution)
+
+
+def _needs_old_lemmas(composed: Composed) -> bool:
+    """Whether an old version has outlines or operations of its own, which only its lemmas cover."""
+    *olds, new = composed.versions
+    services = {role.type.name for role in composed.protocol.roles if role.service}
+    own = frozenset[str]().union(*(old.actions for old in olds)) - new.actions
+    if any(action.role in services and action.name in own for action in composed.model.actions):
+        return True
+    return any(old.compiled.model.outlines for old in olds)
 
 
 def _version_order(composed: Composed) -> Iterator[str]:

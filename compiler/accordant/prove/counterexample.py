@@ -167,6 +167,17 @@ class CounterexampleFinder:
             return None
         return None if first is None else self._finished(first, obligation, deadline)
 
+    def has_counterexample(self, obligation: Obligation, work: float) -> bool:
+        """Whether `find` would succeed. The state is neither minimised nor checked: only a hint."""
+        model, deadline = self.context.model, allowance(work)
+        try:
+            first = self._first(induction_scopes(model, self._sums), obligation, deadline)
+        except OutOfTime:
+            return False
+        if first is not None and _may_lack_quorums(model, first.scope):
+            return self._finished(first, obligation, deadline) is not None
+        return first is not None
+
     def find_uneven(self, obligation: Obligation, work: float = 10.0) -> Counterexample | None:
         """Like `find`, in the `uneven_scopes` of a model without integers, lists or maps.
 
@@ -199,8 +210,7 @@ class CounterexampleFinder:
         if found is None:
             raise ReplayError(f"the step that breaks {obligation.name} is not enabled")
         if not refutes(self.context, obligation, found):
-            if scope.free_quorums and any(q.met is not None for q in model.quorums):
-                # The evaluator counts values: it knows of larger quorums that this state lacks.
+            if _may_lack_quorums(model, scope):
                 return None
             raise ReplayError(f"a counterexample to {obligation.name} does not replay")
         found = structs.replace(found, real=not scope.free_quorums)
@@ -271,6 +281,11 @@ class _Solved(NamedTuple):
     scope: Scope
     instance: _Grounded | _Symbolic
     assumptions: list[Literal]
+
+
+def _may_lack_quorums(model: Model, scope: Scope) -> bool:
+    """Whether the evaluator, which counts values, may know of larger quorums than a state has."""
+    return scope.free_quorums and any(quorum.met is not None for quorum in model.quorums)
 
 
 def _start(obligation: Obligation) -> _Start:

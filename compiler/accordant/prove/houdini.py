@@ -143,7 +143,7 @@ class Houdini:
         declared = {p.name for p in properties}
         for obligation in (answers[i].obligation for i in open_):
             if obligation.kind == "assertion" or obligation.name in declared:
-                if finder.find(obligation, max(0.0, min(_LOOK, time_left()))) is None:
+                if not finder.has_counterexample(obligation, max(0.0, min(_LOOK, time_left()))):
                     break
                 false.append(obligation)
         efforts: tuple[Effort, ...] = () if false else ("short only", "long only")

@@ -226,6 +226,57 @@ class Extension:
         same = None if narrowed is value else terms.equals(value, narrowed)
         return terms.all_of((fits, same), value.span)
 
+    def has_old_parts(self, value: Expression, old: Type) -> Expression:
+        """Return a condition that is equivalent to `is_old`, and reads only what has been added.
+
+        `is_old` compares whole values, which is costly for a record with many fields. It stays for
+        the variables and messages of nodes, since their certificates refer to its form.
+        """
+        span, type_ = value.span, value.type
+        if not self.changes(old):
+            return checked.BoolValue(True, span)
+        match old, type_:
+            case (types.RecordType() | types.TupleType(), _):
+                return self._has_old_fields(value, old)
+            case types.UnionType(), types.UnionType():
+                cases, alternatives = {case.name: case for case in type_.cases}, []
+                for before in old.cases:
+                    case = cases[before.name]
+                    content = checked.Content(case, value, span)
+                    fits = self._has_old_fields(content, before, type_.name)
+                    test = checked.IsCase(value, case, span)
+                    alternatives.append(terms.all_of((test, fits), span))
+                return terms.any_of(alternatives, span)
+            case types.OptionType(), types.OptionType():
+                # One quantifier then binds all fields, as in code that has tested the option.
+                content = checked.Content(type_.content, value, span, implicit=True)
+                fits = self.has_old_parts(content, old.content)
+                return terms.implies(checked.IsSome(value, span), fits)
+            case (types.SetType() | types.ListType(), types.SetType() | types.ListType()):
+                each = self.binding("each", type_.element, span)
+                fits = self.has_old_parts(checked.Local(each, span), old.element)
+                if terms.is_true(fits):
+                    return fits
+                return checked.QuantifiedIn("forall", each, None, value, fits, span)
+            case _:
+                return self.is_old(value, old)
+
+    def _has_old_fields(
+        self, value: Expression, old: types.RecordType | types.TupleType, union: str = ""
+    ) -> Expression:
+        """Return the condition that old fields have old values, and added ones their defaults."""
+        type_, before = value.type, dict(terms.fields_of(old))
+        assert isinstance(type_, types.RecordType | types.TupleType)
+        names = (name for name, _ in terms.fields_of(type_))
+        parts = dict(zip(names, terms.parts_of(value), strict=True))
+        conditions = [self.has_old_parts(parts[name], of) for name, of in before.items()]
+        if isinstance(type_, types.RecordType):
+            filled = self.filled(type_, {name: parts[name] for name in before}, union)
+            for name, default in zip(parts, filled, strict=True):
+                if name not in before:
+                    conditions.append(terms.equals(parts[name], default))
+        return terms.all_of(conditions, value.span)
+
 
 def top_level_names(protocol: checked.Protocol) -> set[str]:
     """Return the names that a protocol declares at the top level."""

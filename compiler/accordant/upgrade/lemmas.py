@@ -149,13 +149,15 @@ class Structure:
     def _old_values(self) -> Iterator[tuple[str, Expression]]:
         """The variables of an old node have values of the old types."""
         pairing = self._pairing
-        unversioned = {r.type.name for r in self._composed.roles if r.service} - {*self._migrated}
+        services = {role.type.name for role in self._composed.roles if role.service}
         for (role, name), before in variables_of(pairing.old).items():
             pair = pairing.pairs.get((role, name))
-            if role in unversioned:
-                continue
             if not role or pair is None or pair.old is None or before.role is None:
                 continue
+            if role in services and role not in self._migrated:
+                continue  # its flag never changes; see `_old_rows`
+            extension = pairing.extension
+            is_old = extension.has_old_parts if role in services else extension.is_old
             node, entry = self._local("n", before.role, before.span), terms.entries(before.type)[1]
             if name == "state" and pair.shared and before.type != pair.old.type:
                 assert isinstance(before.type, types.EnumType)
@@ -164,7 +166,7 @@ class Structure:
             elif name != "state" and pairing.extension.changes(entry):
                 try:
                     keys, value = self._entry(node, pair.old)
-                    body = terms.for_all(keys, pairing.extension.is_old(value, entry))
+                    body = terms.for_all(keys, is_old(value, entry))
                 except Incompatible:
                     continue
             else:

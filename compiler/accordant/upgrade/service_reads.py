@@ -55,37 +55,13 @@ def holds_old_values(
     while isinstance(old, types.MapType):
         binding = extension.binding("key", extension.image(old.key), value.span)
         keys.append(checked.Local(binding, value.span))
-        known.append(extension.is_old(keys[-1], old.key))
+        known.append(extension.has_old_parts(keys[-1], old.key))
         old = old.value
     entry, old_keys = terms.looked_up(value, keys), terms.all_of(known, value.span)
-    fits = _is_old(extension, entry, old)
+    fits = extension.has_old_parts(entry, old)
     if not terms.is_true(old_keys):
         fits = terms.choice(old_keys, fits, terms.equals(entry, initial))
     return terms.for_all((key.binding for key in keys), fits)
-
-
-def _is_old(extension: Extension, value: Expression, old: types.Type) -> Expression:
-    """Return `Extension.is_old` field by field, which gives far smaller formulas."""
-    span = value.span
-    match old, value.type:
-        case types.OptionType(), types.OptionType() as new:
-            content = checked.Content(new.content, value, span, implicit=True)
-            return terms.implies(
-                checked.IsSome(value, span), _is_old(extension, content, old.content)
-            )
-        case types.RecordType(), types.RecordType() as new if extension.changes(old):
-            names = (name for name, _ in new.fields)
-            parts = dict(zip(names, terms.parts_of(value), strict=True))
-            known = dict(old.fields)
-            filled = extension.filled(new, {name: parts[name] for name in known})
-            tests = (
-                _is_old(extension, part, known[name])
-                if name in known
-                else terms.equals(part, given)
-                for (name, part), given in zip(parts.items(), filled, strict=True)
-            )
-            return terms.all_of(tests, span)
-    return extension.is_old(value, old)
 
 
 def asserting(

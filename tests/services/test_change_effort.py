@@ -1,0 +1,89 @@
+"""Harmless changes of stored records are proved at the first attempt, with small formulas."""
+
+import pytest
+from accordant.model.term import Apply, subterms
+from accordant.pipeline import upgrade_proof
+from accordant.prove.options import VerifyOptions
+
+from tests.services.test_change_proofs import violation
+from tests.upgrade.test_composition import is_proved
+from tests.upgrade.verified import edited
+from tests.upgrade.versions import composed
+
+TICKETS = """\
+protocol Tickets
+opaque Booking
+enum Status: Held, Paid
+record Order(seats: int, total: int, status: Status, until: int)
+request Book(booking: Booking, seats: int)
+service Box:
+    orders: map Booking to option Order
+    operation book(booking: Booking, seats: int):
+        if booking not in orders and seats > 0: orders[booking] := some Order(seats, 5, Held, 9)
+role Web:
+    async on request Book(booking, seats): await Box.book(booking, seats)
+safety seated: forall b in Box.orders: Box.orders[b].seats > 0
+"""
+
+GROWN = edited(
+    TICKETS,
+    ("Held, Paid", "Held, Paid, Used"),
+    ("int)\nreq", "int, fee: int = 0)\nreq"),
+    ("Held, 9)", "Held, 9, 0)"),
+)
+
+NESTED = """\
+protocol Nested
+opaque Key
+record Inner(flag: bool)
+union Shape: Dot, Line(long: bool)
+request Go(key: Key)
+service S:
+    rows: map Key to {type}
+    operation put(key: Key): rows[key] := {value}
+role N:
+    async on request Go(key): await S.put(key)
+"""
+
+
+def test_the_lemma_about_old_rows_reads_the_table_once():
+    system = composed("rolling", TICKETS, GROWN)
+    about_rows = [one for one in system.lemmas if one.name.startswith("Box_orders")]
+    (lemma,) = (p for p in system.extended(about_rows).model.properties if p.kind == "invariant")
+    reads = [part for part in subterms(lemma.formula) if isinstance(part, Apply)]
+    assert [read.symbol.name for read in reads] == ["Box.orders"]
+    assert is_proved(system)
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("type_", "value"),
+    [
+        ("option Inner", "some Inner(true)"),
+        ("option (bool, Inner)", "some (true, Inner(true))"),
+        ("option Shape", "some Line(true)"),
+        ("list Inner", "[Inner(true)]"),
+    ],
+)
+def test_an_added_field_is_old_only_with_its_default(type_, value):
+    old = NESTED.format(type=type_, value=value)
+
+    def system(added):
+        new = NESTED.format(type=type_, value=value.replace("(true)", f"(true, {added})"))
+        return composed("rolling", old, new.replace(": bool)", ": bool, added: bool = true)"))
+
+    assert is_proved(system("true"))
+    name, steps = violation(system("false"))
+    assert name.startswith("assert at line 8")
+    assert steps[-1] == "put_of_n_runs_old"
+
+
+@pytest.mark.ci
+def test_a_changed_operation_gets_the_old_lemmas_before_any_search(monkeypatch):
+    old = edited(TICKETS, (" and seats > 0", ""), ("seats): await", "seats) when seats > 0: await"))
+    old += "invariant late: forall b: Booking, n: int: delayed(Box.book(b, n)) implies n > 0\n"
+    old += "invariant waiting: forall w: Web: w.Book.awaits = Box.book implies w.Book.seats > 0\n"
+    monkeypatch.setattr(upgrade_proof._Proof, "_short_search", lambda *_: pytest.fail("a search"))
+    system = composed("rolling", old, TICKETS)
+    found = upgrade_proof.attempt(system, VerifyOptions(jobs=1), 0, lambda *_: None)
+    assert (found.proved, found.how) == (True, "by the invariants of both versions")
