@@ -49,6 +49,15 @@ _OFTEN: Final = 12
 
 _FAILURES: Final = 2
 
+_SHARE: Final = 0.15
+"""The searches for one obligation get this share of the time left, but at least `_LONG`."""
+
+_LONG: Final = 30.0
+"""Seconds from which the searches for one obligation count as long."""
+
+_CHEAP: Final = 3
+"""So many attempts are made for a claim that stays unconfirmed whatever they find."""
+
 
 class _Attempt(NamedTuple):
     """E-matching by a tactic, or so much work of model-based instantiation.
@@ -85,7 +94,9 @@ _ATTEMPTS: Final = (
 class Finder:
     """Offers the prover's core; then instances for it; and last all hypotheses.
 
-    What took a search is kept in the `cache` and offered first the next time.
+    What took a search is kept in the `cache` and offered first the next time. Once a long search
+    has failed, the other obligations of its claim get only the cheap ones. That also applies after
+    an obligation that is named among those `undecided` in another part of the proof.
     """
 
     model: Model
@@ -93,6 +104,7 @@ class Finder:
     cache: Cache | None
     solver: str
     uses: tuple[str, ...] = ()  # further hypotheses for every core
+    undecided: frozenset[str] = frozenset()
 
     def __call__(
         self, obligation: Obligation, encoder: Encoder, until: float
@@ -120,17 +132,29 @@ class Finder:
         elif uses_lists(encoder, formulas):  # before model-based instantiation, which is slow
             first = next(i for i, a in enumerate(general) if not isinstance(a.how, Tactic))
             attempts.insert(first, LIST_ATTEMPTS[0])
-        for attempt in dict.fromkeys(attempts):
-            if time.monotonic() >= until:
+        attempts = [*dict.fromkeys(attempts)]
+        if obligation.name in self.undecided:
+            self._hard_claims.add(obligation.claim)
+        if obligation.claim in self._hard_claims:
+            del attempts[_CHEAP:]
+        start = time.monotonic()
+        end = min(until, start + max(_LONG, _SHARE * (until - start)))
+        for attempt in attempts:
+            if time.monotonic() >= end:
                 break
-            if found := self._searched(obligation, encoder, core, attempt, has_sums, until):
+            if found := self._searched(obligation, encoder, core, attempt, has_sums, end):
                 if self.cache:
                     self.cache.put(key, found)
                 yield found
+        took_long = time.monotonic() - start >= _LONG
         yield replace(core, finite=True)
-        if len(obligation.hypotheses) > _ALL:
+        has_few = len(obligation.hypotheses) <= _ALL
+        if has_few:
+            yield Evidence(tuple(obligation.hypotheses), finite=True)
+        if took_long:
+            self._hard_claims.add(obligation.claim)
+        if not has_few:
             raise NoEvidence
-        yield Evidence(tuple(obligation.hypotheses), finite=True)
 
     def _without_guard(self, obligation: Obligation) -> Iterator[Evidence]:
         """Offer to ignore the guard, if many steps have the same goal and that has not failed.
@@ -150,6 +174,10 @@ class Finder:
     @cached_property
     def _goals(self) -> Counter[tuple[str, Term]]:
         return Counter()
+
+    @cached_property
+    def _hard_claims(self) -> set[str]:
+        return set()
 
     @cached_property
     def _need_guards(self) -> set[tuple[str, Term]]:

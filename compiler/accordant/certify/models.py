@@ -25,6 +25,9 @@ _SEEN, _TAKEN, _NEW = 300, 12, 4
 _STEPS: Final = 20_000_000
 """Z3's steps for one model."""
 
+_STEP_SECONDS: Final = 15.0
+"""About the longest that those steps take. With less time left, Z3 gets a time limit too."""
+
 _TERM: Final = 10
 """Reading the value of a term costs as much as this many steps of a join."""
 
@@ -75,6 +78,8 @@ class Refinement:
         while self._joins.tables.steps < work and time.monotonic() < until:
             labels = (z3.Ast * len(self._labels))(*(label.ast for label in self._labels))
             solver = self._solver
+            if (left := until - time.monotonic()) < _STEP_SECONDS:
+                solver.set(timeout=int(max(1.0, 1000 * left)))
             answer = z3.Z3_solver_check_assumptions(
                 solver.ctx.ref(), solver.solver, len(labels), labels
             )

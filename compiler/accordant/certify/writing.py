@@ -58,7 +58,9 @@ def certify(
     def checked(
         name: str, subject: Subject, draft: drafts.Draft
     ) -> tuple[tuple[Verdict, ...], Proof]:
-        finder = Finder(subject.model, draft, cache, options.solver[0])
+        earlier = (one for part, verdicts in parts.items() if part != name for one in verdicts)
+        undecided = frozenset(one.name for one in earlier if one.status == "undecided")
+        finder = Finder(subject.model, draft, cache, options.solver[0], undecided=undecided)
         task = Task(subject, draft.omitted, draft.corollaries, finder, options)
         verdicts = tuple(check(task, partial(progress, name)))
         evidence = {one.name: one.evidence for one in verdicts if one.evidence is not None}
