@@ -1,0 +1,25 @@
+"""The configuration of Sphinx."""
+
+from accordant.version import VERSION
+from sphinx.application import Sphinx
+
+from manual.site.lexer import AccordLexer
+
+project = "Accordant"
+release = VERSION
+extensions = ["myst_parser"]
+myst_heading_anchors = 6  # the anchors that GitHub gives to headings
+smartquotes = False
+highlight_language = "none"
+suppress_warnings = ["misc.highlighting_failure"]  # examples leave out parts with `…`
+
+html_theme = "furo"
+html_title = f"Accordant {VERSION}"
+html_copy_source = False
+html_show_copyright = False
+html_use_index = False
+
+
+def setup(app: Sphinx) -> None:
+    """Highlight the blocks of the language `accord`."""
+    app.add_lexer("accord", AccordLexer)

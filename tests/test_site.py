@@ -1,0 +1,45 @@
+"""The site's generator, on a small repository. `.ci/run site` builds the real manual."""
+
+import re
+
+import pytest
+
+pytestmark = [pytest.mark.ci, pytest.mark.filterwarnings("ignore::PendingDeprecationWarning")]
+
+FILES = {
+    "docs/index.md": "# Manual\n\n## Guide\n\n- [First page](guide/first.md): the start\n",
+    "docs/guide/first.md": "# First\n\n## A `name`, and more\n\nSee [notes](../../NOTES.md#why).\n",
+    "NOTES.md": "# Notes\n\n## Why\n\n[Spec](a.accord) [back](docs/guide/first.md#a-name-and-more)",
+    "a.accord": "protocol Lamp\n",
+}
+
+
+def build(root, files):
+    from manual import site  # slow to import
+
+    for name, text in files.items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(text, "utf-8")
+    return site.build(root, root / "site")
+
+
+def test_links_lead_out_of_the_manual_and_back(tmp_path):
+    assert build(tmp_path, FILES) == 0
+    first = (tmp_path / "site/guide/first.html").read_text("utf-8")
+    notes = (tmp_path / "site/repository/NOTES.html").read_text("utf-8")
+    spec = (tmp_path / "site/repository/a.accord.html").read_text("utf-8")
+    assert 'href="../repository/NOTES.html#why"' in first
+    assert 'href="../guide/first.html#a-name-and-more"' in notes
+    assert 'href="a.accord.html"' in notes
+    assert ">First page</a>" in notes  # the navigation
+    assert '<span class="k">protocol</span>' in spec
+    assert not re.search(r'<(link|script|img)\b[^>]*"(https?:)?//', first)
+
+
+def test_each_broken_link_fails_the_build(tmp_path, capsys):
+    links = ["no-page.md", "#no-section", "../../no.accord", "../../NOTES.md#no-anchor"]
+    page = FILES["docs/guide/first.md"] + "".join(f"\n[broken]({link})\n" for link in links)
+    assert build(tmp_path, FILES | {"docs/guide/first.md": page}) != 0
+    errors = capsys.readouterr().err
+    for name in ("no-page", "no-section", "no.accord", "no-anchor"):
+        assert re.search(rf"WARNING.*{name}", errors)
