@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path, PurePosixPath
+from typing import assert_never
 
 from accordant.diagnostics import Span
 from accordant.emit import driver, lists, shared, types, upgrades, values
@@ -39,11 +40,14 @@ from accordant.typecheck.types import (
     EnumType,
     IntType,
     ListType,
+    MapType,
     OpaqueType,
     OptionType,
     OrderedType,
+    QuorumType,
     RecordType,
     RoleType,
+    SetType,
     TupleType,
     Type,
     UnionType,
@@ -545,8 +549,10 @@ class ModuleWriter:
                 return f"(isinstance(answer, tuple) and len(answer) == {len(parts)})"
             case ListType():
                 return "isinstance(answer, tuple | list)"
-            case _:
+            case QuorumType() | SetType() | MapType():
                 raise AssertionError(f"an answer can't be of type {type_}")
+            case _:
+                assert_never(type_)
 
     # --- tables ---
 

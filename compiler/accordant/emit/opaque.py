@@ -6,15 +6,23 @@ annotation `Hashable` admits None and NaN, so a type checker cannot enforce that
 
 from __future__ import annotations
 
+from typing import assert_never
+
 from accordant.emit.frame import Lines
 from accordant.emit.scopes import Names
 from accordant.emit.text import literal
 from accordant.typecheck.types import (
+    BoolType,
+    EnumType,
+    IntType,
     ListType,
     MapType,
     OpaqueType,
     OptionType,
+    OrderedType,
+    QuorumType,
     RecordType,
+    RoleType,
     SetType,
     TupleType,
     Type,
@@ -78,5 +86,7 @@ def check_opaques(lines: Lines, names: Names, type_: Type, value: str, where: st
         case UnionType(cases=cases):
             for case in cases:
                 block(f"if isinstance({value}, {names.type(case)}):", (case, value))
-        case _:
+        case BoolType() | IntType() | EnumType() | RoleType() | OrderedType() | QuorumType():
             pass
+        case _:
+            assert_never(type_)

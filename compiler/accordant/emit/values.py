@@ -7,18 +7,27 @@ entries everywhere else, so that maps that are equal in the spec are equal in Py
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Final
+from typing import Final, assert_never
 
 from accordant.emit import types
 from accordant.emit.scopes import Names
 from accordant.emit.text import literal
 from accordant.typecheck.types import (
+    BoolType,
+    EnumType,
+    IntType,
     ListType,
     MapType,
+    OpaqueType,
     OptionType,
+    OrderedType,
+    QuorumType,
+    RecordType,
+    RoleType,
     SetType,
     TupleType,
     Type,
+    UnionType,
     has_collection,
 )
 
@@ -149,8 +158,20 @@ def accepted(value: str, type_: Type, names: Names) -> str:
             places = [f"{value}[{index}]" for index in range(len(parts))]
             each = [accepted(at, part, names) for at, part in zip(places, parts, strict=True)]
             return value if each == places else f"({', '.join(each)})"
-        case _:
+        case (
+            BoolType()
+            | IntType()
+            | EnumType()
+            | RoleType()
+            | OpaqueType()
+            | OrderedType()
+            | QuorumType()
+            | RecordType()
+            | UnionType()
+        ):
             return value
+        case _:
+            assert_never(type_)
 
 
 def accepted_constant(value: str, type_: Type, names: Names) -> str:

@@ -128,8 +128,20 @@ def default_value(scope: Context, type_: types.Type) -> SymbolicValue:
         case types.MapType(key=key, value=value):
             inner = default_value(scope, value)
             return MapValue(scope.shapes.of(key), lambda _: inner)
-        case _:
+        case (
+            types.BoolType()
+            | types.IntType()
+            | types.EnumType()
+            | types.RoleType()
+            | types.OpaqueType()
+            | types.OrderedType()
+            | types.QuorumType()
+            | types.ListType()
+            | types.UnionType()
+        ):
             return Scalar(*scope.shapes.blanks(scope.shapes.of(type_)))
+        case _:
+            assert_never(type_)
 
 
 # --- lists -------------------------------------------------------------------------------------

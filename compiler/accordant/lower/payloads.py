@@ -39,7 +39,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any, Final, assert_never
 
 from msgspec.structs import replace
 
@@ -121,8 +121,18 @@ def _parts(type_: Type) -> Sequence[Type]:
             return (part,)
         case types.MapType(key=key, value=value):
             return key, value
-        case _:
+        case (
+            types.BoolType()
+            | types.IntType()
+            | types.EnumType()
+            | types.RoleType()
+            | types.OpaqueType()
+            | types.OrderedType()
+            | types.QuorumType()
+        ):
             return ()
+        case _:
+            assert_never(type_)
 
 
 class _Inference:

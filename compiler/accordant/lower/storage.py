@@ -121,10 +121,21 @@ def store(
             columns = zip(_column_names(name, shape), leaves(shape), strict=True)
             symbols = (replace(symbol((), sort), name=own) for own, sort in columns)
             return StoredVariant(tuple(symbols), shape)
-        case _:
+        case (
+            types.BoolType()
+            | types.IntType()
+            | types.EnumType()
+            | types.RoleType()
+            | types.OpaqueType()
+            | types.OrderedType()
+            | types.QuorumType()
+            | types.ListType()
+        ):
             shape = shapes.of(type_)
             assert isinstance(shape, Leaf)
             return StoredLeaf(symbol((), shape.sort))
+        case _:
+            assert_never(type_)
 
 
 def _column_names(name: str, shape: Flat) -> Iterator[str]:

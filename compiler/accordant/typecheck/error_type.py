@@ -6,26 +6,17 @@ package, because `check` returns no tree once it has reported an error.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import cast
 
 from accordant.diagnostics import Span
 from accordant.typecheck import checked
 from accordant.typecheck.types import (
+    ErrorType,
     Type,
     components,
 )
 
-
-@dataclass(frozen=True, slots=True)
-class _ErrorType:
-    """The type of what could not be typed."""
-
-    def __str__(self) -> str:
-        return "an unknown type"
-
-
-ERROR: Type = cast("Type", _ErrorType())
+ERROR: Type = cast("Type", ErrorType())
 
 
 def failure(span: Span) -> checked.Expression:

@@ -8,15 +8,24 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import islice
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, assert_never
 
 from accordant.diagnostics import Code, Diagnostics
 from accordant.syntax import tree
 from accordant.typecheck.types import (
-    BOOL,
+    BoolType,
     EnumType,
+    ErrorType,
+    IntType,
+    ListType,
+    MapType,
+    OpaqueType,
     OptionType,
+    OrderedType,
+    QuorumType,
     RecordType,
+    RoleType,
+    SetType,
     TupleType,
     Type,
     UnionType,
@@ -93,8 +102,22 @@ def _constructors(type_: Type) -> dict[str, tuple[Type, ...]]:
             return {name: tuple(part for _, part in fields)}
         case TupleType(parts=parts):
             return {"": parts}
+        case BoolType():
+            return {"true": (), "false": ()}
+        case (
+            IntType()
+            | RoleType()
+            | OpaqueType()
+            | OrderedType()
+            | QuorumType()
+            | SetType()
+            | MapType()
+            | ListType()
+            | ErrorType()
+        ):
+            return {}
         case _:
-            return {"true": (), "false": ()} if type_ == BOOL else {}
+            assert_never(type_)
 
 
 def _shape(pattern: tree.Pattern | None, type_: Type) -> _Shape | None:

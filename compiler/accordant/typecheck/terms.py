@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 from functools import reduce
+from typing import assert_never
 
 from accordant.diagnostics import Span
 from accordant.typecheck import checked, types
@@ -145,8 +146,17 @@ def default_of(type_: types.Type, span: Span) -> Expression:
         case types.RecordType():
             parts = tuple(default_of(t, span) for _, t in type_.fields)
             return checked.RecordValue(type_, parts, span)
-        case _:
+        case (
+            types.EnumType()
+            | types.RoleType()
+            | types.OpaqueType()
+            | types.QuorumType()
+            | types.UnionType()
+            | types.ErrorType()
+        ):
             raise AssertionError(f"{type_} has no default")
+        case _:
+            assert_never(type_)
 
 
 def initial_of(variable: checked.Variable) -> Expression:

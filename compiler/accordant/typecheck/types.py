@@ -12,7 +12,8 @@ map is a variable or directly the value of such a map.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TypeAlias
+from dataclasses import dataclass
+from typing import TypeAlias, assert_never
 
 from msgspec import Struct
 
@@ -176,6 +177,19 @@ Type: TypeAlias = (
     " | RecordType | TupleType | OptionType | SetType | MapType | ListType | UnionType"
 )
 
+
+@dataclass(frozen=True, slots=True)
+class ErrorType:
+    """The type of what could not be typed (error_type.py).
+
+    It is no member of `Type`, since it never leaves this package. Within the package, a `match`
+    that ends in `assert_never` needs a case for it.
+    """
+
+    def __str__(self) -> str:
+        return "an unknown type"
+
+
 BOOL = BoolType()
 INT = IntType()
 
@@ -189,8 +203,19 @@ def is_flat(type_: Type) -> bool:
             return all(is_flat(part) for part in parts)
         case OptionType() | UnionType() | ListType() | SetType() | MapType():
             return False
-        case _:
+        case (
+            BoolType()
+            | IntType()
+            | EnumType()
+            | RoleType()
+            | OpaqueType()
+            | OrderedType()
+            | QuorumType()
+            | ErrorType()
+        ):
             return True
+        case _:
+            assert_never(type_)
 
 
 def has_default(type_: Type) -> bool:
@@ -208,8 +233,10 @@ def has_default(type_: Type) -> bool:
             return has_default(value)
         case BoolType() | IntType() | OrderedType() | OptionType() | SetType() | ListType():
             return True
-        case _:
+        case EnumType() | RoleType() | OpaqueType() | QuorumType() | UnionType() | ErrorType():
             return False
+        case _:
+            assert_never(type_)
 
 
 def element_type(type_: Type) -> Type:
@@ -249,8 +276,19 @@ def components(type_: Type) -> Iterator[Type]:
             inner = (part,)
         case MapType(key=key, value=value):
             inner = (key, value)
-        case _:
+        case (
+            BoolType()
+            | IntType()
+            | EnumType()
+            | RoleType()
+            | OpaqueType()
+            | OrderedType()
+            | QuorumType()
+            | ErrorType()
+        ):
             pass
+        case _:
+            assert_never(type_)
     for part in inner:
         yield from components(part)
 

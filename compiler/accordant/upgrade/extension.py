@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import count
+from typing import assert_never
 
 from msgspec.structs import replace
 
@@ -85,15 +86,24 @@ class Extension:
                 return replace(plain, relative=True)
             case types.BoolType() | types.IntType() | types.RoleType():
                 return type_
-            case _ if type_ not in self._declared:
-                return type_
-            case _:
+            case (
+                types.EnumType()
+                | types.OpaqueType()
+                | types.OrderedType()
+                | types.QuorumType()
+                | types.RecordType()
+                | types.UnionType()
+            ):
+                if type_ not in self._declared:
+                    return type_
                 if type_ not in self.images:
                     inner, later = self._inner(type_), self._later.get(type_.name)
                     if later is None or not self._extends(later, inner, type_):
                         later = replace(inner, name=self.old_name(type_.name))
                     self.images[type_] = later
                 return self.images[type_]
+            case _:
+                assert_never(type_)
 
     def _inner(self, type_: Type) -> Type:
         """Return a declared type with the images of its parts."""

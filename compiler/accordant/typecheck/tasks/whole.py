@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from typing import assert_never
 
 from msgspec.structs import replace
 
@@ -183,8 +184,20 @@ class Rewrite:
                 (each,) = build.bound(symbols, [checked.Field("element", element, span)], span)
                 body = tuple(self._using(each))
                 yield checked.For(checked.BindPattern(each.binding), value, body, span)
-            case _:  # `rules` refuses a map
+            case types.MapType():  # `rules` refuses a map
                 pass
+            case (
+                types.BoolType()
+                | types.IntType()
+                | types.EnumType()
+                | types.RoleType()
+                | types.OrderedType()
+                | types.QuorumType()
+                | types.ErrorType()
+            ):
+                pass
+            case _:
+                assert_never(type_)
 
 
 def _when(condition: Expression, body: Iterator[Statement]) -> Statement:
