@@ -78,8 +78,9 @@ def test_every_room_is_on_the_map() -> None:
     assert {room(name) for name in NAMES} == set(MAY_IMPORT)
 
 
-def test_the_map_names_files_that_are_there() -> None:
-    text = (ROOT / "ARCHITECTURE.md").read_text("utf-8")
+@pytest.mark.parametrize("page", ["ARCHITECTURE.md", "CONTRIBUTING.md", "docs/internals.md"])
+def test_the_map_names_files_that_are_there(page: str) -> None:
+    text = (ROOT / page).read_text("utf-8")
     files = {"/" + str(path.relative_to(ROOT)) for path in tracked()}
     named = re.findall(r"`([\w/.]+\.(?:py|lark|accord|toml))`", text)
     assert named

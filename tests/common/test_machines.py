@@ -18,6 +18,7 @@ from typing import Any
 
 import pytest
 from accordant.prove.solve import Answer, solve
+from accordant.version import VERSION
 from accordant_common.workers import dask_cluster as machines
 from accordant_common.workers.dask_cluster import Machines
 from accordant_common.workers.pool import Job, Piece, WorkerPoolError
@@ -102,7 +103,7 @@ def test_workers_that_are_not_like_this_program(
 ) -> None:
     place = address(cluster)
     monkeypatch.setattr(machines, "IDENTITY", "0.0.1 (of old)")
-    assert "has a different accordant: 0.1.0 (" in refused(*place)
+    assert f"has a different accordant: {VERSION} (" in refused(*place)
     monkeypatch.setattr(machines, "sys", SimpleNamespace(version_info=(3, 9, 1)))
     assert "and this is Python 3.9\n" in refused(*place)
 
