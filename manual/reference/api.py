@@ -76,13 +76,13 @@ def _definition(value: Callable[..., object]) -> ast.ClassDef | _Function:
 
 def _entry(name: str, module: str, own_name: str) -> Iterator[str]:
     value = getattr(import_module(module), own_name)
-    if inspect.isclass(value) or inspect.isfunction(value):
+    if inspect.isclass(value):
+        yield from _class(name, value)
+    elif inspect.isfunction(value):
         node = _definition(value)
-        if isinstance(node, ast.ClassDef):
-            yield from _class(name, value)
-        else:
-            yield _code(_signature(name, node))
-            yield with_links(ast.get_docstring(node) or "")
+        assert isinstance(node, _Function)
+        yield _code(_signature(name, node))
+        yield with_links(ast.get_docstring(node) or "")
     else:
         _, text = _variables(_body(module)).get(own_name, ("", ""))
         yield with_links(text) or f"An instance of `{type(value).__name__}`."

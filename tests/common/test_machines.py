@@ -11,6 +11,7 @@ from collections import deque
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import replace
+from importlib.metadata import version
 from itertools import count
 from pathlib import Path
 from types import SimpleNamespace
@@ -18,7 +19,6 @@ from typing import Any
 
 import pytest
 from accordant.prove.solve import Answer, solve
-from accordant.version import VERSION
 from accordant_common.workers import dask_cluster as machines
 from accordant_common.workers.dask_cluster import Machines
 from accordant_common.workers.pool import Job, Piece, WorkerPoolError
@@ -103,7 +103,7 @@ def test_workers_that_are_not_like_this_program(
 ) -> None:
     place = address(cluster)
     monkeypatch.setattr(machines, "IDENTITY", "0.0.1 (of old)")
-    assert f"has a different accordant: {VERSION} (" in refused(*place)
+    assert f"has a different accordant: {version('accordant')} (" in refused(*place)
     monkeypatch.setattr(machines, "sys", SimpleNamespace(version_info=(3, 9, 1)))
     assert "and this is Python 3.9\n" in refused(*place)
 
