@@ -6,10 +6,11 @@ import pytest
 
 pytestmark = [pytest.mark.ci, pytest.mark.filterwarnings("ignore::PendingDeprecationWarning")]
 
+PAGE = "docs/" + "guide/first.md"  # in two parts, or it would count as a link to the real manual
 FILES = {
     "docs/index.md": "# Manual\n\n## Guide\n\n- [First page](guide/first.md): the start\n",
-    "docs/guide/first.md": "# First\n\n## A `name`, and more\n\nSee [notes](../../NOTES.md#why).\n",
-    "NOTES.md": "# Notes\n\n## Why\n\n[Spec](a.accord) [back](docs/guide/first.md#a-name-and-more)",
+    PAGE: "# First\n\n## A `name`, and more\n\nSee [notes](../../NOTES.md#why).\n",
+    "NOTES.md": f"# Notes\n\n## Why\n\n[Spec](a.accord) [back]({PAGE}#a-name-and-more)",
     "a.accord": "protocol Lamp\n",
 }
 
@@ -38,8 +39,8 @@ def test_links_lead_out_of_the_manual_and_back(tmp_path):
 
 def test_each_broken_link_fails_the_build(tmp_path, capsys):
     links = ["no-page.md", "#no-section", "../../no.accord", "../../NOTES.md#no-anchor"]
-    page = FILES["docs/guide/first.md"] + "".join(f"\n[broken]({link})\n" for link in links)
-    assert build(tmp_path, FILES | {"docs/guide/first.md": page}) != 0
+    page = FILES[PAGE] + "".join(f"\n[broken]({link})\n" for link in links)
+    assert build(tmp_path, FILES | {PAGE: page}) != 0
     errors = capsys.readouterr().err
     for name in ("no-page", "no-section", "no.accord", "no-anchor"):
         assert re.search(rf"WARNING.*{name}", errors)

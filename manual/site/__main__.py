@@ -1,10 +1,12 @@
 """Writes the site to build/site."""
 
+import gc
 import sys
 from pathlib import Path
 
 from manual.site import build
 
+gc.disable()  # the run is short, and collecting would take a quarter of its time
 root = Path(__file__).parents[2]
 output = root / "build/site"
 code = build(root, output)
