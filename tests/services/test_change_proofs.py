@@ -101,6 +101,9 @@ def test_an_old_node_must_not_meet_a_new_member():
         ("let guarded = others[key] if key in keys else Red", False),
         ("if key not in keys: pass\n        elif others[key] = Red: pass", False),
         ("clear others[k] where k in keys", True),
+        ("if keys = {}: return\n        pick k in keys\n        let one = others[k]", False),
+        ("pick k in {key} where others[k] = Red or k = key", True),
+        ("let one = first k in keys where others[k] = Red by 0", True),
     ],
 )
 def test_what_counts_as_meeting_a_value(use, meets):

@@ -31,8 +31,9 @@ LATER = {
 
 def written(directory, *texts):
     paths = [directory / f"checkout_{number}.accord" for number in range(len(texts))]
-    for path, text in zip(paths, texts, strict=True):
-        path.write_text(text)
+    paths[0].write_text(texts[0])
+    for before, path, text in zip(paths, paths[1:], texts[1:], strict=False):
+        path.write_text(f'{text}upgrades from "{before.name}" by stop\n')
     return paths
 
 

@@ -125,8 +125,11 @@ def _accesses(statement: Statement) -> Iterator[_Access]:
             pass
     expressions = walk.rewritten(walk.own_expressions(statement), _inlined)
     bound = {number for one in expressions for number in _bound_in(one)}
-    if isinstance(statement, checked.Clear | checked.PickFrom):
+    if isinstance(statement, checked.Clear):
         bound |= {binding.number for binding in walk.bindings(statement.pattern)}
+    elif isinstance(statement, checked.PickFrom):
+        parts = () if statement.parts is None else walk.bindings(statement.parts)
+        bound |= {binding.number for binding in (statement.binding, *parts)}
     conditions: tuple[Expression, ...] = ()
     for expression in expressions:
         yield from _reads(expression, bound, conditions)
