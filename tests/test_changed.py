@@ -24,7 +24,7 @@ COMMANDS = "tests/test_readme.py"
         ("tests/conftest.py", {PARSER, WIRE, COMMANDS}),
         ("tests/manual.py", {COMMANDS}),
         (WIRE, {WIRE}),
-        ("docs/tutorial.md", {COMMANDS}),
+        ("docs/guide/protocol.md", {COMMANDS}),
         ("LICENSE", set()),
     ],
 )

@@ -1,4 +1,4 @@
-"""The README, the tutorial and other pages with specs show what really happens.
+"""The README, the guide and other pages with specs show what really happens.
 
 Every `console` block is run, in order, in a copy of the repository's specs and generated
 modules, and must print what the block shows, times apart. A line `…` stands for lines that the
@@ -13,11 +13,9 @@ import re
 import shlex
 import shutil
 import signal
-import sqlite3
 import subprocess
 import sys
 from collections.abc import Callable
-from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -25,8 +23,7 @@ import pytest
 from accordant.command.main import main
 from accordant_runtime.host.config import read_config
 
-from tests.examples.test_web import until
-from tests.manual import Shell, block, blocks, shell_in
+from tests.manual import Shell, block, blocks, read, shell_in, with_free_ports
 from tests.processes import started
 
 ROOT = Path(__file__).parents[1]
@@ -55,6 +52,8 @@ def run_block(text: str, capsys: pytest.CaptureFixture[str]) -> str:
                 main(words[1:])
                 printed = capsys.readouterr().out
             else:
+                if words[0] == "python":
+                    words[0] = sys.executable
                 printed = subprocess.run(words, capture_output=True, text=True, check=True).stdout
             shown += [line.rstrip() for line in printed.splitlines()]
     whole = "\n".join(shown) + "\n"
@@ -69,62 +68,133 @@ def run_block(text: str, capsys: pytest.CaptureFixture[str]) -> str:
     return text
 
 
-def finish_the_tutorial(shell: Shell) -> None:
-    """Run the tutorial's other commands and its program, on the files that it has written."""
-    page = "docs/tutorial.md"
-    up, request, test = blocks(page, "sh")
-    assert shell.run("accordant infer lock.accord")
+def try_the_tests(shell: Shell) -> None:
+    """Run the other commands and the program of the guide's page on testing."""
+    page = "docs/guide/testing.md"
+    up, control, test = blocks(page, "sh")
     program = block(page, "python", "server.step")
     effects = shell.run(shlex.join(["python", "-c", f"{program}print(effects)"]))
     shown = program.splitlines()[-1].removeprefix("# ")
     assert re.fullmatch(".*".join(map(re.escape, shown.split("..."))), effects.strip())
     cluster = shell.start(up, "up: ")
+    request, _, faults = control.partition("\n")
     shell.run(request)
     cluster.expect("c1 output Taken()")
+    shell.run(faults)
     cluster.stop()
-    assert "passed" in shell.run(test)
+    assert "4 passed" in shell.run(test)
 
 
-def run_the_job_queue(shell: Shell) -> None:
-    """Enqueue a job as the tutorial on services does, and see a worker finish it."""
-    page = "docs/services.md"
-    enqueue, work = blocks(page, "sh")
-    assert "invariant" in shell.run("accordant infer jobs.accord")
-    Path("run.py").write_text(block(page, "python", "jobs.Enqueue"))
-    assert "Queued(job='order 17')" in shell.run(enqueue)
-    worker = shell.start(work, '"started"')
-    until(lambda: "order 17" in dump("Jobs.Payments.db"))
-    worker.stop()
-    shutil.rmtree("w1")
+PUT_AN_ORDER = """
+from app import app
+print(app.test_client().put("/orders/17/1").json)
+"""
+USE_THE_ADAPTER = """
+import asyncio
+from accordant_runtime import start
+from generated import jobs
+
+class Provider:
+    charged = asyncio.Event()
+    async def has_charge(self, idempotency_key):
+        return False
+    async def charge(self, order, idempotency_key):
+        print("charged", order)
+        self.charged.set()
+
+async def main():
+    services = {"Database": "sqlite:///jobs.db", "Payments": Payments(Provider())}
+    async with (
+        start(jobs, role="Front", services=services) as front,
+        start(jobs, role="Worker", services=services),
+    ):
+        await front.call(jobs.Enqueue("order 17"), jobs.Queued, queue=True)
+        await Provider.charged.wait()
+
+asyncio.run(main())
+"""
+
+
+def run_the_programs(shell: Shell) -> None:
+    """Run the nodes and programs of the guide's last page."""
+    page = "docs/guide/running.md"
+    server, client, sweeper = blocks(page, "sh")
+    shell.write("cluster.toml", with_free_ports(block(page, "toml", "[nodes")))
+    node = shell.start(server, '"started"')
+    assert "I have the lock" in shell.run(client)
+    node.stop()
+    shell.start(sweeper, '"started"').stop()
+    assert "{'reserved': True}" in shell.run(shlex.join(["python", "-c", PUT_AN_ORDER]))
+
+
+def use_the_adapter(shell: Shell) -> None:
+    """The adapter on the guide's last page fits the job queue, which is proved on this one."""
+    shell.run("accordant build jobs.accord")
+    program = block("docs/guide/running.md", "python", "class Payments") + USE_THE_ADAPTER
+    assert "charged order 17" in shell.run(shlex.join(["python", "-c", program]))
+
+
+def run_on_real_services(shell: Shell) -> None:
     page = "docs/running-services.md"
     program = block(page, "python", "commit.Publish")
     assert "Committed(version=0" in shell.run(shlex.join(["python", "-c", program]))
-    shell.start(block(page, "sh", "--service").replace("w1", "w2"), '"started"').stop()
+    shell.start(block(page, "sh", "--service"), '"started"').stop()
     node = '[nodes.w1]\nrole = "Worker"\naddress = "127.0.0.1:0"\n'
     shell.write("cluster.toml", f'protocol = "JobQueue"\n{node}{block(page, "toml", "[services]")}')
     assert [*read_config(Path("cluster.toml")).services] == ["Database", "Payments"]
 
 
-def dump(database: str) -> str:
-    with closing(sqlite3.connect(database)) as connection:
-        return "".join(connection.iterdump())
+GUIDE = [
+    "docs/guide/protocol.md",
+    "docs/guide/failed-proof.md",
+    "docs/guide/services.md",
+    "docs/guide/service-proofs.md",
+    "docs/guide/progress.md",
+    "docs/guide/testing.md",
+    "docs/guide/running.md",
+]
+"""In the order of reading. Each page starts with the files that the earlier ones have written."""
 
-
-AFTERWARDS: dict[str, Callable[[Shell], None] | None] = {
-    "README.md": None,
-    "docs/tutorial.md": finish_the_tutorial,
-    "docs/services.md": run_the_job_queue,
-    "docs/proofs.md": None,
-    "docs/isolation.md": None,
-    "docs/sagas.md": None,
-    "docs/coming-from.md": None,
-    "docs/upgrades.md": None,
-    "docs/generated-code.md": None,
+BUILT_EARLIER = {"docs/guide/running.md": ["lock.accord", "shop.accord"]}
+AFTERWARDS: dict[str, Callable[[Shell], None]] = {
+    "docs/guide/progress.md": use_the_adapter,
+    "docs/guide/testing.md": try_the_tests,
+    "docs/guide/running.md": run_the_programs,
+    "docs/running-services.md": run_on_real_services,
 }
+OTHER_PAGES = [
+    "README.md",
+    "docs/running-services.md",
+    "docs/isolation.md",
+    "docs/sagas.md",
+    "docs/coming-from.md",
+    "docs/upgrades.md",
+    "docs/generated-code.md",
+]
+
+
+def change_a_file(item: re.Match[str]) -> None:
+    """Write or edit a file in the current directory, if the item says so."""
+    if item["how"] is not None:
+        with Path(item["name"]).open("w" if item["how"] == "file" else "a") as file:
+            file.write(item["content"])
+    elif item["edited"] is not None:
+        edited = Path(item["edited"])
+        before = edited.read_text()
+        assert before.count(item["old"]) == 1
+        edited.write_text(before.replace(item["old"], item["new"]))
+
+
+def follow_the_earlier_pages(document: str) -> None:
+    for page in GUIDE[: GUIDE.index(document)]:
+        for item in ITEM.finditer(read(page)):
+            change_a_file(item)
+    for spec in BUILT_EARLIER.get(document, []):
+        assert main(["build", spec]) == 0
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("document", AFTERWARDS)
+@pytest.mark.parametrize("document", [*GUIDE, *OTHER_PAGES])
 def test_console_blocks(
     document: str,
     tmp_path: Path,
@@ -133,30 +203,27 @@ def test_console_blocks(
 ) -> None:
     path = ROOT / document
     text = path.read_text()
-    shutil.copytree(ROOT / "specs", tmp_path / "specs")
-    shutil.copytree(ROOT / "generated", tmp_path / "generated")
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("ACCORDANT_CACHE", str(tmp_path / "proofs"))
+    if document in GUIDE:
+        follow_the_earlier_pages(document)
+        capsys.readouterr()
+    else:
+        shutil.copytree(ROOT / "specs", tmp_path / "specs")
+        shutil.copytree(ROOT / "generated", tmp_path / "generated")
 
     def follow(item: re.Match[str]) -> str:
         """Do what the document says here, and return it as it should be."""
-        if item["how"] is not None:
-            with (tmp_path / item["name"]).open("w" if item["how"] == "file" else "a") as file:
-                file.write(item["content"])
-        elif item["edited"] is not None:
-            edited = tmp_path / item["edited"]
-            before = edited.read_text()
-            assert before.count(item["old"]) == 1
-            edited.write_text(before.replace(item["old"], item["new"]))
-        else:
+        if item["console"] is not None:
             return f"```console\n{run_block(item['console'], capsys)}```\n"
+        change_a_file(item)
         return item[0]
 
     expected = ITEM.sub(follow, text)
     if os.environ.get("ACCORDANT_UPDATE_GOLDENS"):
         path.write_text(expected)
     assert TIMES.sub("(time)", path.read_text()) == TIMES.sub("(time)", expected)
-    if finish := AFTERWARDS[document]:
+    if finish := AFTERWARDS.get(document):
         with shell_in(tmp_path) as shell:
             finish(shell)
 

@@ -94,8 +94,7 @@ VALUES = {
 
 ELSEWHERE = {
     "accordant cluster replace raft s3 --data repair": "tests/cluster/test_documentation.py",
-    "accordant infer jobs.accord": "tests/test_readme.py",
-    "accordant infer lock.accord": "tests/test_readme.py",
+    "accordant check lock.accord": "tests/test_readme.py",
     "pytest --changed": "tests/test_changed.py",
     "python -m benchmarks.export tla2tools.jar": "tests/export/test_tla.py",
 }

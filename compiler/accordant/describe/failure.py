@@ -19,7 +19,7 @@ _LONGER, _LEAST_SECONDS = 4, 300
 """After a timeout, the next run gets so many times the time, and at least the default."""
 
 _BY_OUTLINES = "An outline, which is an `invariant` in a task's code, often helps more than"
-_BY_OUTLINES += " inference: see docs/proofs.md."
+_BY_OUTLINES += " inference: see docs/guide/service-proofs.md."
 
 
 @dataclass(frozen=True, slots=True)

@@ -74,5 +74,5 @@ def test_a_failed_inference_points_to_outlines(failure, monkeypatch):
     monkeypatch.setattr(lemmas, "_find", lambda *arguments: found)
     failed = failure(INTERFERENCE, infer_time=5)
     assert "additions" not in failed
-    assert "docs/proofs.md" in failed["advice"]
+    assert "docs/guide/service-proofs.md" in failed["advice"]
     assert "--timeout" not in failed["command"]
