@@ -20,7 +20,10 @@ FENCE = re.compile(r"^( *)```(\w*)[^\n]*\n(.*?)^\1```$", re.MULTILINE | re.DOTAL
 DIAGNOSTICS = "compiler/accordant/library/diagnostics.md"
 PAGES = [
     path.relative_to(ROOT).as_posix()
-    for pattern in ("*.md", "docs/*.md", "editors/*/*.md", "benchmarks/*.md", DIAGNOSTICS)
+    for pattern in (
+        *("*.md", "docs/*.md", "docs/guide/*.md"),
+        *("editors/*/*.md", "benchmarks/*.md", DIAGNOSTICS),
+    )
     for path in sorted(ROOT.glob(pattern))
 ]
 

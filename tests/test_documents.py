@@ -44,7 +44,7 @@ CLAIMS = {
         "docs/upgrades.md": "console",
     },
     "tests/test_shown_commands.py": {
-        "README.md": "sh=4",
+        "README.md": "sh=2",
         "benchmarks/mutations.md": "sh",
         "docs/kv.md": "console=1",
     },

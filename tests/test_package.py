@@ -152,6 +152,7 @@ def test_all_is_there_in_an_empty_folder(from_wheel: Path, tmp_path: Path) -> No
         assert "protocol Lamp" in run(tmp_path, accordant, "explain", "E207")
         for topic, section in (
             ("clocks", "language.md#clocks"),
+            ("run-it", "guide/running.md"),
             ("stable", "model-checking.md#the-stable-network"),
         ):
             assert (

@@ -96,8 +96,6 @@ from generated import jobs
 
 class Provider:
     charged = asyncio.Event()
-    async def has_charge(self, idempotency_key):
-        return False
     async def charge(self, order, idempotency_key):
         print("charged", order)
         self.charged.set()
@@ -225,6 +223,7 @@ def test_console_blocks(
     assert TIMES.sub("(time)", path.read_text()) == TIMES.sub("(time)", expected)
     if finish := AFTERWARDS.get(document):
         with shell_in(tmp_path) as shell:
+            shell.environment["PYTHONPATH"] = "."  # or the repository's `generated` would be found
             finish(shell)
 
 

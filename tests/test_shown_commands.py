@@ -94,7 +94,6 @@ VALUES = {
 
 ELSEWHERE = {
     "accordant cluster replace raft s3 --data repair": "tests/cluster/test_documentation.py",
-    "accordant check lock.accord": "tests/test_readme.py",
     "pytest --changed": "tests/test_changed.py",
     "python -m benchmarks.export tla2tools.jar": "tests/export/test_tla.py",
 }
@@ -175,10 +174,13 @@ def client_ports(shell: Shell) -> Iterator[str]:
 
 
 def store_example(shell: Shell) -> str:
-    """Return the README's use of the store, with the ports of the running cluster."""
-    ports = client_ports(shell)
-    return re.sub(
-        r"-p \d+", lambda _: f"-p {next(ports)}", block("README.md", "sh", "cluster kill")
+    """Return commands that write to the store, and read while the first node is down."""
+    first, second, _ = client_ports(shell)
+    return (
+        f"redis-cli -p {first} set greeting hello\n"
+        "accordant cluster kill s1\n"
+        f"redis-cli -p {second} get greeting\n"
+        "accordant cluster restart s1"
     )
 
 
@@ -238,7 +240,7 @@ def test_a_new_user_on_the_newest_python(shell: Shell, tmp_path: Path) -> None:
     assert "no violation" in printed
     assert shell.run("python --version") == shell.run(f"{shlex.quote(str(python))} --version")
 
-    cluster = shell.start(block("README.md", "sh", "cluster up"), "up: ")
+    cluster = shell.start(block("docs/kv.md", "sh", "cluster up"), "up: ")
     assert shell.run(store_example(shell)).splitlines().count("hello") == 1
     assert shell.run("accordant cluster status --json").count('"process": "up"') == 3
     cluster.stop()

@@ -65,7 +65,11 @@ def test_every_command_that_gives_a_verdict_has_a_time_limit() -> None:
 
 # --- every command in the manual parses ------------------------------------------------------
 
-MANUAL = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+MANUAL = [
+    ROOT / "README.md",
+    *sorted(ROOT.glob("docs/*.md")),
+    *sorted(ROOT.glob("docs/guide/*.md")),
+]
 FENCED = re.compile(r"^```(\w*)\n(.*?)^```$", re.M | re.S)
 INVOCATION = re.compile(r"(?:\S*/|python -m )?accordant (?=[a-z]|-\S)(.*)")
 PLACEHOLDER = re.compile(r"\b[A-Z][A-Z_]*\b")

@@ -28,7 +28,7 @@ def spec(text: str) -> Path:
 def test_the_command_prints_it_and_it_fits_into_a_prompt() -> None:
     result = run("guide")
     assert (result.code, result.out) == (0, TEXT)
-    assert len(TEXT) < 13_000
+    assert len(TEXT) < 13_500
 
 
 def test_it_lists_exactly_the_topics_and_they_cover_the_reference() -> None:
@@ -46,6 +46,8 @@ def test_it_lists_exactly_the_topics_and_they_cover_the_reference() -> None:
         ("clocks", ["language.md#clocks"]),
         ("Stable networks", ["model-checking.md#the-stable-network"]),
         ("parameters", ["language.md#parameters-and-thresholds"]),
+        ("write-a-service", ["guide/services.md"]),
+        ("service", ["language.md#services"]),
         ("timer", ["language.md#timers"]),
         ("quorum", ["language.md#quorums"]),
         ("liveness", ["language.md#liveness-and-fairness-eventually", "liveness.md"]),

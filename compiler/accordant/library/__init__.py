@@ -18,8 +18,8 @@ ROOT_OF_STARTERS: Final = _HERE / "starters"
 STARTERS: Final = ("lock", "log", "outbox", "lease", "jobs")
 """What `accordant init` can begin with: a spec each, and a test of it."""
 
-GUIDE: Final = _HERE / "guide.md"
-"""The language on a few pages, short enough for a prompt."""
+GUIDE: Final = ROOT / "docs" / "in-brief.md"
+"""The manual's summary of the language, short enough for a prompt."""
 
 _NAME: Final = re.compile(r"[a-z_]{1,60}(/[a-z_]{1,60})?")
 

@@ -1,4 +1,4 @@
-"""The language reference by topic. A topic is a section of the manual, named after its heading."""
+"""The manual by topic. A topic is a page or a section, named after its heading."""
 
 from __future__ import annotations
 
@@ -11,6 +11,13 @@ _PAGES: Final = {
     "language.md": r"#{2,3} .*",
     "liveness.md": r"# .*",
     "model-checking.md": r"### The stable network",
+    "guide/protocol.md": r"# .*",
+    "guide/failed-proof.md": r"# .*",
+    "guide/services.md": r"# .*",
+    "guide/service-proofs.md": r"# .*",
+    "guide/progress.md": r"# .*",
+    "guide/testing.md": r"# .*",
+    "guide/running.md": r"# .*",
 }
 """The pages that pyproject.toml installs, and their headings that are topics."""
 
