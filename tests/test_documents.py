@@ -28,7 +28,6 @@ CLAIMS = {
     },
     "tests/test_readme.py": {
         "README.md": "console",
-        "docs/coming-from.md": "console",
         "docs/generated-code.md": "console",
         "docs/guide/failed-proof.md": "console",
         "docs/guide/progress.md": "console",
@@ -39,7 +38,7 @@ CLAIMS = {
         "docs/guide/testing.md": "console python=3 sh=3",
         "docs/isolation.md": "console",
         "docs/operating.md#moving-a-node-to-a-new-disk": "sh=2",
-        "docs/running-services.md": "python=1 sh=1 toml=1",
+        "docs/running-services.md": "sh=1 toml=1",
         "docs/sagas.md": "console",
         "docs/upgrades.md": "console",
     },

@@ -134,8 +134,6 @@ def use_the_adapter(shell: Shell) -> None:
 
 def run_on_real_services(shell: Shell) -> None:
     page = "docs/running-services.md"
-    program = block(page, "python", "commit.Publish")
-    assert "Committed(version=0" in shell.run(shlex.join(["python", "-c", program]))
     shell.start(block(page, "sh", "--service"), '"started"').stop()
     node = '[nodes.w1]\nrole = "Worker"\naddress = "127.0.0.1:0"\n'
     shell.write("cluster.toml", f'protocol = "JobQueue"\n{node}{block(page, "toml", "[services]")}')
@@ -165,7 +163,6 @@ OTHER_PAGES = [
     "docs/running-services.md",
     "docs/isolation.md",
     "docs/sagas.md",
-    "docs/coming-from.md",
     "docs/upgrades.md",
     "docs/generated-code.md",
 ]

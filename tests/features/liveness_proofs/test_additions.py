@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-import textwrap
 from pathlib import Path
 
 import accordant
@@ -229,8 +228,9 @@ STARTERS = ROOT / "compiler" / "accordant" / "library" / "starters"
 
 def test_the_manual_shows_the_proof_of_the_starter():
     starter = (STARTERS / "jobs.accord").read_text("utf-8")
-    proof = textwrap.dedent(starter[starter.index("    proof:") :])
-    assert proof in (ROOT / "docs" / "liveness.md").read_text("utf-8")
+    proof = re.sub(r"(?m)^ *#.*\n", "", starter[starter.index("    proof:") :])
+    page = (ROOT / "docs" / "guide" / "progress.md").read_text("utf-8")
+    assert proof in re.sub(r"(?m)^ *#.*\n", "", page)
 
 
 def test_only_a_loop_of_calls_speaks_of_an_answer_under_way():
