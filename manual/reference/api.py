@@ -9,9 +9,11 @@ import ast
 import inspect
 import sys
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from functools import cache
 from importlib import import_module
 from itertools import pairwise
+from operator import attrgetter
 from pathlib import Path
 
 from manual.reference.markdown import ROOT, anchor, with_links
@@ -62,7 +64,22 @@ def _exports(stub: Path) -> dict[str, tuple[str, str]]:
 
 @cache
 def _body(module: str) -> list[ast.stmt]:
-    return ast.parse(inspect.getsource(sys.modules[module])).body
+    """Return the statements of a module. A default that names a number becomes that number."""
+
+    def resolved(default: ast.expr) -> ast.expr:
+        if isinstance(default, ast.Name | ast.Attribute):
+            with suppress(AttributeError):  # a builtin, or a local name
+                value = attrgetter(ast.unparse(default))(sys.modules[module])
+                if type(value) in (int, float):
+                    return ast.Constant(value)
+        return default
+
+    tree = ast.parse(inspect.getsource(sys.modules[module]))
+    for node in ast.walk(tree):
+        if isinstance(node, ast.arguments):
+            node.defaults = [resolved(one) for one in node.defaults]
+            node.kw_defaults = [None if one is None else resolved(one) for one in node.kw_defaults]
+    return tree.body
 
 
 def _definition(value: Callable[..., object]) -> ast.ClassDef | _Function:

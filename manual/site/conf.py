@@ -1,5 +1,7 @@
 """The configuration of Sphinx."""
 
+from pathlib import Path
+
 from accordant.version import VERSION
 from sphinx.application import Sphinx
 
@@ -17,6 +19,7 @@ html_theme = "furo"
 html_title = f"Accordant {VERSION}"
 html_copy_source = False
 html_show_copyright = False
+html_search_scorer = str(Path(__file__).with_name("search_scorer.js"))
 html_use_index = False
 
 
