@@ -25,7 +25,7 @@ from accordant_runtime.services.database import DatabaseConnection
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import admit
 from accordant_runtime.services.index_positions import key_text, tie_text
-from accordant_runtime.services.indexes import Searcher
+from accordant_runtime.services.indexes import Indexes, Searcher
 from accordant_runtime.services.transaction import Transaction
 
 from tests.compiling import compile_text
@@ -381,6 +381,59 @@ def test_a_search_reads_few_of_many_rows(url, monkeypatch):
     monkeypatch.setattr(Transaction, "scan", scanning)
     asyncio.run(main())
     assert scanned == {"needs"}  # only the entry of one element
+
+
+CHANGING = """protocol Changing
+request Go(n: int)
+service Store:
+    numbers: set int
+    rank: map int to int
+    ties: map int to int
+    groups: map int to set int
+    logs: map int to list int
+    operation grow(n: int): int:
+        numbers += size(numbers)
+        return size(numbers)
+    operation group(n: int): int:
+        groups[size(groups[0]) % 2] += n
+        groups[1] := {size(groups[1]), n}
+        return size(groups[0]) + size(groups[1])
+    operation log(n: int): int:
+        logs[n] += [size({k in numbers where len(logs[k]) = 0})]
+        return size({k in numbers where len(logs[k]) = 0})
+    operation rerank(n: int):
+        for k in numbers: rank[k] := k + n
+        for k in numbers: ties[k] := size({j in numbers where rank[j] = k})
+role Client:
+    async on request Go(n):
+        await Store.grow(n)
+        await Store.group(n)
+        await Store.log(n)
+        await Store.rerank(n)
+"""
+
+
+def test_searches_follow_each_write_of_their_operation_once(tmp_path, monkeypatch):
+    service = built(CHANGING)
+    observed = Observed(monkeypatch)
+    entry = Indexes.entry
+    computed = count()
+
+    def counting(*arguments):
+        next(computed)
+        return entry(*arguments)
+
+    async def main():
+        memory = Scanning(service)
+        async with opened(service, f"sqlite:///{tmp_path}/s.db") as connection:
+            calls = [(name, (n,)) for n in range(30) for name in ("grow", "group", "log")]
+            await observed.compare(connection, memory, calls)
+            monkeypatch.setattr(Indexes, "entry", counting)
+            await observed.compare(connection, memory, [("rerank", (1,))])
+
+    asyncio.run(main())
+    assert not observed.scanning
+    assert next(computed) <= 2 * 30
 
 
 def test_a_bucket_lists_without_a_scan(url, monkeypatch):

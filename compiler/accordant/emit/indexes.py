@@ -11,21 +11,26 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from hashlib import sha256
 from itertools import count
-from typing import TypeVar, cast
+from typing import Any, TypeVar, cast
+
+from msgspec import structs
 
 from accordant.emit import types
 from accordant.emit.expressions import Code, Expressions
 from accordant.emit.index_terms import Entry, NoIndex, Terms
+from accordant.emit.lists import holds_lists
 from accordant.emit.precedence import Strength
-from accordant.emit.scans import searches_in
+from accordant.emit.scans import has_search, searches_in
 from accordant.emit.scopes import Names
 from accordant.emit.searches import Index, Kind, Node, Query, search_of
-from accordant.emit.sets import order_of
+from accordant.emit.sets import holds_sets, order_of
+from accordant.emit.simplify import Statements
 from accordant.emit.text import docstring, literal
 from accordant.emit.wrap import wrap
 from accordant.typecheck import checked, terms
 from accordant.typecheck.checked import Expression
 from accordant.typecheck.types import MapType, SetType, TupleType
+from accordant.typecheck.walk import rewritten
 
 _N = TypeVar("_N", bound=Node)
 
@@ -45,12 +50,49 @@ class Indexes:
     def __init__(
         self, role: checked.Role, names: Names, expressions: Callable[[], Expressions]
     ) -> None:
+        self._names = names
         self._expressions = expressions
         self._used: dict[Index, _Uses] = {}
         self._locals = count(-1000, -1)
         self.searches = sorted(searches_in(role, names), key=lambda one: one.kind != "first")
         wanted = (query.index for search in self.searches for query in search.queries)
         self._longest_first = sorted(wanted, key=lambda index: -len(index.key))
+
+    def with_searches_first(self, statements: Statements) -> Statements:
+        """Return statements in which no search runs while a set or a list is assigned.
+
+        Those writes are noted before they happen, and an index follows each noted write only once.
+        """
+
+        def named(value: Expression, block: list[Any]) -> Expression:
+            if not has_search(self._names, (value,)):
+                return value
+            binding = checked.Binding("searched", value.type, next(self._locals), value.span)
+            block.append(checked.Let(checked.BindPattern(binding), value, value.span))
+            return checked.Local(binding, value.span)
+
+        def after_searches(assign: checked.Assign, block: list[Any]) -> checked.Assign:
+            keys = tuple(named(key, block) for key in assign.keys)
+            value = assign.value
+            if isinstance(value, checked.Concat):
+                value = structs.replace(value, right=named(value.right, block))
+            elif not isinstance(value.type, MapType):  # a whole map is evaluated only once
+                value = named(value, block)
+            return structs.replace(assign, keys=keys, value=value)
+
+        def rule(node: Any) -> Any:
+            if not isinstance(node, tuple):
+                return node
+            block: list[Any] = []
+            for part in node:
+                is_noted_first = isinstance(part, checked.Assign) and (
+                    holds_sets(part.variable) or holds_lists(part.variable)
+                )
+                last = after_searches(part, block) if is_noted_first else part
+                block.append(last)
+            return tuple(block)
+
+        return rewritten(statements, rule)
 
     def narrowed(self, writer: Expressions, node: _N) -> _N:
         """Return code that asks an index, if there is one, for the set that it searches."""

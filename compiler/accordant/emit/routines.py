@@ -62,6 +62,7 @@ def _procedure(writer: HandlerWriter, procedure: checked.Procedure) -> list[str]
     statements = without_copies(executable(procedure.body))
     if writer.indexes is not None:
         statements = service_code(writer.names, executable(procedure.body))
+        statements = writer.indexes.with_searches_first(statements)
     scope = Scope(python_names.HANDLER, writer.names.globals)
     body = Body(writer.expressions(), scope, kept, None, statements)
     parameters = ["self", *_parameters(body, procedure)]
@@ -70,7 +71,7 @@ def _procedure(writer: HandlerWriter, procedure: checked.Procedure) -> list[str]
     searches = writer.indexes is not None and has_search(writer.names, statements)
     if searches and "writes" in kept.lists(statements):
         body.lines.add("if self._index:")
-        body.lines.items.append((1, "self._index.track(writes)"))
+        body.lines.items.append((1, "writes = self._index.tracked(writes)"))
     name = writer.names.routine(writer.role.type, procedure.name)
     head = f"def {name}({', '.join(parameters)}) -> None:"
     return _definition(writer, procedure, head, body.write_procedure(), 4)

@@ -6,7 +6,7 @@ with the code, and no verdict depends on them.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any, Final, NamedTuple, TypeVar
 
 from accordant.diagnostics import Span
@@ -66,9 +66,9 @@ def searches_in(role: checked.Role, names: Names) -> Iterator[Search]:
         yield from (read for read in reads if isinstance(read, Search))
 
 
-def has_search(names: Names, statements: Statements) -> bool:
+def has_search(names: Names, code: Sequence[Node]) -> bool:
     """Whether a service's code searches an index, also through its calls."""
-    return any(isinstance(read, Search) for read in _reads(names, *statements))
+    return any(isinstance(read, Search) for read in _reads(names, *code))
 
 
 def service_code(names: Names, node: _T) -> _T:

@@ -11,7 +11,8 @@ Where an index cannot be kept right, because its method raises, the code scans i
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections import Counter
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Any, Final, Literal, NamedTuple, Protocol, TypeAlias
 
 import msgspec
@@ -151,6 +152,18 @@ class Indexes(Sequence[Index]):
         return text if len(text) < 66 and text.isascii() else f"#{digest(text)}"
 
 
+class _Tracked:
+    """Stands for the `writes` of an operation, and lists the changes that the code notes there."""
+
+    def __init__(self, writes: dict[Change, Write], changes: list[Change]) -> None:
+        self._writes = writes
+        self._changes = changes
+
+    def __setitem__(self, change: Change, write: Write) -> None:
+        self._writes[change] = write
+        self._changes.append(change)
+
+
 class Searcher:
     """Answers the searches of some `code`, which runs operations, from a `store`.
 
@@ -167,12 +180,19 @@ class Searcher:
     def attach(self, code: Role) -> None:
         """Serve other code from now on."""
         self._code = code
-        self.open_writes: Mapping[Change, object] = {}  # those of the running operation
+        self._forget_writes()
         vars(code)["_index"] = self
 
-    def track(self, writes: Mapping[Change, object]) -> None:
-        """Follow the writes of an operation while it runs, since its searches must see them."""
-        self.open_writes = writes
+    def _forget_writes(self) -> None:
+        self.open_writes: list[Change] = []  # those of the running operation
+        self._applied = Counter[int]()  # how many of them each index has
+
+    def tracked(self, writes: dict[Change, Write] | _Tracked) -> _Tracked:
+        """Return where an operation notes its writes, since its searches must see them."""
+        if isinstance(writes, _Tracked):
+            return writes
+        self.open_writes += writes
+        return _Tracked(writes, self.open_writes)
 
     def find(self, kind: str, queries: Callable[[], Any]) -> bool:
         """Return False if the code must scan. Otherwise `found` has the answer.
@@ -194,7 +214,9 @@ class Searcher:
             return False  # a scan may not evaluate the term that has raised
         for number, *_ in wanted if self.open_writes else ():
             index = self._indexes[number]
-            self.update(self.open_writes, (*self._indexes.helpers(index), index))
+            for one in (*self._indexes.helpers(index), index):
+                self.update(self.open_writes[self._applied[one.number] :], [one])
+                self._applied[one.number] = len(self.open_writes)
         if self.failed:
             return False
         for number, values, *_ in wanted:
@@ -207,7 +229,7 @@ class Searcher:
 
     def finish(self, writes: Iterable[Write]) -> None:
         """Update the indexes after an operation has returned."""
-        self.open_writes = {}
+        self._forget_writes()
         if changes := [(one.variable, one.keys) for one in writes]:
             self.update(changes)
 
