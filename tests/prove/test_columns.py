@@ -3,8 +3,9 @@
 import pytest
 from accordant.prove.assumed import work_of
 from accordant.prove.columns import Columns
+from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.solve import solve
-from accordant.verdict import Proved
+from accordant.verdict import Obligation, Proved
 
 from tests.compiling import compile_text
 from tests.upgrade.verified import edited
@@ -62,3 +63,41 @@ def test_a_step_that_breaks_the_sum_is_not_proved(edit, step):
 def test_a_table_that_no_sum_ranges_over_stays_a_relation():
     model = compile_text(STOCK.partition("safety")[0]).model
     assert Columns(model).model is model
+
+
+PLANS = """\
+protocol Plans
+opaque Id
+enum Phase: Trial, Active, Closed
+record Plan(phase: Phase, paid: bool, credits: int, used: int, note: option int)
+request Join(id: Id)
+request Buy(id: Id, amount: int)
+role Shop single:
+    durable plans: map Id to option Plan
+    on request Join(id) when id not in plans: plans[id] := some Plan(Trial, false, 10, 0, none)
+    on request Buy(id, amount) when id in plans and amount > 0:
+        plans[id].credits += amount
+        plans[id].paid := true
+        plans[id].phase := Active
+safety covered: forall id in Shop.plans: Shop.plans[id].used <= Shop.plans[id].credits
+safety paying: forall id in Shop.plans: Shop.plans[id].phase = Active implies Shop.plans[id].paid
+"""
+
+
+def test_a_table_with_many_cases_is_proved():
+    assert [table.name for table in Columns(compile_text(PLANS).model).tables] == ["Shop.plans"]
+    assert open_steps(PLANS) == set()
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("edit", "claim"),
+    [((" and amount > 0", ""), "covered"), (("paid := true", "paid := false"), "paying")],
+)
+def test_a_step_that_breaks_a_wide_table_is_shown_with_little_work(edit, claim):
+    text = edited(PLANS, edit)
+    assert open_steps(text) == {"Shop.on_request_buy"}
+    model = compile_text(text).model
+    (buy,) = (action for action in model.actions if action.name == "Shop.on_request_buy")
+    finder = CounterexampleFinder(Context(model, model.properties))
+    assert finder.find(Obligation("preserved", claim, buy), 0.5) is not None

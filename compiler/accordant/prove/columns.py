@@ -1,9 +1,12 @@
-"""A table of records that is summed over, as one function for each column.
+"""A table of records that is summed over or has many cases, as one function for each column.
 
 A map to optional records is a relation `R(key, c1, …, cn)`, and a sum over its rows binds all the
 columns. The lemmas about a sum take it apart at tuples of known terms, and there are far too many
 such tuples for so many variables. Here `R(key, c1, …, cn)` becomes `has(key) and c1 = f1(key) and
 …`. The equations then eliminate the columns from quantifiers and sums, which range over keys alone.
+
+The same helps where several columns are enums or Booleans. A quantifier over them is expanded into
+all their combinations, and the uniqueness of a row into the square of that number.
 
 Why it is sound. Any values of `has` and the functions stand for one relation, and each formula has
 the value there that it has for that relation. Eliminating `c` from `c = t and F` keeps the value of
@@ -16,15 +19,17 @@ the model is one of the result. A relation with any other update is left as it i
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
-from typing import NamedTuple
+from math import prod
+from typing import Final, NamedTuple
 
 from msgspec import structs
 
-from accordant.model.forms import instantiate, quantified, rebuild
+from accordant.model.forms import instantiate, members, quantified, rebuild
 from accordant.model.membership import mentioned
 from accordant.model.sorts import IntegerSort
 from accordant.model.system import Action, Content, Model, Property, Update
 from accordant.model.term import (
+    BOOL,
     FALSE,
     TRUE,
     ZERO,
@@ -53,6 +58,9 @@ from accordant.model.term import (
     summation,
 )
 
+_MANY: Final = 8
+"""From so many combinations of its finite columns, a table is rewritten."""
+
 
 class _Table(NamedTuple):
     """What stands for a relation. The `blanks` are constants for the columns of an empty one."""
@@ -70,10 +78,10 @@ class _Solved(NamedTuple):
 
 
 class Columns:
-    """Rewrites the tables that a model sums over. `model` is the result, and `tables` are those."""
+    """Rewrites such tables of a model. `model` is the result, and `tables` are those."""
 
     def __init__(self, model: Model) -> None:
-        self.tables = {symbol: _table(symbol) for symbol in _summed(model)}
+        self.tables = {symbol: _table(symbol) for symbol in (*_summed(model), *_many_cases(model))}
         updates = (*model.initial, *(one for action in model.actions for one in action.updates))
         while unsolved := {
             one.symbol for one in updates if one.symbol in self.tables and not self._updates(one)
@@ -177,6 +185,16 @@ def _summed(model: Model) -> list[Symbol]:
                 if len({*row.arguments[-row.symbol.unique :]}.intersection(sum_.variables)) > 1:
                     found[row.symbol] = None
     return list(found)
+
+
+def _many_cases(model: Model) -> Iterator[Symbol]:
+    """Yield the relations with several finite columns that have many combinations."""
+    sizes = {BOOL: 2} | {sort: len(elements) for sort, elements in members(model).items()}
+    for symbol in model.symbols if model.sorts_of(IntegerSort) else ():
+        if symbol.unique and symbol.mutable:
+            finite = [sizes[sort] for sort in symbol.arguments[-symbol.unique :] if sort in sizes]
+            if len(finite) > 1 and prod(finite) >= _MANY:
+                yield symbol
 
 
 def _bound_columns(binder: Quantified | Sum, tables: Collection[Symbol]) -> list[Var]:

@@ -27,9 +27,9 @@ from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import has_computed_values, is_keyed
 from accordant.finite.structure import Structure
 from accordant.finite.successors import machine
-from accordant.model.system import Axiom, Model, Property
+from accordant.model.system import Action, Axiom, Model, Property
 from accordant.model.tags import padding_invariants
-from accordant.model.term import BOOL, Term
+from accordant.model.term import BOOL, INT, Term
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, Literal
 from accordant.modelcheck.bmc.transition import State, Transition
 from accordant.modelcheck.confirm import confirm, confirm_initial, confirm_step
@@ -46,6 +46,10 @@ _Start: TypeAlias = typing.Literal["initial", "step", "state"]
 _SMALLER_WORK = 5.0
 """The least work for minimizing. Without it, a counterexample that was found late would have all
 that the solver happened to put there."""
+
+_WIDE = 3
+"""If a table has so many integer columns, each action gets instances of its own. A quantifier
+over its rows takes every combination of the values that the step's actions give these columns."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,7 +149,9 @@ class CounterexampleFinder:
         self.context = context
         self._integers = has_computed_values(context.model)
         self._sums = self._integers and uses_sums(context.model)
-        self._instances: dict[tuple[Scope, _Start], _Grounded | _Symbolic] = {}
+        tables = (symbol for symbol in context.model.symbols if symbol.unique)
+        self._wide = any(table.arguments.count(INT) >= _WIDE for table in tables)
+        self._instances: dict[tuple[Scope, _Start, str], _Grounded | _Symbolic] = {}
 
     def assuming(self, hypothesis: Property) -> CounterexampleFinder:
         """Return a finder with one more hypothesis, which shares the instances of this one."""
@@ -195,7 +201,7 @@ class CounterexampleFinder:
                 with suppress(OutOfTime):
                     if first := self._first([scope], obligation, deadline.after_work(work / 3)):
                         return self._finished(first, obligation, allowance(work))
-                self._instances.pop((scope, _start(obligation)), None)  # there are too many to keep
+                self._instances.pop((scope, _start(obligation), ""), None)  # too many to keep
         return None
 
     def _finished(
@@ -240,7 +246,7 @@ class CounterexampleFinder:
         hypotheses = self.context.hypotheses if obligation.action else ()
         goal = goal_of(self.context.model, obligation)
         for scope in scopes:
-            instance = self._instance(scope, _start(obligation), deadline)
+            instance = self._instance(scope, _start(obligation), deadline, obligation.action)
             given = [instance.holds(p.formula) for p in hypotheses]
             given += instance.violation(obligation, goal)
             if instance.solve(given, deadline):
@@ -259,17 +265,23 @@ class CounterexampleFinder:
                         best = self._first(smaller, obligation, deadline) or best
         return best
 
-    def _instance(self, scope: Scope, start: _Start, deadline: Deadline) -> _Grounded | _Symbolic:
+    def _instance(
+        self, scope: Scope, start: _Start, deadline: Deadline, action: Action | None = None
+    ) -> _Grounded | _Symbolic:
         model = self.context.model
         facts = [fact.formula for fact in self.context.facts if scope.free_quorums]
         if self._integers:
             from accordant.modelcheck.bmc.symbolic_unrolling import with_free_parameters  # loads Z3
 
             scope = with_free_parameters(model, scope)
-        if (scope, start) not in self._instances:
-            kind: type[_Grounded] | type[_Symbolic] = _Symbolic if self._integers else _Grounded
-            self._instances[scope, start] = kind(model, scope, start, facts, deadline)
-        instance = self._instances[scope, start]
+        only = action if self._integers and self._wide else None
+        key = scope, start, "" if only is None else only.name
+        if key not in self._instances:
+            if self._integers:
+                self._instances[key] = _Symbolic(model, scope, start, facts, deadline, only)
+            else:
+                self._instances[key] = _Grounded(model, scope, start, facts, deadline)
+        instance = self._instances[key]
         if isinstance(instance, _Symbolic):
             instance.unrolling.deadline = deadline  # it grounds each formula when that is read
         return instance
@@ -363,17 +375,25 @@ class _Grounded:
 
 
 class _Symbolic:
-    """An instance in Z3, with the methods of `_Grounded`."""
+    """An instance in Z3, with the methods of `_Grounded`. Its step may have `only` one action."""
 
     def __init__(
-        self, model: Model, scope: Scope, start: _Start, facts: Sequence[Term], deadline: Deadline
+        self,
+        model: Model,
+        scope: Scope,
+        start: _Start,
+        facts: Sequence[Term],
+        deadline: Deadline,
+        only: Action | None,
     ) -> None:
         from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling
 
         unrolling = self.unrolling = SymbolicUnrolling(model, scope, start == "initial", deadline)
         unrolling.circuit.require([unrolling.rigid.closed(fact)] for fact in facts)
         self.solve, self.holds = unrolling.circuit.solve, unrolling.first.closed
-        if start == "step":
+        if only is not None:
+            unrolling.follow([only])
+        elif start == "step":
             unrolling.layer(0)
 
     def violation(self, obligation: Obligation, goal: Term) -> list[Literal]:

@@ -29,6 +29,7 @@ from accordant.model.system import Model, Update
 from accordant.model.tags import padding_invariants
 from accordant.model.term import (
     BOOL,
+    FALSE,
     INT,
     Apply,
     Arithmetic,
@@ -127,9 +128,13 @@ class SymbolicGrounder(CellGrounder):
                 state._add_free(symbol, partial(initial.cell, symbol))
                 state.keys[symbol] = partial(_both, state.keys[symbol], initial.keys[symbol])
         self.circuit.require(state.one_value_each(finite))
-        shapes = [
-            uniqueness(symbol) for symbol in mutable if symbol.unique and symbol not in finite
-        ]
+        shapes = []
+        empty = {update.symbol for update in self.model.initial if update.value == FALSE}
+        for symbol in (symbol for symbol in mutable if symbol.unique and symbol not in finite):
+            if symbol in empty and sum(sort in self.computed for sort in symbol.arguments) > 1:
+                self.circuit.require(state._one_row_per_key(symbol))
+            else:
+                shapes.append(uniqueness(symbol))
         paddings = (invariant.formula for invariant in padding_invariants(self.model))
         shapes += [
             formula for formula in paddings if any(map(self.is_computed, symbols_of(formula)))
@@ -138,6 +143,25 @@ class SymbolicGrounder(CellGrounder):
             shapes += (formula for _, formula in self.model.clocks.invariants())
         self.circuit.require([state.closed(formula)] for formula in shapes)
         return state
+
+    def _one_row_per_key(self, symbol: Symbol) -> Iterator[list[Literal]]:
+        """Yield clauses for the `uniqueness` of a relation in which only free cells can be true.
+
+        Their rows are distinct, so no two with the same key may be true. The formula itself would
+        range over all combinations of the columns' values, twice.
+        """
+        sorts = symbol.arguments[: -symbol.unique]
+        finite = [column for column, sort in enumerate(sorts) if sort not in self.computed]
+        computed = [column for column, sort in enumerate(sorts) if sort in self.computed]
+        groups: dict[PlaceRow, list[PlaceRow]] = {}
+        cells = self._stored[symbol]
+        for row in cells:
+            groups.setdefault(tuple(row[column] for column in finite), []).append(row)
+        for rows in groups.values():
+            for one, other in combinations(rows, 2):
+                self.check_time()
+                apart = (-self.same(sorts[i], one[i], other[i]) for i in computed)
+                yield [-plain(cells[one]), -plain(cells[other]), *apart]
 
     def _new_cell(
         self, symbol: Symbol, cases: Sequence[tuple[Literal, Update]], row: PlaceRow
