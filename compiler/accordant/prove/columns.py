@@ -269,9 +269,9 @@ def _solved(variable: Var, formula: Term) -> _Solved | None:
                     otherwise = conjunction(rest for rest in conjuncts(other) if rest != opposite)
                     return _solved(variable, Ite(part, then, otherwise))
         case Ite(condition=condition) if not free_among((variable,), condition):
-            then = _solved(variable, formula.then)
-            otherwise = _solved(variable, formula.otherwise)
-            if then and otherwise:
-                value = ite(condition, then.value, otherwise.value)
-                return _Solved(value, ite(condition, then.rest, otherwise.rest))
+            if_true = _solved(variable, formula.then)
+            if_false = _solved(variable, formula.otherwise)
+            if if_true and if_false:
+                value = ite(condition, if_true.value, if_false.value)
+                return _Solved(value, ite(condition, if_true.rest, if_false.rest))
     return None

@@ -254,6 +254,6 @@ def _tags_of_earlier_release(request: Request, data: Json) -> dict[str, Json]:
     if isinstance(request, ReadState):
         return {"kind": WholeState.kind}
     if isinstance(request, Calls):
-        kinds = {list: Returned.kind, str: Failed.kind, dict: Refused.kind}
+        kinds: dict[type, str] = {list: Returned.kind, str: Failed.kind, dict: Refused.kind}
         return {"kind": Outcomes.kind, "kinds": [kinds[type(one)] for one in data["result"]]}
     return {"kind": Described.kind}

@@ -226,11 +226,11 @@ class IndexRows:
         It also completes the `footprint`.
         """
         steps = Counter[str]()
-        for index, entry, step in self._moves():
-            self.footprint.writes.add(entry.position)
-            digits = len(entry.key) if index.counts == "ranges" else 0
+        for index, moved, step in self._moves():
+            self.footprint.writes.add(moved.position)
+            digits = len(moved.key) if index.counts == "ranges" else 0
             for length in range(digits + 1):
-                steps[self._counter(entry.group + entry.key[:length])] += step
+                steps[self._counter(moved.group + moved.key[:length])] += step
         gone = list(self._done or ())
         kept: list[tuple[str, str, str]] = []
         for at, (index, entry) in sorted(self._changed.items()):

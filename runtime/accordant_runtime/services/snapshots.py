@@ -11,7 +11,7 @@ from types import SimpleNamespace
 from typing import Final
 
 from accordant_runtime.codec import CodecError
-from accordant_runtime.contract import Module, NodeId, Role
+from accordant_runtime.contract import Module, NodeId, Role, Write
 from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.declaration import Declaration, declared_with
 from accordant_runtime.services.identity import NODES_OF, Identity, parse_identity
@@ -71,7 +71,7 @@ class Reading:
         declaration, identity = self.declared(rows[0][1] if rows else None)
         # Decoding comes last, since a server ends a transaction that is idle for long.
         stored = {t: select(t.name, "1 = 1") for t in tables_of(declaration, identity).values()}
-        writes = []
+        writes: list[Write] = []
         for table, found in stored.items():
             try:
                 decoded = [table.decode(*row) for row in found]
