@@ -32,7 +32,7 @@ CLAIMS = {
         "docs/guide/failed-proof.md": "console",
         "docs/guide/progress.md": "console",
         "docs/guide/protocol.md": "console",
-        "docs/guide/running.md": "console python=4 sh=3 toml=1",
+        "docs/guide/running.md": "console python=5 sh=3 toml=1",
         "docs/guide/service-proofs.md": "console",
         "docs/guide/services.md": "console",
         "docs/guide/testing.md": "console python=3 sh=3",
