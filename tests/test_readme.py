@@ -206,6 +206,7 @@ def test_console_blocks(
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("ACCORDANT_CACHE", str(tmp_path / "proofs"))
     if document in GUIDE:
+        Path("generated").mkdir()  # or the shell would link to the repository's, and write there
         follow_the_earlier_pages(document)
         capsys.readouterr()
     else:
