@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import re
+import signal
 import time
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from fractions import Fraction
@@ -21,7 +23,7 @@ from accordant_runtime.services import overlaps
 from accordant_runtime.services.connection import Unknown
 from accordant_runtime.services.transaction import Failure
 
-from tests.servers.postgresql import shared
+from tests.servers.postgresql import PostgreSQL, shared, wait_until
 from tests.services.test_databases import Gate, of_text, opened
 
 pytestmark = pytest.mark.ci
@@ -62,6 +64,7 @@ role Client:
 """
 
 HOUR = 3_600_000
+LOG_WRITER = "SELECT pid FROM pg_stat_activity WHERE backend_type = 'walwriter'"
 
 
 @asynccontextmanager
@@ -176,6 +179,71 @@ def test_now_does_not_follow_a_clock_that_steps_back():
             # The call that commits last has the earlier time, and must not lower the stored one.
             first, second, _ = await overtaken(late, ("add", (0, 4, 0)), one.call("add", (0, 5, 0)))
             assert first <= second == await late.call("add", (0, 6, 0))
+
+    asyncio.run(main())
+
+
+# --- waiting for the disk ---
+
+
+@pytest.fixture(scope="module")
+def server():
+    """A server that leaves a commit in its memory unless somebody waits for it."""
+    with PostgreSQL(wal_writer_delay="10s", bgwriter_delay="10s", autovacuum="off") as started:
+        yield started
+
+
+def test_workers_wait_for_a_standby_at_the_same_time_and_nobody_is_answered_early(server):
+    def require_standby(name):
+        server.sql(f"ALTER SYSTEM SET synchronous_standby_names = '{name}'")
+        server.sql("SELECT pg_reload_conf()")
+
+    waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+
+    async def main():
+        async with workers(3, server.database()) as connections:
+            require_standby("absent")
+            await asyncio.sleep(0.5)  # until the checkpointer has read the setting
+            made = ("claim", (0, HOUR)), ("claim", (0, HOUR)), ("due_of", (1,))
+            calls = []
+            for connection, call in zip(connections, made, strict=True):
+                calls.append(asyncio.ensure_future(connection.call(*call)))
+                await asyncio.to_thread(wait_until, lambda: server.sql(waiting) == [(len(calls),)])
+            assert not any(call.done() for call in calls)
+            require_standby("")
+            first, second, due = await asyncio.gather(*calls)
+            assert (first, second) == (1, 2)
+            assert due > time.time() * 1000
+
+    asyncio.run(main())
+
+
+@pytest.mark.parametrize("told", ["writer", "reader", "nobody"])
+def test_a_write_that_somebody_was_told_of_survives_a_crash(server, told):
+    async def main():
+        url = server.database()
+        async with workers(2, url) as (writer, reader):
+            if told != "writer":  # as if it were still waiting for the disk
+                writer._database.sql = {**writer._database.sql, "flush": "SELECT"}
+            os.kill(server.sql(LOG_WRITER)[0][0], signal.SIGSTOP)
+            now = await writer.call("add", (0, 7, 0))
+            if told == "reader":
+                assert await reader.call("due_of", (7,)) == now
+            server.restart()
+        async with workers(1, url, jobs=()) as (later,):
+            assert await later.call("due_of", (7,)) == (0 if told == "nobody" else now)
+
+    asyncio.run(main())
+
+
+def test_a_conflict_while_waiting_for_the_disk_does_not_repeat_the_call():
+    async def main():
+        async with workers() as (one, other):
+            conflict = "DO $$ BEGIN RAISE serialization_failure; END $$"
+            one._database.sql = {**one._database.sql, "flush": conflict}
+            with pytest.raises(Unknown):
+                await one.call("claim", (0, HOUR))
+            assert await other.call("claim", (0, HOUR)) == 2
 
     asyncio.run(main())
 

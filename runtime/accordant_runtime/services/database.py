@@ -326,11 +326,15 @@ class DatabaseConnection:
             if self._closed:
                 raise Unknown("it is closed")
             draft = body(again)
+            # A commit that was compared with others is visible before it is durable.
+            if (self._compares or not self._identity) and self._marks.has_news(draft.value[1]):
+                return Draft(draft.value, [*draft.statements, self._sql("flush")])
             return draft if draft.statements else Draft(draft.value, [self._sql("confirm")])
 
         outcome = commit(self._database, durable, PATIENCE)
         if isinstance(outcome, Committed):
-            value, self._marks.seen = outcome.value
+            value, seen = outcome.value
+            self._marks.remember(seen)
             return value
         if isinstance(outcome, MaybeCommitted):
             self._marks.rename()
@@ -529,7 +533,10 @@ class DatabaseConnection:
                 store = records.store_after_last(self._database, self._outputs, effects.records)
                 compare.insert(0, store)
         stores = list(self._statements(changes))
-        if not stores and (entries or compare):  # those need not write to the log
+        if begun.since is not None and not self._skips_commit_lock(begun):
+            must_flush = bool(stores or last) or timed  # `now` may come from a recent commit
+            last += self._sql("unlock"), self._sql("flush" if must_flush else "confirm")
+        elif not stores and (entries or compare):  # those need not write to the log
             last.append(self._sql("confirm"))
         answers = [(call.future, one) for call, one in zip(calls, effects.results, strict=True)]
         return Draft((answers, seen), [*stores, *entries, *compare, *last])

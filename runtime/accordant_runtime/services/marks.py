@@ -55,6 +55,7 @@ class Marks:
         self.seen: Seen = {}
         with suppress(msgspec.MsgspecError):  # a damaged mark is as good as none
             self.seen = msgspec.json.decode(caller.seen or "{}", type=dict[str, int])
+        self._durable: dict[str, int] = {}
         self.crowded = False
         self.rename()
 
@@ -67,6 +68,18 @@ class Marks:
     def own_suffices(self) -> bool:
         """Whether this writer's mark alone shows if the state has gone back."""
         return self.seen.keys() == {self.row}
+
+    def has_news(self, seen: Seen) -> bool:
+        """Whether some marks show a change by another writer that may not be durable yet."""
+        return any(
+            row != self.row and mark > self._durable.get(row, 0) for row, mark in seen.items()
+        )
+
+    def remember(self, seen: Seen) -> None:
+        """Note what a transaction has seen, once the database has confirmed it."""
+        self.seen = seen
+        if seen.keys() != {self.row}:
+            self._durable = dict(seen)
 
     def rename(self) -> None:
         """Continue as another writer."""

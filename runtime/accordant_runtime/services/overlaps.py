@@ -32,6 +32,9 @@ whatever is concluded from several statements needs all its reasons in the footp
 can miss an entry that was there at its moment, so the position that an entry leaves is written too.
 Without `now` that is needless, since the entry is still gone when the search commits.
 
+The lock for commits is released before the commit is durable, so nobody waits for another's disk
+or standby. No call is answered before all that it has seen is durable (postgresql.py).
+
 A transaction that locks the whole service overlaps no other, and needs none of this. One that only
 reads needs no footprint, and no lock, unless rule 2 can apply to it.
 """

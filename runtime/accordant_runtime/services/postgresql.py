@@ -7,12 +7,21 @@ they have no names, so that they never outlive their transaction (postgresql_ses
 A commit that is visible can still be missing on a synchronous standby: if the primary has restarted
 since, or if the wait for the standby was cancelled. So every transaction, even one that only reads,
 waits for the standby to have its own commit, and thereby all that it has read. PostgreSQL waits
-only for a transaction that has an id and has written to its log. `confirm` gives it both.
+only for a transaction that has an id and has written to its log. `confirm` gives it both, and so
+does `flush`, also without a standby.
+
+A transaction that has the lock for commits (overlaps.py) must not keep it while it waits for the
+disk. So at `unlock` it commits without waiting, and its remaining statements run in a second
+transaction, whose commit waits for the whole log before it. Both are in one session, so no crash
+lies between them, and the caller hears of neither before the end. Whoever reads its writes in the
+meantime waits in the same way (`Marks.has_news`). A pooler might send the second transaction to
+another server, so there `unlock` does nothing.
 """
 
 from __future__ import annotations
 
 import json
+import math
 import re
 import selectors
 from collections.abc import Mapping, Sequence
@@ -46,6 +55,7 @@ _OVERLAP: Final = "accordant: the transaction has overlapped another one, and is
 _MICROSECONDS: Final = "(extract(epoch FROM clock_timestamp()) * 1e6)::int8"
 _LOCKS: Final = "hashtext($literal || '.{0}')"
 _VACATED: Final = "accordant.vacated"
+_UNLOCK: Final = "SET LOCAL synchronous_commit = off"
 
 _INDEXES: Final = {
     "create_indexes": 'CREATE TABLE IF NOT EXISTS "{0}" (id text COLLATE "C" CONSTRAINT "id${1}" '
@@ -98,6 +108,7 @@ _OVERLAPS: Final = {
     'INSERT INTO "{0}" SELECT * FROM "{0}" WHERE false',
     "since": 'SELECT coalesce(max(number), 0) FROM "{0}"',
     "commit_lock": f"SELECT pg_advisory_xact_lock({_LOCKS}, hashtext('commit'))",
+    "unlock": _UNLOCK,
     "share_work": f"SELECT pg_advisory_xact_lock_shared({_LOCKS}, hashtext('work'))",
     "finish_work": f"SELECT pg_advisory_xact_lock({_LOCKS}, hashtext('work'))",
     "unclaimed": f"{SQL['some']} FOR UPDATE SKIP LOCKED",
@@ -153,6 +164,7 @@ _VARIABLES: Final = {
     # This lock on a row is logged, and conflicts with nothing that other transactions do.
     "confirm": "SELECT 1 FROM \"{0}\" WHERE id = 'identity' "
     "AND current_setting('synchronous_standby_names') <> '' FOR KEY SHARE",
+    "flush": "SELECT 1 FROM \"{0}\" WHERE id = 'identity' FOR KEY SHARE",
     "footprint": 'INSERT INTO "{0}" VALUES ($1, json_build_object('
     "'server', extract(epoch FROM pg_postmaster_start_time()), "
     "'id', txid_current(), 'snapshot', txid_current_snapshot()::text)::text, $2)",
@@ -272,7 +284,7 @@ class _PostgreSQL:
             server = (self._connection or self._connect()).pgconn
             if self._pooled:
                 return self._run_pooled(server, statements)
-            return self._exchange(server, statements, prepare=True)
+            return self._run_directly(server, statements)
         except Conflict:
             raise
         except Exception as error:
@@ -314,13 +326,23 @@ class _PostgreSQL:
         if notice.source_function == "SyncRepWaitForLSN":
             self._wait_was_cancelled = True
 
+    def _run_directly(self, server: PGconn, statements: Sequence[Statement]) -> list[Result]:
+        """Run statements, of which those after `unlock` get a transaction of their own."""
+        texts = [text for text, _ in statements]
+        if _UNLOCK not in texts:
+            return self._exchange(server, statements, prepare=True)
+        end = texts.index(_UNLOCK) + 1
+        both = [*statements[:end], (_SQL["commit"], ()), (_SQL["setup"], ()), *statements[end:]]
+        results = self._exchange(server, both, prepare=True, committed_after=end + 1)
+        return results[:end] + results[end + 2 :]
+
     def _run_pooled(self, server: PGconn, statements: Sequence[Statement]) -> list[Result]:
         """Run statements, with the settings after each `BEGIN`."""
         extended = list[Statement]()
         positions = list[int]()
         for one in statements:
             positions.append(len(extended))
-            extended.append(one)
+            extended.append(("SELECT", ()) if one[0] == _UNLOCK else one)
             if one[0].startswith("BEGIN"):
                 extended += self._settings
         results = self._exchange(server, extended, prepare=False)
@@ -331,9 +353,18 @@ class _PostgreSQL:
         return _PLACEHOLDER.sub(lambda found: forms[found[0]](self._schema or ""), text).encode()
 
     def _exchange(
-        self, server: PGconn, statements: Sequence[Statement], *, prepare: bool
+        self,
+        server: PGconn,
+        statements: Sequence[Statement],
+        *,
+        prepare: bool,
+        committed_after: float = math.inf,
     ) -> list[Result]:
-        """After an error the server skips the other statements, so also a `COMMIT`."""
+        """After an error the server skips the other statements, so also a `COMMIT`.
+
+        Writes are `committed_after` so many statements. A later error is no `Conflict`, since the
+        caller would repeat them.
+        """
         new, sent = dict[str, bytes](), list[str | None]()
         self._wait_was_cancelled = False
         for text, values in statements:
@@ -360,6 +391,8 @@ class _PostgreSQL:
         for prepared in sent:
             result = self._next(server)
             if result.status not in (ExecStatus.TUPLES_OK, ExecStatus.COMMAND_OK):
+                if len(results) >= committed_after:
+                    raise Failure(str(self._failure(result)))
                 if not isinstance(failure := failure or self._failure(result), Conflict):
                     raise failure
             elif prepared is not None:

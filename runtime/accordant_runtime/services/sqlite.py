@@ -56,6 +56,7 @@ _SQL: Final = {kind: re.sub(r"\$\d", "?", text) for kind, text in SQL.items()} |
     "rows": 'SELECT id, value, microseconds() FROM "{0}" '
     "WHERE id IN (SELECT value FROM json_each(?))",
     "confirm": "",
+    "flush": "",
     "get": 'SELECT key, value FROM "{0}" WHERE id IN (SELECT value FROM json_each(?))',
     "along": 'SELECT key, value FROM "{0}" WHERE id IN (SELECT id FROM "{1}")',
     "delete": 'DELETE FROM "{0}" WHERE id IN (SELECT value FROM json_each(?))',
