@@ -174,10 +174,10 @@ def test_a_row_is_not_taken_for_absent_because_a_guess_has_missed_it():
 
 
 def test_a_record_without_writes_precedes_the_commit_that_it_has_not_seen():
-    def commits(text, _):
-        return text == "COMMIT"
-
     async def test(one, other):
+        def commits(text, _):
+            return text == one._database.sql["unlock"]
+
         await one.call("add", (1, 7))
         await interrupted(one, ("finish", (1,)), other.call("reopen", (1,)), before=commits)
         await other.call("finish", (1,))
