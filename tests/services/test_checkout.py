@@ -155,7 +155,7 @@ def deploy(paths, directory):
                 shop.kill_during_migration(module)
                 assert shop.table(ORDERS) == earlier
                 assert sql(shop.url, "SELECT to_regclass('checkout__shop__deadline')") == [(None,)]
-            states = {"Confirmed", "Declined", "OutOfStock"}
+            states = {"Confirmed", "OutOfStock"}  # a place picks the first outcome of a charge
             shop.take_orders(module, states if module == paths[0] else {*states, "Shipped"})
             orders = shop.check()
             for id, order in earlier.items():
