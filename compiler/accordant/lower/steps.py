@@ -207,8 +207,8 @@ class StepScope(Scope):
             name = found.variables[0].name
             self.choices.append(Choice("pick", name, found.variables, found.among, path=self._path))
         if commits(expression):
-            word = "first" if is_first(expression.span) else expression.kind
-            self.need(f"non-empty set for {word}", found.defined)
+            what = f"non-empty set for {expression.kind}"
+            self.need("choice of first" if is_first(expression.span) else what, found.defined)
         return found.value
 
     def option_columns(self, shape: Variant, option: OptionValue) -> Columns:

@@ -225,6 +225,11 @@ class Checker:
             found = self._convert(found)
             if found != value:
                 raise UnfitError(f"{show(value):.80} would change when encoded and decoded")
+        except AttributeError as error:
+            given = type(error.obj).__name__
+            raise UnfitError(
+                f"expected a record with the field `{error.name}`, got `{given}`"
+            ) from None
         except Exception as error:  # a value's own `__eq__` or `__repr__` may raise anything
             raise UnfitError(str(error)) from None
         return replace(found, **large) if large else found, size
