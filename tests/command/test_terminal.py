@@ -14,12 +14,13 @@ import accordant
 import pytest
 from accordant.api.results import part_of
 from accordant.command.console import Bar, with_colours
+from accordant.command.options import command_line
 from accordant.document.proofs import Explored, Finding, Skipped
 from accordant.document.schema import decode
 from accordant.report import render
 from msgspec.structs import replace
 
-from tests.command.reference import commands
+from manual.reference.options import subcommands
 from tests.command.running import COMMAND, ONCE, ROOT, environment, hear_interrupts, run
 from tests.manual import block
 
@@ -180,8 +181,8 @@ def test_without_a_command_all_are_listed_in_groups():
     result = run()
     listed = re.findall(r"(?m)^  ([\w-]+)  ", result.err)
     assert result.code == 2
-    assert listed[:5] == ["init", "check", "verify", "simulate", "build"]
-    assert sorted(listed) == sorted(commands())
+    assert listed[:5] == ["init", "verify", "simulate", "build", "node"]
+    assert sorted(listed) == sorted(subcommands(command_line()))
 
 
 def test_the_library_has_a_column_of_whole_sentences():
