@@ -32,9 +32,16 @@ SHIPPING = edited(
 """A new state of an order."""
 
 WRONG_SHIPPING = edited(
-    SHIPPING.replace("Reserved", "Held"), ("Status: Held,", "Status: Reserved, Held,")
+    SHIPPING.replace("Reserved", "Held"),
+    ("Status: Held,", "Status: Reserved, Held,"),
+    (
+        "safety charged_once",
+        "safety pending_orders_can_end:\n"
+        "    forall o in Shop.orders: o in Shop.pending implies Shop.orders[o].status != Reserved\n"
+        "safety charged_once",
+    ),
 )
-"""New orders begin in a new state, and nothing counts the stock of those in the old one."""
+"""New orders begin in a new state, and no operation settles those that wait in the old one."""
 
 POSTAGE = edited(
     SHIPPING,
@@ -47,8 +54,18 @@ POSTAGE = edited(
 )
 """A new field, which two changed operations set and charge."""
 
-WRONG_POSTAGE = edited(POSTAGE, ("postage: int = 0", "postage: int = 490"))
-"""Its default raises the price of orders that have been paid."""
+WRONG_POSTAGE = edited(
+    POSTAGE,
+    ("postage: int = 0", "postage: int = 490"),
+    (
+        "safety charged_once",
+        "safety refusals_are_free:\n"
+        "    forall o in Shop.orders:\n"
+        "        Shop.orders[o].status = OutOfStock implies Shop.orders[o].postage = 0\n"
+        "safety charged_once",
+    ),
+)
+"""Its default adds postage to all earlier orders, even to those that were refused."""
 
 DEADLINES = edited(
     POSTAGE,
@@ -70,8 +87,15 @@ DEADLINES = edited(
 """A migration that moves a field out of every order."""
 
 WRONG_DEADLINES = edited(
-    DEADLINES, ("o.expires\n            ", "o.expires\n            if o.status != OutOfStock: ")
+    DEADLINES,
+    ("            deadline[id] := o.expires\n", ""),
+    (
+        "safety charged_once",
+        "safety pending_orders_have_time:\n"
+        "    forall o in Shop.pending: Shop.deadline[o] >= HOLD\n"
+        "safety charged_once",
+    ),
 )
-"""Its migration drops the orders that were refused, whose identifiers could then be used again."""
+"""Its migration forgets the deadlines, so all reservations would expire at once."""
 
 VERSIONS = FIRST, SHIPPING, POSTAGE, DEADLINES
