@@ -40,7 +40,7 @@ def test_no_test_lies_where_pytest_does_not_look():
 
 
 def test_the_shards_take_equally_long():
-    seconds = {f"slow{number}": 1.0 + number**2 % 97 for number in range(240)}
+    seconds = {f"slow{number}": 1.0 + number**2 % 97 for number in range(480)}
     markers = {test: {"slow", "ci"} for test in [*seconds, "new"]}
     markers |= {"plain": set(), "guard": {"ci"}, "spec": {"build"}}
     assigned = stages.assign(markers, seconds)
