@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import tempfile
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import AsyncExitStack
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,6 +18,7 @@ from uuid import uuid4
 
 import psycopg
 from accordant_runtime import start
+from accordant_runtime.load import load
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.services.connection import Caller
 from accordant_runtime.services.declaration import Declaration
@@ -42,7 +43,7 @@ class Worker:
 class Side:
     """A queue. `work` returns only if it fails. `packages` are those that it imports."""
 
-    fill: Callable[[str, int], Awaitable[None]]
+    fill: Callable[[str, int], Coroutine[Any, Any, None]]
     work: Callable[[Worker], Awaitable[None]]
     packages: tuple[str, ...] = ()
 
@@ -70,7 +71,8 @@ def _node(role: str, folder: str, services: dict[str, object], **settings: int) 
 
 
 async def _fill_accordant(url: str, backlog: int) -> None:
-    declaration = Declaration(job_queue, "Database", make_cluster(job_queue))
+    module = load(job_queue)
+    declaration = Declaration(module, "Database", make_cluster(module))
     connection = await connect(declaration, url, Caller("filler", logging.getLogger(__name__)))
     for first in range(0, backlog, 1000):
         jobs = range(first, min(first + 1000, backlog))

@@ -8,7 +8,7 @@ ORDERS = (ROOT / "tests/services/specs/orders.accord").read_text()
 OTHER_FEE = edited(ORDERS, ("FEE = 1", "FEE = 10"))
 
 
-def with_operation(text, operation):
+def with_operation(text: str, operation: str) -> str:
     """Return a version with the operation `change(id)`, which has this body."""
     return edited(
         text,

@@ -264,10 +264,10 @@ class Joining:
         pairing, step, old, new = self.pairing, self.step, self._old.protocol, self._new.protocol
         for conflict in (*conflicts(self._old.last.protocol, pairing), *pairing.conflicts):
             raise conflict
-        for service, written in self._migrations.items():
+        for service, migration in self._migrations.items():
             if not pairing.stop:
                 message = f"the migration of the service {service} needs a full stop"
-                raise incompatible(message, written.span, "use `--mode stop`")
+                raise incompatible(message, migration.span, "use `--mode stop`")
         own_views = (self._view(role) for role in self.both if self._has_versions(role))
         views = (*map(self._translated, self._old.views), *own_views)
         own = {name: self._handlers(role, views) for name, role in self._roles.items()}

@@ -47,7 +47,8 @@ def insert(host: Host, request: Message, connection: object) -> Awaitable[None]:
                 "`options=HostOptions(submissions=URL)`"
             )
         )
-    execute, is_async = _inserter(connection.__class__)
+    class_: type = connection.__class__
+    execute, is_async = _inserter(class_)
     host.service_calls.check_size(request)
     row = (*submissions.codec.to_row(request), target.instance)
     if is_async:

@@ -140,7 +140,8 @@ class _Client:
         """Take the stored instance, or propose the identity that this caller needs."""
         declaration = self._declaration
         found = await self._about(commands.Describe())
-        identity, is_new = admit(declaration, found and found.identity.text, self._caller.instance)
+        stored = None if found is None else found.identity.text
+        identity, is_new = admit(declaration, stored, self._caller.instance)
         if not is_new:
             self.instance = identity.instance
             return
@@ -160,7 +161,7 @@ class _Client:
         """Replace the identity through the log, unless another caller has changed it meanwhile."""
         found = await self._about(commands.Describe())
         while True:
-            admit(self._declaration, found and found.identity.text, self.instance)
+            admit(self._declaration, None if found is None else found.identity.text, self.instance)
             assert found is not None  # or it would not have been admitted
             if (changed := change(found.identity)) == found.identity:
                 return
