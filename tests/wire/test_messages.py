@@ -7,10 +7,8 @@ from typing import Any
 
 import msgspec
 import pytest
-from accordant.emit import emit
 from accordant_runtime.contract import Message, Module
 from accordant_runtime.large_values import LARGE
-from accordant_runtime.load import load
 from accordant_runtime.random_values import Pool, drawer
 from accordant_runtime.types import IntShape, MapShape, OpaqueShape, OptionShape, Types
 from accordant_runtime.wire.fragments import Large
@@ -21,7 +19,6 @@ from accordant_runtime.wire.values import UnfitError, from_wire
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tests.compiling import compile_text
 from tests.host.modules import MODULES, PATHS, generated
 
 NODES = ("a1", "a2", "p1", "s1")
@@ -243,27 +240,14 @@ def test_requests_with_unfit_values_are_told_apart(value: object, problem: str) 
         checker(paxos, "Propose").size(paxos.Propose(value), 100)
 
 
-def test_a_number_in_place_of_an_optional_record_is_named(tmp_path) -> None:
-    spec = """protocol Shop
-record Coupon(off: int)
-request Place(coupon: option Coupon)
-output Placed
-role Front:
-    on request Place(_): output Placed
-"""
-    path = tmp_path / "shop.py"
-    path.write_text(emit(compile_text(spec).protocol, spec_path="shop.accord", proved=False))
-    shop = load(path)
-    with pytest.raises(UnfitError, match="a record with the field `off`, got `int`"):
-        checker(shop, "Place").size(shop.Place(100), 100)
-
-
 def test_a_fit_request_has_no_problem_and_another_class_has() -> None:
     paxos = generated("paxos")
     check = checker(paxos, "Propose")
     assert check.size(paxos.Propose(("tea", 2, b"x", True, 1.5)), 100) == 20
-    with pytest.raises(UnfitError, match="no attribute 'value'"):
+    with pytest.raises(UnfitError, match="a record with the field `value`, got `Prepare`"):
         check.size(paxos.Prepare(paxos.BALLOT_ZERO), 100)
+    with pytest.raises(UnfitError, match="a record with the field `value`, got `int`"):
+        check.size(100, 100)
 
 
 def test_large_bytes_count_and_the_rest_is_checked_as_well() -> None:
