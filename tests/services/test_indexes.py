@@ -10,6 +10,7 @@ from collections import Counter
 from contextlib import AsyncExitStack
 from itertools import count
 from random import Random
+from uuid import uuid4
 
 import accordant
 import pytest
@@ -30,6 +31,7 @@ from accordant_runtime.services.transaction import Transaction
 
 from tests.compiling import compile_text
 from tests.features.data.tools import validation
+from tests.servers.postgresql import PASSWORD, shared
 from tests.services.indexed import SEARCHES, Scanning, built, random_call
 from tests.services.test_databases import call, of_text, opened, sql, upgraded
 from tests.services.test_databases import url as url
@@ -208,6 +210,60 @@ def test_rows_that_are_written_by_hand_reach_the_indexes(url):
                 assert await connection.call("waiting", ()) == waiting
 
     asyncio.run(main())
+
+
+TWO_SETS = """protocol Two
+opaque Key
+request Go(key: Key)
+service Store:
+    open: set Key
+    done: set Key
+    operation put(key: Key):
+        open += key
+        done += key
+    operation sizes(): (int, int) = (size(open), size(done))
+role Client:
+    async on request Go(key):
+        await Store.put(key)
+        await Store.sizes()
+"""
+
+
+def load_both_sets(url):
+    """Add the same key to both sets; in PostgreSQL, in one transaction."""
+    row = """('"a" ', '"a"', 'true')"""
+    inserts = [f"INSERT INTO two__store__{name} VALUES {row}" for name in ("open", "done")]
+    for text in inserts if url.startswith("sqlite") else ["; ".join(inserts)]:
+        sql(url, text)
+
+
+def test_one_load_can_write_a_key_in_several_tables(url):
+    assert call(of_text(TWO_SETS), url, "sizes") == (0, 0)
+    load_both_sets(url)
+    assert call(of_text(TWO_SETS), url, "sizes") == (1, 1)
+
+
+@pytest.mark.ci
+def test_a_start_replaces_the_trigger_function_of_an_earlier_release():
+    url = shared().database()
+    assert call(of_text(TWO_SETS), url, "sizes") == (0, 0)
+    function = index_upkeep.index_table(of_text(TWO_SETS))
+    earlier = "RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'"
+    sql(url, f'CREATE OR REPLACE FUNCTION "{function}"() {earlier}')
+    user = f"user_{uuid4().hex}"
+    sql(url, f"CREATE ROLE {user} LOGIN PASSWORD '{PASSWORD}' IN ROLE pg_read_all_data")
+    sql(url, f"GRANT pg_write_all_data TO {user}; GRANT CREATE ON SCHEMA public TO {user}")
+    not_the_owner = shared().url(url.rpartition("/")[2], user=user)
+    assert call(of_text(TWO_SETS), not_the_owner, "sizes") == (0, 0)
+    assert call(of_text(TWO_SETS), url, "sizes") == (0, 0)
+    load_both_sets(url)
+    assert call(of_text(TWO_SETS), url, "sizes") == (1, 1)
+
+
+def test_no_key_that_is_written_by_hand_passes_for_other_work(url):
+    call(of_text(SMALL), url, "put", "?build ")
+    sql(url, "DELETE FROM small__store__stage")
+    assert call(of_text(SMALL), url, "waiting") == 0
 
 
 @pytest.mark.ci

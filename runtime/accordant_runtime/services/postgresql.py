@@ -78,13 +78,20 @@ _INDEXES: Final = {
                 written := array_remove(ARRAY[NULLIF(OLD.key, NEW.key), NEW.key], NULL);
             END IF;
             INSERT INTO "{0}"
-            SELECT value || '?write ' || txid_current() || ' ' || left(one, 40) || md5(one), '',
-                json_build_array(TG_ARGV[0], one)::text
+            SELECT value || '?write ' || txid_current() || ' '
+                    || encode(substr(convert_to(one, 'UTF8'), 1, 40), 'hex')
+                    || md5(TG_TABLE_NAME || ' ' || one),
+                '', json_build_array(TG_ARGV[0], one)::text
             FROM "{0}", unnest(written) AS one
             WHERE id >= '!' || TG_TABLE_NAME || ' ' AND id < '!' || TG_TABLE_NAME || '!'
             ON CONFLICT DO NOTHING;
             RETURN NULL;
         END $$""",
+    # The function of an earlier release notes a key only once for all tables of a transaction.
+    "outdated_noting": "SELECT 1 FROM pg_catalog.pg_proc JOIN pg_catalog.pg_namespace AS n "
+    "ON pronamespace = n.oid WHERE nspname = $literal AND proname = '{0}' "
+    "AND strpos(prosrc, 'md5(TG_TABLE_NAME') = 0 "
+    "AND pg_has_role(proowner, 'USAGE') AND has_schema_privilege(n.oid, 'CREATE')",
     "note_rows": 'CREATE TRIGGER "work$" AFTER INSERT OR UPDATE OR DELETE ON "{1}" FOR EACH ROW '
     f"WHEN (current_setting('{postgresql_session.IS_NODE}', true) IS DISTINCT FROM 'on') "
     'EXECUTE FUNCTION "{0}"({2})',
