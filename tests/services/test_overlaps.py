@@ -236,6 +236,24 @@ def test_a_write_that_somebody_was_told_of_survives_a_crash(server, told):
     asyncio.run(main())
 
 
+def test_a_time_that_a_call_with_the_service_locked_was_told_survives_a_crash(server):
+    async def main():
+        url = server.database()
+        async with workers(2, url) as (early, late):
+            await late.call("due_of", (1,))
+            ahead = re.sub(r' FROM (?=["$])', " + 3600000000 FROM ", early._database.sql["rows"])
+            early._database.sql = {**early._database.sql, "rows": ahead, "flush": "SELECT"}
+            os.kill(server.sql(LOG_WRITER)[0][0], signal.SIGSTOP)
+            await early.call("overdue", (0,))  # stores only the clock, which then steps back
+            late._turns.next = lambda **_: overlaps.Way.ALONE
+            await late.call("overdue", (0,))
+            server.restart()
+        async with workers(1, url, jobs=()) as (later,):
+            assert await later.call("add", (0, 7, 0)) > time.time() * 1000 + HOUR / 2
+
+    asyncio.run(main())
+
+
 def test_a_conflict_while_waiting_for_the_disk_does_not_repeat_the_call():
     async def main():
         async with workers() as (one, other):

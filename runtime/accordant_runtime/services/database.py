@@ -535,9 +535,12 @@ class DatabaseConnection:
                 store = records.store_after_last(self._database, self._outputs, effects.records)
                 compare.insert(0, store)
         stores = list(self._statements(changes))
+        # `now` may come from a commit that has no mark, and is not durable yet.
         if begun.since is not None and not self._skips_commit_lock(begun):
-            must_flush = bool(stores or last) or timed  # `now` may come from a recent commit
+            must_flush = bool(stores or last) or timed
             last += self._sql("unlock"), self._sql("flush" if must_flush else "confirm")
+        elif not stores and timed and self._overlaps_timed:
+            last.append(self._sql("flush"))
         elif not stores and (entries or compare):  # those need not write to the log
             last.append(self._sql("confirm"))
         answers = [(call.future, one) for call, one in zip(calls, effects.results, strict=True)]
