@@ -19,7 +19,7 @@ from tests.compiling import ROOT
 from tests.servers.postgresql import shared
 from tests.services import changes
 from tests.services.test_change_deployments import modules
-from tests.services.test_databases import declared, of_text, sql
+from tests.services.test_databases import declared, of_text, sql, upgraded
 from tests.upgrade.verified import edited
 
 READABLE = (ROOT / "tests/services/specs/readable.accord").read_text()
@@ -168,6 +168,17 @@ def test_long_and_equal_names_get_columns_and_views(url):
     assert {long[:63]: 1, f"{long[:61]}_2": 2} in rows
     assert {"value": 4} in rows
     assert {"value": "[3,4]" if url.startswith("sqlite") else [3, 4]} in rows
+
+
+def test_an_upgrade_can_add_a_variable_with_the_name_of_a_view(url):
+    old = (
+        "protocol P\nrequest Go\nservice Store:\n    a: int\n    operation f(): a += 1\n"
+        "role N:\n    async on request Go: await Store.f()\n"
+    )
+    new = old.replace("    operation f(): a +=", "    a__view: int\n    operation f(): a__view -=")
+    run(of_text(old), url, ("f",))
+    assert run(upgraded(old, new), url, ("f",)) == []
+    assert sorted(row["value"] for name in view_names(url) for row in view(url, name)) == [-1, 1]
 
 
 def test_an_existing_database_gets_its_views(url, monkeypatch):

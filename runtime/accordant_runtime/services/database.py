@@ -68,7 +68,7 @@ from accordant_runtime.services.transaction import (
     statement,
 )
 from accordant_runtime.services.view_dialects import Dialect
-from accordant_runtime.services.views import refresh_views
+from accordant_runtime.services.views import free_names, refresh_views
 
 PATIENCE = 15.0
 """For so many seconds a database may be locked or silent."""
@@ -145,6 +145,7 @@ class DatabaseConnection:
     """A `Connection`, once it is `opened`."""
 
     instance: str | None
+    _views: Dialect
 
     def __init__(self, declaration: Declaration, database: Database, caller: Caller) -> None:
         self.instance, self._keeps_outputs = caller.instance, caller.keep_outputs
@@ -179,6 +180,7 @@ class DatabaseConnection:
 
     async def opened(self, views: Dialect) -> DatabaseConnection:
         """Create, migrate or check the stored state and its `views`. Raises `ServiceError`."""
+        self._views = views
         try:
             await self._ask(self._open_state)
             await self._ask(
@@ -367,6 +369,8 @@ class DatabaseConnection:
             added = [variable_table(self._declaration, one) for one in new]
             create = self._database.sql["create"].format
             run([sql("exclusive")] if exists else [])
+            if exists and added:
+                free_names(self._database, self._views, self._declaration, added)
             run([(create(name, digest(name)[:32]), ()) for name in (added if exists else names)])
             run(self._upkeep.changed(before, identity, migrated=migrated))
             run(self._upkeep.triggers(identity))

@@ -53,10 +53,12 @@ _SCHEMAS: Final = """
 """
 _UNFIT: Final = """
     SELECT relname, relkind IN ('r', 'p')
-    FROM pg_catalog.pg_class JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
+    FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
     WHERE nspname = $1 AND relname = ANY ($2)
         AND (relkind NOT IN ('r', 'p') OR relpersistence <> 'p')
+        AND (relkind = 'v' AND obj_description(c.oid, 'pg_class') LIKE 'accordant %') IS NOT TRUE
 """
+"""This omits a service's own views, since an upgrade drops one whose name it needs (views.py)."""
 
 
 @dataclass(frozen=True, slots=True)

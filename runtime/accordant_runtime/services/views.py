@@ -50,6 +50,18 @@ def refresh_views(
         )
 
 
+def free_names(
+    database: Database, dialect: Dialect, declaration: Declaration, tables: Collection[str]
+) -> None:
+    """Drop the service's views that have the names of new tables, in the open transaction."""
+    marked = dialect.marked(database.run, _mark_prefix(declaration))
+    database.run([(f"DROP VIEW {dialect.name(name)}", ()) for name in tables if name in marked])
+
+
+def _mark_prefix(declaration: Declaration) -> str:
+    return f"accordant {table_name(declaration)} "
+
+
 class _Views:
     """The views of a service. `stale` names those that are known to need a change."""
 
@@ -78,7 +90,7 @@ class _Views:
         identity = msgspec.json.decode(stored, type=Identity)
         if identity.versions[-1] != self._declaration.module.SPEC_SHA256:
             return Draft([])
-        prefix = f"accordant {self._own} "
+        prefix = _mark_prefix(self._declaration)
         found = dialect.marked(database.run, prefix)
         queries = self._queries(identity)
         marks = {name: prefix + digest(query)[:32] for name, query in queries.items()}
