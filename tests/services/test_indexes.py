@@ -10,7 +10,6 @@ from collections import Counter
 from contextlib import AsyncExitStack
 from itertools import count
 from random import Random
-from uuid import uuid4
 
 import accordant
 import pytest
@@ -31,7 +30,6 @@ from accordant_runtime.services.transaction import Transaction
 
 from tests.compiling import compile_text
 from tests.features.data.tools import validation
-from tests.servers.postgresql import PASSWORD, shared
 from tests.services.indexed import SEARCHES, Scanning, built, random_call
 from tests.services.test_databases import call, of_text, opened, sql, upgraded
 from tests.services.test_databases import url as url
@@ -238,23 +236,6 @@ def load_both_sets(url):
 
 
 def test_one_load_can_write_a_key_in_several_tables(url):
-    assert call(of_text(TWO_SETS), url, "sizes") == (0, 0)
-    load_both_sets(url)
-    assert call(of_text(TWO_SETS), url, "sizes") == (1, 1)
-
-
-@pytest.mark.ci
-def test_a_start_replaces_the_trigger_function_of_an_earlier_release():
-    url = shared().database()
-    assert call(of_text(TWO_SETS), url, "sizes") == (0, 0)
-    function = index_upkeep.index_table(of_text(TWO_SETS))
-    earlier = "RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'"
-    sql(url, f'CREATE OR REPLACE FUNCTION "{function}"() {earlier}')
-    user = f"user_{uuid4().hex}"
-    sql(url, f"CREATE ROLE {user} LOGIN PASSWORD '{PASSWORD}' IN ROLE pg_read_all_data")
-    sql(url, f"GRANT pg_write_all_data TO {user}; GRANT CREATE ON SCHEMA public TO {user}")
-    not_the_owner = shared().url(url.rpartition("/")[2], user=user)
-    assert call(of_text(TWO_SETS), not_the_owner, "sizes") == (0, 0)
     assert call(of_text(TWO_SETS), url, "sizes") == (0, 0)
     load_both_sets(url)
     assert call(of_text(TWO_SETS), url, "sizes") == (1, 1)

@@ -388,8 +388,6 @@ class DatabaseConnection:
                     sql("put", "", ["identity"], ["null"], [identity.text]),
                 ]
             )
-        if identity.format == INDEXED_FORMAT:
-            run(self._upkeep.repairs())
         # These change nothing, but fail if a table or a right is missing.
         if identity.format == INDEXED_FORMAT:
             names.append(self._upkeep.layout.table)

@@ -152,11 +152,6 @@ class IndexUpkeep:
         ]
         return [self.layout.sql("create_noting"), *triggers] if triggers else []
 
-    def repairs(self) -> list[Statement]:
-        """Return what replaces an outdated function of the triggers, if this user may do that."""
-        [is_outdated] = self.layout.database.run([self.layout.sql("outdated_noting")])
-        return [self.layout.sql("create_noting")] if is_outdated else []
-
     def without_abandoned(self, identity: Identity) -> Identity:
         """Return an identity without the indexes that have too much work."""
         abandoned = self.abandoned()

@@ -87,11 +87,6 @@ _INDEXES: Final = {
             ON CONFLICT DO NOTHING;
             RETURN NULL;
         END $$""",
-    # The function of an earlier release notes a key only once for all tables of a transaction.
-    "outdated_noting": "SELECT 1 FROM pg_catalog.pg_proc JOIN pg_catalog.pg_namespace AS n "
-    "ON pronamespace = n.oid WHERE nspname = $literal AND proname = '{0}' "
-    "AND strpos(prosrc, 'md5(TG_TABLE_NAME') = 0 "
-    "AND pg_has_role(proowner, 'USAGE') AND has_schema_privilege(n.oid, 'CREATE')",
     "note_rows": 'CREATE TRIGGER "work$" AFTER INSERT OR UPDATE OR DELETE ON "{1}" FOR EACH ROW '
     f"WHEN (current_setting('{postgresql_session.IS_NODE}', true) IS DISTINCT FROM 'on') "
     'EXECUTE FUNCTION "{0}"({2})',

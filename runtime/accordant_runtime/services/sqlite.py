@@ -68,7 +68,7 @@ _SQL: Final = {kind: re.sub(r"\$\d", "?", text) for kind, text in SQL.items()} |
     "note_insert": _trigger("INSERT", "NEW"),
     "note_update": _trigger("UPDATE", "OLD", "NEW"),
     "note_delete": _trigger("DELETE", "OLD"),
-    **dict.fromkeys(("create_noting", "outdated_noting", "vacuum"), ""),
+    **dict.fromkeys(("create_noting", "vacuum"), ""),
     "is_noted": "SELECT 1 FROM sqlite_master "
     f"WHERE type = 'trigger' AND tbl_name = ? AND name LIKE '{_TRIGGER}%'",
     "entries": 'SELECT id, key, value FROM "{0}" WHERE id IN (SELECT value FROM json_each(?))',
