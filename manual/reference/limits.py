@@ -33,6 +33,7 @@ class _Section:
     limits: tuple[_Limit, ...]
 
 
+_GREATEST = "accordant.modelcheck.enumeration.GREATEST"
 _SECTIONS = (
     _Section(
         "Specs",
@@ -88,6 +89,47 @@ _SECTIONS = (
             _Limit(
                 "value of a counter in a log that `check-trace` reads",
                 "accordant.conformance.logs.nodes.LARGEST_COUNTER",
+            ),
+        ),
+    ),
+    _Section(
+        "Finite instances",
+        "[Model checking](../model-checking.md) says what an instance leaves out. "
+        "The first rows say how far `explore` lets the sizes grow that `--size` does not fix.",
+        (
+            _Limit("nodes of a role", f"{_GREATEST}.role"),
+            _Limit("values of an opaque type", f"{_GREATEST}.opaque"),
+            _Limit("values of an ordered type", f"{_GREATEST}.ordered"),
+            _Limit("values of a type of `fresh` that one statement draws", f"{_GREATEST}.fresh"),
+            _Limit("the size `int`", f"{_GREATEST}.integer"),
+            _Limit("the size `list`", f"{_GREATEST}.length"),
+            _Limit("the size `link`", f"{_GREATEST}.link"),
+            _Limit("the size `tick`", f"{_GREATEST}.ticks"),
+            _Limit("the size `Call`", f"{_GREATEST}.call"),
+            _Limit(
+                "assignments of the constants", "accordant.modelcheck.initial_states._CONSTANTS"
+            ),
+            _Limit(
+                "the same, if there are shared constants and their values can be listed",
+                "accordant.modelcheck.shared_constants.CLASSES",
+            ),
+            _Limit("sets of one type that messages can carry", "accordant.finite.unbounded.SETS"),
+            _Limit(
+                "states of a larger instance that are searched for a livelock",
+                "accordant.modelcheck.liveness.labelled.STAGE",
+            ),
+            _Limit("messages on a link in `step`", "accordant.modelcheck.interactive._LINK"),
+            _Limit(
+                "steps that `step` offers of a handler whose input has a list, map or union",
+                "accordant.modelcheck.interactive._OFFERS",
+            ),
+            _Limit(
+                "the magnitude of an integer, beyond which the search runs in Python",
+                "accordant.native.integers._LIMIT",
+            ),
+            _Limit(
+                "values of a type of lists or maps, beyond which the search runs in Python",
+                "accordant.native.source._RANGE",
             ),
         ),
     ),

@@ -2,6 +2,9 @@
 
 Any instance may be too large to finish, so each is first *probed* with a limited amount of work: by
 breadth-first search, and then by beam search or random walks. See `Schedule` for the order.
+
+There is no partial-order reduction. Invariants mention nearly every variable, so it could skip
+little, and it would lose the shortest counterexample. `benchmarks.commuting` gives its best case.
 """
 
 from __future__ import annotations

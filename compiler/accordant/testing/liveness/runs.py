@@ -31,6 +31,9 @@ PATIENCE: Final = 300
 """A run is stuck after so many rounds with an open goal in which nothing new happens.
 
 A third of them is enough once the phase has used half of its steps.
+
+The number keeps false alarms rare. A protocol that escapes by luck in one round of 20 is called
+stuck in fewer than one phase of a million, or in 0.6% of them after a third of the rounds.
 """
 
 _SETTLED: Final = 20
