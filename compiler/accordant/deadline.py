@@ -46,7 +46,7 @@ _Result = TypeVar("_Result")
 
 
 class OutOfTime(AccordantError):
-    """The deadline passed, or so much was done as is allowed, before there was an answer."""
+    """A limit on time or work was reached before there was an answer."""
 
 
 class Meter:

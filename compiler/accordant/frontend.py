@@ -36,7 +36,10 @@ class Compiled:
 
 
 def compile_file(path: Path) -> Compiled:
-    """Read a spec and compile it; see `compile_source`."""
+    """Read a spec and compile it. Raises `SpecError` if it has errors.
+
+    The result's `model` is what a `Monitor` takes.
+    """
     return compile_source(load(path))
 
 

@@ -61,11 +61,17 @@ class LoadError(AccordantError):
 
 
 def load(path: ModuleLike, *, prefer_imported: bool = False) -> Module:
-    """Return a generated module; `LoadError` if there is none, or it breaks the contract.
+    """Load a generated module.
 
-    `path` is an imported module, or what `locate` takes. The same file and content are loaded once
-    a process, so that values of one module are equal however often it was asked for. With
-    `prefer_imported`, a module that the program has imported from that file is used instead.
+    `path` is an imported module, a path or a name. A name is first tried as that of a bundled
+    module, such as `raft`. It is then tried as a module to import, and last as one in
+    `./generated`.
+
+    A process loads a file only once, unless its content changes. So repeated calls give the same
+    classes, whose values can be compared. With `prefer_imported`, the result is the module that the
+    program has already imported from that file, if there is one.
+
+    Raises `LoadError` if there is no such module, or if it lacks what a generated module must have.
     """
     if isinstance(path, ModuleType):
         if not {"PROTOCOL", "SPEC_SHA256"} <= vars(path).keys():

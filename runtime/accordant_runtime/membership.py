@@ -29,15 +29,19 @@ def make_cluster(
     sizes: Mapping[str, int] | None = None,
     shared: Mapping[str, Any] | None = None,
 ) -> Any:
-    """Return the module's `Cluster` with `sizes` nodes of each role, and its parameters.
+    """Return an instance of the module's `Cluster`, with the given numbers of nodes.
 
-    `sizes` maps names of roles to numbers of nodes and names of parameters to values. A role
-    that is left out has one node if it is single and else `DEFAULT_SIZE`; a parameter that is
-    left out is an error, since what it may be is known to the spec alone. Nodes are called
-    after their role: `a1`, `a2` for an acceptor, or more letters where one is ambiguous.
+    `sizes` has the number of nodes of each role, and the value of each parameter. A role that is
+    left out has three nodes, or one if it is `single`. Every parameter must be given, since only
+    the spec knows which values it may have.
 
-    `shared` has shared constants by name. For those that are left out, a set of nodes has all of
-    them and a function to a role is round robin, unless the spec's assumptions need other values.
+    Nodes are named after their role, such as `a1` and `a2` for acceptors. A name has more letters
+    if one would be ambiguous.
+
+    `shared` has the shared constants by name. A set of nodes that is left out has all nodes, and a
+    function to a role is round robin. Other values are chosen if the spec's assumptions need them.
+
+    Raises `ClusterError` if the sizes or constants do not fit the spec.
     """
     given = dict(sizes or {})
     unknown = [name for name in given if name not in module.CLUSTER_FIELDS]

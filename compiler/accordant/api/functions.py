@@ -74,11 +74,16 @@ def verify(
 ) -> VerifyResult:
     """Prove the claims of a spec for any number of nodes, inferring invariants where needed.
 
-    `spec` is a path or a bundled name. The options are those of `accordant verify`; times are in
-    seconds. `previous` is `--from`: the versions to upgrade from, oldest first. A refuted claim is
-    a result. Raises `SpecError` for errors in the spec, `UsageError` for an invalid option, and
-    `OutOfTime` if the spec is not even compiled within `timeout`. With `check` or `certificate`,
-    raises `InternalError` if the proof checker or the interpreter contradicts a verdict.
+    `spec` is a path or a bundled name. The options are those of `accordant verify`, and times are
+    in seconds. `previous` is `--from`: the versions to upgrade from, oldest first.
+
+    A refuted claim is reported in the result, and raises nothing. These are raised:
+
+    - `SpecError` for errors in the spec.
+    - `UsageError` for an invalid option.
+    - `OutOfTime` if the spec is not even compiled within `timeout`. If time runs out later, the
+      status is `unknown`.
+    - `InternalError` if the recheck of `check` or `certificate` contradicts a verdict.
     """
     settings = VerifySettings.of(locals())
     return verify_all([_spec(spec)], settings, progress)[0]
@@ -114,10 +119,13 @@ def check_proof(
     cache: bool | PathLike = True,
     progress: Callback | None = None,
 ) -> ProofResult:
-    """Check a certificate that `verify` wrote for a spec, and for its upgrade from `previous`.
+    """Recheck a certificate that `verify` has written for a spec.
 
-    `smtlib` is a directory for the script of each obligation. Raises `UsageError` if the
-    certificate is missing, damaged or for another spec, and `SpecError` for errors in the spec.
+    If the certificate covers an upgrade, give the same `previous` versions. With `smtlib`, the
+    script of each obligation is written to that directory.
+
+    Raises `UsageError` if the certificate is missing, damaged or for another spec. Raises
+    `SpecError` for errors in the spec.
     """
     settings = CheckProofSettings.of(locals())
     from accordant.pipeline.check_proof import check_proof as pipeline
@@ -135,9 +143,10 @@ def infer(
     cache: bool | PathLike = True,
     progress: Callback | None = None,
 ) -> InferResult:
-    """Infer invariants, and proofs of `eventually`; with `write`, add them to the spec's file.
+    """Infer invariants, and proofs of `eventually` claims.
 
-    The status is `proved` only after the ordinary verifier has proved the spec's safety with them.
+    With `write`, they are added to the spec's file. The status is `proved` only after the ordinary
+    verifier has proved the spec's safety with them.
     """
     settings = InferSettings.of(locals())
     from accordant.pipeline.infer import infer as pipeline
@@ -159,10 +168,10 @@ def explore(
     workers: str | None = None,
     progress: Callback | None = None,
 ) -> ExploreResult:
-    """Check every reachable state of finite instances, the smallest first.
+    """Model check finite instances of a spec, beginning with the smallest.
 
-    Sizes that `size` does not fix grow until `time` seconds are over: 60 if neither is given.
-    `memory` is in gigabytes.
+    The sizes that `size` does not fix keep growing. The search ends after `time` seconds. If you
+    give neither `time` nor `size`, it ends after 60 seconds. `memory` is in gigabytes.
     """
     settings = ExploreSettings.of(locals())
     from accordant.pipeline.explore import explore as pipeline
@@ -186,13 +195,16 @@ def build(
     cache: bool | PathLike = True,
     progress: Callback | None = None,
 ) -> BuildResult:
-    """Prove a spec, and validate and write its module into `output`; with `check`, only compare.
+    """Prove a spec, and write its validated module into the directory `output`.
 
-    The upgrade from the `previous` versions, or from those that the spec names, is proved too, and
-    recorded in the module.
-    Raises `SpecError` if the spec has errors or is not proved, or if the module would replace a
-    file that Accordant did not generate. Raises `InternalError` if the code differs from the
-    model, or if the proof checker or the interpreter contradicts the proof.
+    With `check`, nothing is written. The result then says whether the existing module is current.
+
+    The upgrade from the `previous` versions is proved too, and is recorded in the module. By
+    default these are the versions that the spec names.
+
+    Raises `SpecError` if the spec has errors or is not proved. It also does if the module would
+    replace a file that Accordant did not generate. Raises `InternalError` if the code differs from
+    the model, or if the recheck contradicts the proof.
     """
     settings = BuildSettings.of(locals())
     from accordant.pipeline.build import build as pipeline
@@ -211,10 +223,12 @@ def validate(
 ) -> ValidateResult:
     """Prove that every step of a generated module is a step of its spec's model.
 
-    `module` is a path or a bundled name, and `spec` defaults to the one that it names. `previous`
-    is `--from`: what the module was built with, if its spec does not say. A difference is a result.
-    Raises `UsageError` if the file is not a generated module or its spec is missing or has changed,
-    and `SpecError` for errors in the spec.
+    `module` is a path or a bundled name. `spec` defaults to the one that the module names. If the
+    module was built with `--from`, give the same versions as `previous`.
+
+    A difference between code and model is reported in the result, and raises nothing. Raises
+    `UsageError` if the file is not a generated module, or if its spec is missing or has changed.
+    Raises `SpecError` for errors in the spec.
     """
     settings = ValidateSettings.of(locals())
     from accordant.pipeline.validate import validate as pipeline
@@ -250,12 +264,13 @@ def simulate(
     workers: str | None = None,
     progress: Callback | None = None,
 ) -> SimulateResult:
-    """Run a generated module under faults, and check every step against the spec's model.
+    """Run a generated module under faults, and compare every step with the spec's model.
 
-    With `replay`, a saved schedule runs in place of the seeds. `save` is the file for the shrunk
-    schedule of a violation; True names it after the seed. With `previous` or `mode`, the nodes
-    start in earlier versions and upgrade during each run; `module` may then be a spec. `play`
-    maps roles or nodes to your own code, which then runs in place of the generated code.
+    - `module` is a module or a spec.
+    - `replay` is a saved schedule, which runs in place of the seeds.
+    - `save` is the file for the shrunk schedule of a violation. True names it after the seed.
+    - With `previous` or `mode`, the nodes start in earlier versions, and upgrade during each run.
+    - `play` maps roles or nodes to your own code, which runs in place of the generated code.
     """
     settings = SimulateSettings.of(locals())
     from accordant.pipeline.simulate import simulate as pipeline
@@ -276,11 +291,13 @@ def check_trace(
     timeout: float | None = None,
     progress: Callback | None = None,
 ) -> TraceResult:
-    """Check that every step recorded in a directory is a step of the spec's model.
+    """Validate the traces in a directory: each recorded step must be a step of the model.
 
-    `properties` says when the properties are evaluated as well: every so many steps, or at the end.
-    `previous` are earlier versions that nodes ran, and `mode` is how they were upgraded. `service`
-    has the URLs from which to read the final state of services.
+    By default, the spec's claims are not evaluated. With a number as `properties`, they are
+    evaluated after every so many steps. With `"end"`, they are evaluated in the last state.
+
+    `previous` are the earlier versions that nodes ran, and `mode` says how they were upgraded.
+    `service` has the URLs from which the final states of the services are read.
     """
     settings = TraceSettings.of(locals())
     from accordant.pipeline.check_trace import check_trace as pipeline
@@ -303,14 +320,17 @@ def check_log(
     timeout: float | None = None,
     progress: Callback | None = None,
 ) -> LogResult:
-    """Check that some execution of the spec explains a program's log.
+    """Search for an execution of the spec that explains a program's log.
 
-    `logs` are files or directories, or the events themselves. `map` turns a line into events: a
-    function, or `FILE.py:FUNCTION`. `nodes` has the names or the number of each role's nodes, and
-    the parameters. `logged` names events that the program logs even if this log has none,
-    `optional` those that it logs only sometimes, and `unsynced` those that it logs before a crash
-    can no longer undo their step. With `mid_run`, the log begins in an unknown state, and so many
-    events of each node may receive older messages. `search` is how many steps are tried for a line.
+    - `logs` are files or directories, or the events themselves.
+    - `map` turns a line into events. It is a function, or the text `FILE.py:FUNCTION`.
+    - `nodes` has the names or the number of each role's nodes, and the values of the parameters.
+    - `logged` names events that the program always logs, even if this log has none of them.
+    - `optional` names events that it logs only sometimes.
+    - `unsynced` names events that it logs while a crash can still undo their step.
+    - `mid_run` says that the log begins in an unknown state. Its value is the number of each node's
+      first events that may receive messages from before the log.
+    - `search` is the number of steps that are tried for one line.
     """
     settings = LogSettings.of(locals())
     from accordant.pipeline.check_log import check_log as pipeline
@@ -357,10 +377,13 @@ def check_adapter(
     constants: PathLike | None = None,
     progress: Callback | None = None,
 ) -> AdapterResult:
-    """Call a service of a module or spec concurrently, and check the history. It writes to `place`.
+    """Test that a real service behaves as a module or spec declares. This writes to the service.
 
-    `place` is a URL, an adapter, or a factory that takes a caller's name. `values` has a function
-    that makes a new value for each opaque type whose values cannot be random strings.
+    Several callers call the service concurrently, and their history must be linearizable.
+
+    `place` is a URL, an adapter, or a factory that takes a caller's name. Opaque values are random
+    strings by default. For a type that needs other values, put a function that makes a new one into
+    `values`, under the type's name.
     """
     settings = AdapterSettings.of(locals())
     from accordant.pipeline.check_adapter import check_adapter as pipeline

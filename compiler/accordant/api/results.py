@@ -129,19 +129,23 @@ def outcomes_of(result: Result) -> list[Outcome]:
 class Progress:
     """An event of a running call.
 
-    It has a `warning`, or a `result` (so far, or final), or else says what is being done: `done` of
-    `total` units of the present phase, which `message` names. If more is known of a spec than has
-    been reported, the latter kind also has `provisional`. That returns a text, possibly empty,
-    which replaces the previous one.
+    There are three kinds. An event has a `warning`, or it has a `result`, or it says in `message`
+    which phase is running.
     """
 
     protocol: str
     message: str = ""
     done: int = 0
+    """How many units of the present phase are done, out of `total`."""
     total: int | None = None
     result: Result | None = field(default=None, kw_only=True)
+    """The result so far, with the status `unfinished`, or the final one."""
     warning: str = field(default="", kw_only=True)
     provisional: Callable[[], str] | None = field(default=None, kw_only=True)
+    """If set, it returns what is known but not yet reported, as a terminal shows it.
+
+    Each such text replaces the previous one, and may be empty.
+    """
 
 
 @dataclass(frozen=True, repr=False)
@@ -256,33 +260,33 @@ class ProofResult(Result):
 
 
 class InferResult(Result):
-    """The result of `infer`: declarations by name, and the `reason` if they do not suffice.
-
-    `definitions` are the histories and definitions that the `invariants` call. `proofs` has the
-    text of each inferred proof, by the name of its `eventually`.
-    """
+    """The result of `infer`."""
 
     command = "infer"
     status: Literal["proved", "unknown"]
     invariants: Mapping[str, str]
+    """The text of each inferred invariant, by its name."""
     reason: str
+    """Why the invariants do not suffice, if they do not."""
     definitions: Mapping[str, str]
+    """The histories and definitions that the invariants call, by name."""
     proofs: Mapping[str, str]
+    """The text of each inferred liveness proof, by the name of its `eventually`."""
 
 
 @dataclass(frozen=True)
 class Instance:
-    """A finite instance: its reachable `states`, and how many are `distinct` up to symmetry.
-
-    It is `limited` if steps were left out that would store an integer or list outside its range.
-    """
+    """A finite instance that `explore` has searched."""
 
     sizes: Mapping[str, int]
     states: int
+    """The number of reachable states that were found."""
     distinct: int
+    """How many of them remain if symmetric ones count as one."""
     depth: int
     complete: bool
     limited: bool = False
+    """Whether steps were left out because they would store an integer or list out of range."""
 
 
 class ExploreResult(Result):
@@ -301,11 +305,7 @@ class ExploreResult(Result):
 
 
 class BuildResult(Result):
-    """The result of `build`: the module's `path` and its `source`. It can be used as that path.
-
-    `checks` are the verdicts of translation validation; an unproved module has none. `open` are the
-    model-checked claims that are undecided: the module is written, but the result does not pass.
-    """
+    """The result of `build`. It can be used wherever the module's path is expected."""
 
     command = "build"
     status: Literal["written", "current", "stale", "unknown"]
@@ -313,7 +313,9 @@ class BuildResult(Result):
     source: str
     proved: bool
     checks: tuple[Check, ...]
+    """The verdicts of translation validation. An unproved module has none."""
     open: tuple[str, ...]
+    """Undecided model-checked claims. The module is written, but the result does not pass."""
 
     @property
     def exit_code(self) -> int:
@@ -359,13 +361,12 @@ class TraceResult(Result):
 
 
 class LogResult(TraceResult):
-    """The result of `check_log`. `steps` lines are explained.
-
-    `line` is the file and number of one that is not, and `allowed` is what could have stood there.
-    """
+    """The result of `check_log`. `steps` is the number of lines that are explained."""
 
     line: tuple[str, int] | None
+    """The file and the number of the line that is not explained, if there is one."""
     allowed: tuple[str, ...]
+    """The events that could have stood in that line."""
 
 
 class HistoryResult(Result):

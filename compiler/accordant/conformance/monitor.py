@@ -60,20 +60,23 @@ from accordant.model.term import TRUE, Sort, Symbol, Var
 
 @dataclass(frozen=True, slots=True)
 class Violation:
-    """A bug that a checked run has found.
+    """A bug that a run has found.
 
-    `property`: the property called `name` fails in the state after the step; `assertion`: the
-    assertion called `name` fails in the step; `mismatch`: the code's step is not one of the
-    model's, `name` is the handler's or the variable's; `nondeterminism`: two runs of one seed
-    differ; `liveness`: the run is stuck in a stable phase after the step. `step` counts the steps
-    of the run from 1, crashes and restarts among them; it is 0 for the initial state. `detail` is
-    for a person.
+    `kind` says what went wrong, and what `name` means:
+
+    - `property`: the property `name` is false in the state after the step.
+    - `assertion`: the assertion `name` fails in the step.
+    - `mismatch`: the code's step is not a step of the model. `name` is the handler or the variable.
+    - `nondeterminism`: two runs of one seed differ.
+    - `liveness`: the run is stuck in a stable phase after the step.
     """
 
     kind: Literal["property", "mismatch", "assertion", "nondeterminism", "liveness"]
     name: str
     step: int
+    """The step's number, counted from 1 with crashes and restarts. 0 is the initial state."""
     detail: str
+    """A description for people to read."""
 
     def __str__(self) -> str:
         return f"{self.kind} `{self.name}`, step {self.step}: {self.detail}"
@@ -82,17 +85,25 @@ class Violation:
 class Monitor:
     """An observer that compares a run with the model and evaluates the model's properties.
 
-    `check`: `every` evaluates all properties after each step (those that the step can have
-    changed), `end` only in the last state. `invariants`: whether invariants count as well as
-    safety properties; in a protocol that is wrong they often fail long before safety does.
-    The run is stopped at the first violation; `failure` is then what is known of a mismatch.
-    `coverage` is what the run has covered so far. `action` is what the last step was in the model;
-    of a mismatch, what it may have been.
+    With `check="every"`, a property is evaluated after each step that can have changed it. With
+    `check="end"`, it is evaluated only in the last state. `invariants=False` leaves out the
+    invariants. In a wrong protocol, they often fail long before safety does.
 
-    For those who follow a run: if `moves` is a list, the model's steps are appended to it.
-    `revisions` counts how often earlier states got another meaning. Where the code's state cannot
-    be seen, `unsure` counts the steps that may have changed it unnoticed, and `hidden_delay` is how
-    many milliseconds it may wait without a sign.
+    The run stops at the first violation. These attributes have the results:
+
+    - `violations` lists what was found.
+    - `failure` has the details of a mismatch between code and model.
+    - `coverage` is what the run has covered so far.
+    - `action` is the model's action for the last step. After a mismatch, it is only a guess.
+
+    Other attributes serve code that follows a run:
+
+    - If you set `moves` to a list, the model's steps are appended to it.
+    - `revisions` counts how often earlier states got another meaning, as when a node turns out to
+      be faulty.
+    - `unsure` counts the steps that may have changed the code's state unnoticed. That can happen
+      only if the monitor cannot see that state.
+    - `hidden_delay` is the number of milliseconds for which such code may wait without a sign.
     """
 
     hidden_delay = 0
@@ -144,7 +155,7 @@ class Monitor:
 
     @property
     def structure(self) -> Structure:
-        """The state of the model, equal to the run's, to keep: a copy of all of it."""
+        """A copy of the model's present state, which later steps do not change."""
         return self._state.freeze()
 
     @property
@@ -159,7 +170,7 @@ class Monitor:
 
     @property
     def assumes(self) -> bool:
-        """Whether the spec assumes something: only then does a run depend on its being watched."""
+        """Whether the spec has assumptions. Only then can the monitor change a run's course."""
         return bool(self._assuming)
 
     # --- the observer ----------------------------------------------------------------------
@@ -238,9 +249,9 @@ class Monitor:
             self._check_properties(values.keys())
 
     def permits(self, step: Step) -> bool:
-        """Whether the step does not break what the spec assumes of the environment.
+        """Whether the step keeps to what the spec assumes of the environment.
 
-        It does if the handler that takes it is enabled but for its `assume`.
+        It does not if only a false `assume` keeps its handler from being enabled.
         """
         return not self._assuming or not self.broken(step)
 
@@ -288,10 +299,9 @@ class Monitor:
         return bool(self.violations)
 
     def missed(self, node: NodeId, output: Message) -> bool:
-        """Record that an output will never be delivered, so that it does not count.
+        """Record that an output will never be delivered, and remove it from the model's history.
 
-        The model's step has it all the same, and so a property that says so does not hold here.
-        Returns True at the first violation.
+        A property that needs this output then fails. Returns True at the first violation.
         """
         rows = defaultdict[Symbol, set[Row]](set)
         self._events.note(rows, node, output)
@@ -303,8 +313,8 @@ class Monitor:
     def end(self) -> None:
         """Evaluate all properties in the last state.
 
-        On the way, one is not evaluated where no symbol in it has changed. A carrier that grew
-        may make it fail all the same: that shows here.
+        During the run, a property is evaluated only when one of its symbols has changed. It can
+        also become false because a type has gained a value. That is found here.
         """
         self.evaluate()
         self.check_histories()
@@ -546,9 +556,10 @@ class Monitor:
     # --- comparing -----------------------------------------------------------------------------
 
     def settle(self, code: Role) -> bool:
-        """Compare all of a node that is up, whatever its steps seem to have touched.
+        """Compare the whole state of a running node with the model.
 
-        Return True if it is not as its last step left it: some step changed what it hid.
+        After a step, only what the step seems to have touched is compared. This returns True if
+        some step has changed more.
         """
         try:
             changes = self._tracker.changes(code, whole=True)

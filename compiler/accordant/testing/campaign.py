@@ -54,35 +54,43 @@ CHUNK: Final = 8
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """What a campaign runs: `seeds` seeds from `first_seed` on.
-
-    `module` is the path of a generated module and `sizes` its cluster, as for `make_cluster`.
-    `constants` are by node and name, encoded as in a schedule; what they leave out is one of the
-    `choices`, which are like them, or drawn for each seed if there are none. Shared constants
-    are under the key `shared.SHARED` in both. With a `model`, every
-    step is checked against it, and its properties after each step or at the end, as `check` says
-    (invariants too, or safety alone); without one, or if `check` is `off`, nothing is. The share
-    `repeat` of the seeds is run twice. If `stop_early`, seeds after one with a violation are not
-    run; the smallest seed with a violation is found either way. A stuck run does not stop the
-    search for a safety violation, which is reported first. `call_times` is as in `Stabilization`.
-    """
+    """The simulated runs of a campaign: `seeds` seeds, beginning with `first_seed`."""
 
     module: str
+    """The path of a generated module."""
     sizes: Mapping[str, int] = field(default_factory=dict)
+    """The numbers of nodes and the parameters, as for `make_cluster`."""
     constants: Mapping[NodeId, Mapping[str, Json]] = field(default_factory=dict)
+    """The constants by node and name, encoded as in a schedule.
+
+    Shared constants are under the key `shared.SHARED`.
+    """
     choices: tuple[Mapping[NodeId, Mapping[str, Json]], ...] = ()
+    """Alternative values for the constants that `constants` leaves out, in the same form.
+
+    Each seed takes one of them. If there are none, each seed draws random values.
+    """
     seeds: int = 100
     first_seed: int = 0
     steps: int = 500
     duration: int | None = None  # virtual milliseconds
     faults: Faults = DEFAULT_FAULTS
     model: Model | None = None
+    """The model with which every step is compared. Without one, nothing is compared."""
     check: Literal["every", "end", "off"] = "every"
+    """When the properties are evaluated. `off` also turns off the comparison with the model."""
     invariants: bool = True
+    """Whether invariants are evaluated too, or only safety properties."""
     repeat: float = 0.05
+    """The share of the seeds that run twice, to detect nondeterminism."""
     jobs: int = 1
     stop_early: bool = True
+    """Skip the seeds after one with a violation. The smallest failing seed is found either way.
+
+    A stuck run does not stop the search for a violation of safety, which is reported first.
+    """
     call_times: Mapping[str, int] = field(default_factory=dict)
+    """The milliseconds that calls take in a stable phase, by `Service.operation`."""
 
     def liveness(self, module: Module) -> list[str]:
         """Return the `eventually` claims that are checked, each in a stable phase of its own."""
@@ -191,9 +199,10 @@ def run_campaign(
     pool: WorkerPool | None = None,
     crew: WorkerPool | None = None,
 ) -> CampaignResult:
-    """Run a campaign; `LoadError`, `ClusterError`, `CheckingError` if the plan cannot be run.
+    """Simulate all seeds of a plan.
 
-    `pool`, formerly `crew`, runs the seeds in place of `plan.jobs` local processes.
+    With a `pool`, its workers run the seeds, in place of `plan.jobs` local processes. `crew` is its
+    older name. Raises `LoadError`, `ClusterError` or `CheckingError` if the plan cannot be run.
     """
     started = time.perf_counter()
     module = load(plan.module)

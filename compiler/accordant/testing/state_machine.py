@@ -385,10 +385,13 @@ def protocol_machine(
     pool: int = 3,
     constants: Mapping[NodeId, Mapping[str, object]] | None = None,
 ) -> type[RuleBasedStateMachine]:
-    """Return a state machine that runs `module` on `cluster`, step by chosen step.
+    """Return a stateful Hypothesis test that runs `module` on `cluster`.
 
-    It fails if the code raises, and with a `model` at the first violation of it. Opaque values
-    are of a pool of `pool`. `constants` are those of the nodes that have any, by name.
+    Hypothesis chooses each step. The test fails if the code raises. With a `model`, it also fails
+    at the first violation of that model.
+
+    `pool` is the number of different opaque values. `constants` has the constants of each node by
+    name.
     """
     schedule = schedule_for(module, cluster, (), constants)
     choices = choices_for(module, schedule, model, pool)

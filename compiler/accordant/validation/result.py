@@ -15,16 +15,18 @@ _SEVERITY: Final[tuple[Status, ...]] = ("validated", "undecided", "unsupported",
 class Difference:
     """An input on which the code was run and did not take the model's step.
 
-    `setting` and `state` are names with values in Python syntax: the node's id, its cluster and
-    its constants, and its variables before the step. `code` and `model` are the lines of the two
-    results.
+    Values are written in Python syntax.
     """
 
     setting: tuple[tuple[str, str], ...]
+    """The node's id, its cluster and its constants, as pairs of a name and a value."""
     state: tuple[tuple[str, str], ...]
+    """The node's variables before the step, in the same form."""
     event: str
     code: tuple[str, ...]
+    """What the code did, as lines of text."""
     model: tuple[str, ...]
+    """What the model does, as lines of text."""
 
 
 @dataclass(frozen=True, slots=True)

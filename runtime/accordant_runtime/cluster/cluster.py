@@ -64,23 +64,29 @@ _REMEMBERED: Final = 1000
 
 
 class Cluster(Membership):
-    """A cluster of `nodes` of each role, or of the numbers by role (and parameters) in a mapping.
+    """A local cluster, in which each node is a process. Use it in `async with`.
 
-    `data` is its directory, by default a temporary one that is removed in the end. `app` is the
-    application of every node, `package.module:factory`; without one, `answers` answers the spec's
-    questions. `collect_outputs` is whether outputs are reported here, by default if there is no
-    application; with `note_outputs` they go to the event log instead of `outputs`. `links` off
-    connects the nodes directly; then nothing can be partitioned. `constants` are the `const`
-    variables, by the name of a node, or of a role for all its nodes; `data` may have them from an
-    earlier run. `shared` has the shared constants, by name. `environment` has environment variables
-    for the nodes. `store` opens a node's store, for tests with a faulty one. `notice` is called
-    with each entry of the event log. Nodes are forked from one process, and so agree on the hashes
-    of strings, unless they get `separate_hash_seeds`, as on separate machines. `tell` and `apart`
-    are the former names of `collect_outputs` and `separate_hash_seeds`. `services` has URLs by
-    name; other services are where an earlier run had them, or on SQLite in `data`.
+    - `nodes` is the number of nodes of each role. A mapping gives the numbers by role, and the
+      values of the parameters.
+    - `data` is the cluster's directory. By default it is temporary, and is removed at the end.
+    - `app` is the application of every node, as `package.module:factory`.
+    - `answers` has the answers to the spec's questions, for nodes without an application.
+    - `constants` has the `const` variables, under the name of a node or of a role. They may also
+      come from an earlier run in `data`.
+    - `shared` has the shared constants by name.
+    - `services` has URLs by name. Any other service stays where an earlier run had it, or else runs
+      on SQLite in `data`.
+    - `collect_outputs` says whether outputs are collected in `outputs`. By default they are if
+      there is no application. `tell` is its older name.
+    - `note_outputs` sends the collected outputs to the event log instead.
+    - `notice` is called with each entry of the event log.
+    - `links=False` connects the nodes directly. The network then cannot be partitioned.
+    - `environment` has environment variables for the nodes.
+    - `store` names another way to open a node's store, for tests with a faulty one.
+    - `separate_hash_seeds` gives each node its own hashes of strings, as on separate machines.
+      Otherwise all nodes are forked from one process, and share them. `apart` is its older name.
 
-    A cluster whose nodes died by themselves raises `ClusterFailure` when it is left, unless
-    that was asked for.
+    Leaving the block stops all nodes. It raises `ClusterFailure` if one has exited unexpectedly.
     """
 
     def __init__(
@@ -236,7 +242,7 @@ class Cluster(Membership):
                 self.used_services += [name] * (not empty and not url.startswith("python:"))
 
     async def arrange(self, config: ClusterConfig) -> None:
-        """Have links, cluster files and processes for exactly the nodes of `config`."""
+        """Create or remove links, cluster files and processes, so that they match `config`."""
         links, layout = self._links, self.layout
         for dialer, target in combinations(sorted(config.nodes), 2) if self._with_links else ():
             if (pair := frozenset((dialer, target))) not in links:
@@ -275,7 +281,7 @@ class Cluster(Membership):
         return NodeProcess(launch, log, forker, self._environment, self._changed, self._output)
 
     async def stop(self) -> None:
-        """Stop all nodes and links; nothing of them is left."""
+        """Stop all nodes, and close the links between them."""
         await asyncio.shield(self._stop())
 
     async def _stop(self) -> None:
@@ -309,7 +315,7 @@ class Cluster(Membership):
         self._arrived.set()
 
     def note(self, text: str) -> None:
-        """Put down that something happened."""
+        """Add an entry to the event log."""
         event = ClusterEvent(time.time(), text)
         self.events.append(event)
         del self.events[:-_REMEMBERED]
@@ -333,7 +339,7 @@ class Cluster(Membership):
         return self.config.nodes[self.node(node)].role
 
     def node(self, name: str) -> NodeId:
-        """Return the node that a name or a number, from 1, means; `ClusterFailure` if none."""
+        """Return the node with this name, or this number from 1. Raises `ClusterFailure`."""
         return member(self.config, name)
 
     def process(self, node: NodeId) -> NodeProcess:
@@ -355,14 +361,14 @@ class Cluster(Membership):
         await self.process(node).stop()
 
     async def restart(self, node: NodeId) -> None:
-        """Start a node that has ended; one that runs is killed before."""
+        """Start a node again. If it is still running, it is killed first."""
         process = self.process(node)
         await process.kill()
         await self._may_start.wait()
         await process.start()
 
     async def back_up(self, target: Path) -> None:
-        """Make a backup of the whole cluster as it is now; see cluster/backup.py."""
+        """Write a consistent backup of all nodes to `target`."""
         self._may_start.clear()
         try:
             await back_up(self.layout, self.config, tuple(self._processes.values()), target)
@@ -371,9 +377,9 @@ class Cluster(Membership):
         self.note(f"backup {target}")
 
     async def restore(self, backup: Path, order: Iterable[NodeId] = ()) -> None:
-        """End all nodes, give them a backup in place of what they have, and start them.
+        """Kill all nodes, replace their data by a backup, and start them again.
 
-        Those in `order` are started first, one after the other.
+        The nodes in `order` start first, one after the other.
         """
         refuse(self.config, "a restore")
         await asyncio.gather(*map(self.kill, self.members))
@@ -386,9 +392,10 @@ class Cluster(Membership):
     async def upgrade(
         self, module: ModuleLike, options: UpgradeOptions | None = None, turn: Turn | None = None
     ) -> list[str]:
-        """Move all nodes to a module that was built `--from` theirs, and return a report.
+        """Upgrade all nodes to a module that was built `--from` theirs, and return a report.
 
-        One node at a time if that is proved, else by a full stop. Raises `ClusterFailure`.
+        The nodes restart one at a time if that is proved safe. Otherwise all stop first. Raises
+        `ClusterFailure`.
         """
         async with self.reconfiguring:
             return await self.versions.upgrade(module, options or UpgradeOptions(), turn)
@@ -406,30 +413,30 @@ class Cluster(Membership):
         self._requests = Requests(module, {id: node.role for id, node in config.everyone.items()})
 
     async def pause(self, node: NodeId) -> None:
-        """Stop a node where it stands, by SIGSTOP."""
+        """Pause a node with SIGSTOP."""
         await self.process(node).pause()
 
     async def resume(self, node: NodeId) -> None:
-        """Let a paused node go on."""
+        """Let a paused node continue."""
         await self.process(node).resume()
 
     async def fail_disk(self, node: NodeId, room: int = 0) -> None:
-        """Let a node's disk take `room` bytes more of its log, and then no write; it will die."""
+        """Make a node's writes fail after `room` more bytes of its log. The node then exits."""
         process = self.process(node)
         process.doomed = True
         await process.order("disk", room)
 
     async def fill_disk(self, node: NodeId, *, full: bool) -> None:
-        """Tell a node that there is no room left on its disk, or that there is again."""
+        """Make a node see its disk as full, or as having free space again."""
         await self.process(node).order("room", not full)
         self.note(f"{node}'s disk {'is full' if full else 'has free space'}")
 
     async def replace_disk(self, node: NodeId) -> bool:
-        """Give a node a new disk, with its directory as it was last.
+        """Test that a node with an empty disk is refused, and then move its data to a new disk.
 
-        Before, it is started with an empty one, with which it must not be let in: others have met
-        it. Return whether it was refused. They may all be away; then it has nobody to talk to, and
-        is ended after a while.
+        The node first starts with an empty directory. Peers that have met it must refuse it. If
+        none of them is reachable, it is killed after a while. It then starts with a copy of its old
+        data. Returns whether it was refused.
         """
         process = self.process(node)
         await process.stop()
@@ -452,9 +459,9 @@ class Cluster(Membership):
         return refused
 
     async def set_message_faults(self, node: NodeId, share: float, delay: float) -> None:
-        """Let a share of the messages to a node be lost, doubled, or late by up to `delay` s.
+        """Make a share of the messages to a node be lost, duplicated or delayed.
 
-        A node starts without such faults.
+        The longest delay is `delay` seconds. These faults end when the node restarts.
         """
         await self.process(node).order("message faults", [share, delay])
         self.note(f"{node}: {share:.0%} of the messages are lost, duplicated or delayed")
@@ -470,9 +477,10 @@ class Cluster(Membership):
         delay: float = 0.1,
         only: str | None = None,
     ) -> None:
-        """Make shares of a node's calls unknown, until it restarts; `only` is like `Table.swap`.
+        """Give shares of a node's calls an unknown outcome, until the node restarts.
 
-        A `lost` call runs and loses its answer. A `late` one runs after `delay` seconds.
+        The share `lost` runs and loses its answer. The share `late` runs after `delay` seconds.
+        `only` limits this to one operation, such as `Table.swap`.
         """
         known = {f"{s}.{name}" for s, names in services(self.module).items() for name in names}
         if not known or only not in (None, *known):
@@ -481,7 +489,7 @@ class Cluster(Membership):
         self.note(f"{node}: {lost:.0%} of the calls lose their answers, and {late:.0%} are late")
 
     async def set_clock(self, node: NodeId, shift: float) -> None:
-        """Set a node's wall clock ahead, or back, by `shift` seconds, also for later lives."""
+        """Shift a node's wall clock by `shift` seconds. The shift lasts through restarts."""
         if self.config.services:
             raise ClusterFailure(
                 "wall clocks cannot be set in a cluster with services: they are SQLite's `now`, "
@@ -494,7 +502,7 @@ class Cluster(Membership):
                 await process.order("clock", shift)
 
     def check(self) -> None:
-        """Raise `ClusterFailure` if a node has died by itself, so that nobody waits for it."""
+        """Raise `ClusterFailure` if a node has exited unexpectedly."""
         if self.deaths:
             raise ClusterFailure("\n".join(self.deaths))
 
@@ -512,10 +520,11 @@ class Cluster(Membership):
         return self._links[pair]
 
     async def partition(self, groups: Iterable[Iterable[NodeId]], *, reset: bool = False) -> None:
-        """Let nodes of different groups hear nothing of each other; the rest is a group too.
+        """Split the network into groups. The nodes that are not listed form one more group.
 
-        It takes the place of an earlier one. What they send meanwhile arrives when it is healed.
-        With `reset` connections break as well, so that what was under way is lost.
+        This replaces any earlier partition. Messages between the groups are held back, and arrive
+        when the partition heals. With `reset`, the connections break too, so the messages in flight
+        are lost.
         """
         parts = [[self.node(node) for node in group] for group in groups_of(groups)]
         of = {node: number for number, part in enumerate(parts) for node in part}
@@ -548,7 +557,7 @@ class Cluster(Membership):
         self.note(f"{sender} to {receiver} is clogged")
 
     async def release(self, sender: NodeId, receiver: NodeId) -> None:
-        """Let go on what was held back by `clog`."""
+        """Deliver the messages that `clog` has held back, and stop holding them."""
         self.link(sender, receiver).release(self.node(sender), "clog")
         self.note(f"{sender} to {receiver} is released")
 
@@ -673,7 +682,10 @@ class Cluster(Membership):
         return self.versions.encode_request(node, request)
 
     async def outcome(self, node: NodeId, request: Message) -> Outcome:
-        """Give a node a request, and return what came of it; raises what `request` does."""
+        """Make a request like `request`, and also return the node's outputs and state.
+
+        If the request starts a task, this waits up to 5 seconds for the task to end.
+        """
         own, told = self.node(node), []
 
         def listen(who: NodeId, output: Message) -> None:
@@ -692,7 +704,7 @@ class Cluster(Membership):
         return Outcome(own, taken, tuple(told), state, running)
 
     async def answer(self, node: NodeId, name: str, answer: object) -> None:
-        """Have a node's application answer so from now on; see `Driver`."""
+        """Set a node's answer to a question from now on; see `Driver`."""
         process = self.process(node)
         data = encode_answers(self._codec, {name: answer})
         if process.running:

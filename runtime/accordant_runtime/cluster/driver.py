@@ -21,7 +21,7 @@ from accordant_runtime.payloads import PayloadError
 
 
 class NodeDown(AccordantError):
-    """A node was asked something and is not up, or went down before it had answered."""
+    """A node is down, or went down before it answered."""
 
 
 class WentDown(NodeDown):
@@ -60,7 +60,7 @@ def encode_answers(codec: Codec, answers: Mapping[str, object]) -> dict[str, Any
 
 
 class Driver(Protocol):
-    """A cluster that is up."""
+    """The interface that `Cluster` and `SimulatedCluster` share, so that one test runs on both."""
 
     @property
     def module(self) -> Module:
@@ -72,39 +72,38 @@ class Driver(Protocol):
 
     @property
     def outputs(self) -> Sequence[NodeOutput]:
-        """All outputs so far; of each node in order, through all its incarnations.
+        """All outputs so far. Those of each node are in order, also across its restarts.
 
-        Of outputs that came just before a crash some may be missing, as they are for an
-        application: it dies with its node.
+        Outputs from just before a crash may be missing.
         """
 
     async def request(self, node: NodeId, request: Message) -> bool:
-        """Give a request of the spec to a node; return whether a handler took it.
+        """Give a request to a node, and return whether a handler took it.
 
-        The step is durable when this returns. Raises `NodeDown`, and `RequestError` if the node's
-        role never takes such a request, or a value in it is none of its type.
+        The step is durable when this returns. Raises `NodeDown` if the node is down. Raises
+        `RequestError` if its role has no handler for the request, or if a field has the wrong type.
         """
 
     async def answer(self, node: NodeId, name: str, answer: object) -> None:
-        """Have a node's application answer so to the question `name`, from now on.
+        """Set a node's answer to the question `name` from now on.
 
-        Raises `RequestError` if there is no such question, or the answer is none of its type.
+        Raises `RequestError` if there is no such question, or if the answer has the wrong type.
         """
 
     async def variables(self, node: NodeId) -> dict[str, Any]:
-        """Return a node's variables by their names in the spec, as JSON; raises `NodeDown`.
+        """Return a node's variables by their names in the spec. Raises `NodeDown`.
 
-        Values are encoded as in a schedule; a set is a list, a map a list of pairs.
+        Values are encoded as in a schedule. So a set is a list, and a map is a list of pairs.
         """
 
     async def kill(self, node: NodeId) -> None:
         """Crash a node, whatever it is doing."""
 
     async def restart(self, node: NodeId) -> None:
-        """Start a node that is down, with what it had made durable."""
+        """Start a node that is down, from its durable state."""
 
     async def partition(self, groups: Iterable[Iterable[NodeId]]) -> None:
-        """Let nodes of different groups hear nothing of each other; the rest is a group too."""
+        """Split the network into groups. The nodes that are not listed form one more group."""
 
     async def heal(self) -> None:
         """Undo all partitions."""
@@ -112,9 +111,9 @@ class Driver(Protocol):
     async def until(self, condition: Callable[[], object], seconds: float = 30.0) -> None:
         """Let the cluster run until the condition holds, or raise `TimeoutError`.
 
-        The condition is evaluated again and again, at least whenever there is a new output. The
-        time is that of the cluster: virtual on the simulator.
+        The condition is evaluated repeatedly, and at least after each new output. In the simulator,
+        `seconds` is virtual time.
         """
 
     async def sleep(self, seconds: float) -> None:
-        """Let the cluster run for some time of its own."""
+        """Let the cluster run for some time. In the simulator, that is virtual time."""

@@ -87,10 +87,11 @@ class Judge(Observer, Protocol):
 
 
 class SimulatedCluster:
-    """A `Driver` of simulated nodes; `nodes`, `answers` and `constants` are as for `Cluster`.
+    """A `Driver` whose nodes run in the simulator, in virtual time.
 
-    So is `shared`. `observer` watches every step: a `Monitor` compares them with the model. What it
-    finds is raised as `Violated`.
+    `nodes`, `answers`, `constants` and `shared` are as for `Cluster`. `observer` watches every
+    step, and a violation that it finds is raised as `Violated`. Pass a `Monitor` to compare the
+    steps with the model.
     """
 
     def __init__(
@@ -179,7 +180,7 @@ class SimulatedCluster:
         return self._step(Request(self._up(node).id, request)) is not None
 
     async def answer(self, node: NodeId, name: str, answer: object) -> None:
-        """Have a node's application answer so from now on; see `Driver`."""
+        """Set a node's answer to a question from now on; see `Driver`."""
         self._answers[self._node(node).id] |= self._decoded({name: answer})
 
     async def variables(self, node: NodeId) -> dict[str, Any]:
@@ -201,7 +202,7 @@ class SimulatedCluster:
             self._after(step, member, ())
 
     async def restart(self, node: NodeId) -> None:
-        """Start a node; one that is up is crashed before."""
+        """Start a node again. If it is still up, it crashes first."""
         await self.kill(node)
         member = self._nodes[node]
         self._world.release()
@@ -221,7 +222,7 @@ class SimulatedCluster:
         return False
 
     async def partition(self, groups: Iterable[Iterable[NodeId]]) -> None:
-        """Part the nodes; see `Driver`."""
+        """Split the network into groups; see `Driver`."""
         parts = groups_of(groups)
         await self.heal()
         for number, group in enumerate(parts, 1):

@@ -51,7 +51,7 @@ class Endpoint(ABC):
     """The id of the process that opened it."""
 
     async def request(self, request: Message, *, timeout: float | None = TIMEOUT) -> bool:
-        """Submit a request. Return whether a handler took it, once that step is durable."""
+        """Make a request. Once its step is durable, return whether a handler took it."""
         async with self._within(timeout, "did not confirm", request):
             return await self._request(request)
 
@@ -89,17 +89,20 @@ class Endpoint(ABC):
         wait_if_ignored: bool = False,
         queue: bool = False,
     ) -> Any:
-        """Submit a request and return the output of this node that answers it.
+        """Make a request, and return the output of this node that answers it.
 
-        `answer` is a class of outputs, a tuple of them, or a predicate over all outputs. The output
-        satisfies `where` or, without one, equals the request in all fields of the same name. It is
-        not the answer to another request (docs/embedding.md has the rule). Raises `RequestIgnored`
-        if no handler takes the request, unless `wait_if_ignored` and it may repeat one in progress,
-        and `TaskEnded` if the only task that could answer has ended.
+        `answer` is a class of outputs, a tuple of such classes, or a predicate over all outputs.
+        With `where`, the output must satisfy that predicate. Without it, the output must equal the
+        request in all fields of the same name. See docs/embedding.md#which-output-answers-a-call
+        for the case that several outputs fit.
 
-        With `queue`, the request waits for a running task with its key, and only its own task
-        answers it. It has not run after `Unavailable`, `RequestIgnored` or `RequestError`, and may
-        have run after any other error.
+        Raises `RequestIgnored` if no handler takes the request. With `wait_if_ignored`, the call
+        instead waits for the answer to an equal request that is in progress. Raises `TaskEnded` if
+        the only task that could answer has ended.
+
+        With `queue`, the request first waits for any running task with its key. Only its own task
+        then answers it. After `Unavailable`, `RequestIgnored` or `RequestError`, the request has
+        not run. After any other error, it may have run.
         """
         if queue and wait_if_ignored:
             raise RequestError("pass either `queue=True` or `wait_if_ignored=True`, not both")

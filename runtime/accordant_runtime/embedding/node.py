@@ -57,19 +57,27 @@ def start(
     log_level: str = "info",
     goes_on: bool = False,
 ) -> EmbeddedNode:
-    """Return a node of the cluster file that runs inside `async with`, with its state in `data`.
+    """Return a node that runs inside your program, for the duration of an `async with`.
 
-    A `role` that deals only with services needs no cluster file, and takes its `constants` from
-    here. `services` has the URL or the adapter of each, and `settings` the values of the spec's
-    settings that are not to be the defaults. If the role has no durable state either, it needs
-    neither `node` nor `data`, and any number of processes can run it.
+    A synchronous program uses `with` instead, or calls `open` once.
 
-    A synchronous program uses `with` in place of `async with`, or calls `open` once.
+    `node` is the node's name in the cluster file `cluster`, and `data` is its data directory.
 
-    `answers` has a value, or a function of the question, for each question by name or class. `keep`
-    bounds the outputs that wait for a first iterator; None is no bound. `pause_on_stop`, formerly
-    `goes_on`, is as for an `Application`. Raises `LoadError` and `ConfigError`, and `StorageError`
-    on entry.
+    A role that only calls services needs no cluster file. Give its name as `role`, and any
+    `constants` here. If it has no durable state either, you can leave out `node` and `data`. Any
+    number of processes can then run it.
+
+    - `services` has the URL or the adapter of each service.
+    - `settings` has values for the spec's settings. The others keep their defaults.
+    - `answers` has the answer to each question, under its name or class. An answer is a value, or a
+      function that takes the question.
+    - `serve_clients` lets remote clients make requests and see outputs.
+    - `keep` is the most outputs that wait until an iterator first asks for them. None means no
+      limit.
+    - `pause_on_stop` makes a graceful stop a pause instead of a crash, as for an `Application`.
+      `goes_on` is its older name.
+
+    Raises `LoadError` or `ConfigError`. Entering the block can raise `StorageError`.
     """
     code = load(module, prefer_imported=True)
     if node is None and (cluster is not None or data is not None):
@@ -168,9 +176,10 @@ _AT_ONCE: Final = "`{}` is asked within a step, so its answer cannot be awaited;
 
 
 class EmbeddedNode(LocalNode):
-    """A node in this process; `host` runs it. Its methods raise `HostError` once it has ended.
+    """A node that runs in this process. `start` returns one.
 
-    So does the `async with`, for a failure that the program has not learned of otherwise.
+    Once the node has ended, its methods raise `HostError`. The `async with` raises it too, if the
+    node has failed and the program has not yet learned of that.
     """
 
     def __init__(

@@ -26,21 +26,23 @@ from accordant_runtime.history.window import Window, smallest
 
 @dataclass(frozen=True, slots=True)
 class Bounds:
-    """How much work may be done.
+    """The limits of a search for a linearization.
 
-    `steps` of the model, for all parts together; `stored` configurations in memory, of 100
-    to 200 bytes each. Finding the smallest window of an illegal part may cost as much again.
+    Finding the smallest window of a violation may cost as much again.
     """
 
     steps: int = 10_000_000
+    """The most steps of the model, for all parts of the history together."""
     stored: int = 2_000_000
+    """The most configurations in memory. Each takes 100 to 200 bytes."""
 
 
 @dataclass(frozen=True, slots=True)
 class Linearizable:
-    """There is an order for each part: the operations, by index in the history.
+    """The history is linearizable.
 
-    Pending operations that need not have happened are in none.
+    `orders` has a valid order for each part, as indexes into the history. It leaves out the pending
+    operations that need not have happened.
     """
 
     orders: Mapping[Hashable, tuple[int, ...]]
@@ -49,7 +51,10 @@ class Linearizable:
 
 @dataclass(frozen=True, slots=True)
 class Illegal:
-    """One part of the history has no order; `window` shows where. Other parts may have none."""
+    """The history is not linearizable: no order explains its `part`, such as one key.
+
+    `window` shows where. Other parts may be wrong too.
+    """
 
     part: Hashable
     window: Window
@@ -84,7 +89,10 @@ def parts(
 def check(
     model: SequentialModel, operations: Sequence[Operation], bounds: Bounds | None = None
 ) -> Verdict:
-    """Decide a history, given in any order; raise ModelError if the model can't take it."""
+    """Decide whether a history is linearizable to a sequential model.
+
+    The operations may be in any order. Raises `ModelError` if one of them does not fit the model.
+    """
     bounds, joint = bounds or Bounds(), _Joint(model)
     verdict = _check_parts(model, operations, bounds)
     while isinstance(verdict, Linearizable) and (cycle := _cycle(operations, verdict)):

@@ -77,9 +77,10 @@ def write(path: Path, operations: Sequence[Operation]) -> None:
 
 
 def read(*paths: Path) -> list[Operation]:
-    """Read one history from files whose times are of one clock, in the order of invocation.
+    """Read one history from several files, and return its operations in the order of invocation.
 
-    Raises HistoryError, with the file and the line.
+    The times in all files must come from one clock. Raises `HistoryError`, which names the file and
+    the line.
     """
     operations = [operation for path in paths for operation in _read(path)]
     return sorted(operations, key=lambda operation: operation.invoked)

@@ -57,7 +57,10 @@ def _value(value: object) -> str:
 
 
 def draw(window: Window, part: object, label: Callable[[int], str] | None = None) -> str:
-    """Return the picture of a window as an SVG document. `label` names a time on the axis."""
+    """Draw the window of a violation, and return it as an SVG document.
+
+    `window` and `part` are those of an `Illegal`. `label` turns a time into its text on the axis.
+    """
     shown = [*window.before, *window.operations]
     first = len(window.before)
     events = _events(shown)

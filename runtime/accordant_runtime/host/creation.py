@@ -38,8 +38,9 @@ def create_data(
 ) -> None:
     """Create the data of a node that has never run. An interrupted call can be repeated.
 
-    Raises `StorageError` if `data` already holds a node's data, so that this cannot become a part
-    of every start unnoticed, and `ConfigError` if `config` does not fit.
+    Raises `StorageError` if `data` already holds a node's data. So a program that calls this at
+    every start fails at once, and does not hide a lost disk later. Raises `ConfigError` if `config`
+    does not fit.
     """
     if id not in config.nodes:
         raise ConfigError(f"no node is called `{id}`; there are: {', '.join(config.nodes)}")

@@ -16,21 +16,24 @@ _PATIENCE: Final = 2.0
 
 @dataclass(frozen=True, slots=True)
 class Health:
-    """A node is `ok` if it has no `problems`. The other fields show what may be stuck.
+    """The health of a node. It is `ok` if it has no `problems`.
 
-    `tasks` are the running ones, the oldest first. `queued` requests wait for their turn on this
-    node. The table of submitted requests has `submitted` ones that are still to end, the oldest for
-    `submitted_age` seconds, and others that were `set_aside`. These three are a few seconds old.
+    The other fields show what may be stuck. Those about submitted requests are a few seconds old.
     """
 
     node: str
     ok: bool
     problems: tuple[str, ...]
     tasks: tuple[RunningTask, ...] = ()
+    """The running tasks, the oldest first."""
     queued: int = 0
+    """The number of requests that wait for their turn on this node."""
     submitted: int = 0
+    """The number of submitted requests of the whole role that have not ended yet."""
     submitted_age: float = 0.0
+    """The age of the oldest of these, in seconds."""
     set_aside: int = 0
+    """The number of submitted requests that were set aside after too many failures."""
 
     def __bool__(self) -> bool:
         return self.ok

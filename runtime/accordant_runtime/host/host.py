@@ -97,16 +97,19 @@ OpenStore = Callable[[Path, Module, Identity], Store]
 
 
 class Host:
-    """One node: `Node` of host/application.py, and what runs it.
-
-    `config` has to fit `module`, and to have the node `id`; `data` is the node's directory, or
-    None for a node that needs none and never starts again under its name (host/anonymous.py). A
-    bound socket may be given as `listener`; by default it listens where the config says. `random`
-    draws the delays of timers, and `clock` replaces the machine's clocks behind `now`. Raises
-    `ConfigError`, `StorageError` and `ApplicationError` (host/lifecycle.py) from `start`.
+    """Runs one node on your event loop. Its application sees it as a `Node`.
 
         async with Host(module, "a1", config, data, application) as host:
             await host.request(module.Propose("tea"))
+
+    - `config` must fit `module`, and must list the node `id`.
+    - `data` is the node's data directory. It is None for a node that has no durable state and never
+      starts again under its name.
+    - `listener` is a bound socket. By default the node listens at its address in `config`.
+    - `random` draws the delays of timers.
+    - `clock` replaces the machine's clocks, from which `now` is read.
+
+    Starting the node can raise `ConfigError`, `StorageError` or `ApplicationError`.
     """
 
     def __init__(
@@ -223,9 +226,10 @@ class Host:
             self.fail(error)
 
     def reload(self) -> bool:
-        """Read the certificates and the cluster file again; False, logged, if one is unusable.
+        """Read the certificates and the cluster file again.
 
-        From another thread, it waits for the node's event loop.
+        If one is unusable, this logs why and returns False. Called from another thread, it waits
+        for the node's event loop.
         """
         if not self._running or asyncio._get_running_loop() is self._loop:
             return self._reload()
@@ -514,7 +518,7 @@ class Host:
         await asyncio.shield(self._ended)
 
     def error(self) -> HostError:
-        """Return what callers of a node that has ended get."""
+        """Return the error that callers get once the node has ended."""
         if self._failure is None:
             return HostError(f"{self.id} has stopped")
         error = HostError(f"{self.id}: {str(self._failure) or repr(self._failure)}")
@@ -530,10 +534,13 @@ class Host:
             future.exception()  # already logged: asyncio need not report each unawaited request
 
     async def stop(self) -> None:
-        """Stop gracefully: finish what has arrived, make it durable, send it, close all.
+        """Stop the node gracefully.
 
-        After a failure, or `kill`, only close what is still open. What requests have not been
-        stepped are cancelled. With a `stop_timeout`, running tasks first get that long to end.
+        It finishes the events that have arrived, makes their writes durable, sends their messages,
+        and closes everything. With a `stop_timeout`, running tasks first get that long to end.
+        Requests that have not had their step are cancelled.
+
+        After a failure or `kill`, this only closes what is still open.
         """
         self.copies.release()
         try:
@@ -610,7 +617,7 @@ class Host:
         return self._running
 
     def health(self, *, keys: bool = False) -> Health:
-        """Examine a node that has been started, from any thread; `keys` shows those of tasks."""
+        """Return the health of a started node, from any thread. `keys` adds the tasks' keys."""
         return health(self, self._loop, keys=keys)
 
     @property
@@ -631,12 +638,12 @@ class Host:
         return {id: (c.outgoing.acknowledged, c.outgoing.end) for id, c in channels.items()}
 
     def check_data(self) -> None:
-        """Raise `StorageError` if the node has ended since its directory cannot be used."""
+        """Raise `StorageError` if the node has ended because its directory cannot be used."""
         if isinstance(self._failure, StorageError):
             raise self._failure
 
     def kill(self) -> None:
-        """Crash: nothing more leaves the node, and nothing is finished. Then call `stop`."""
+        """Crash the node: it sends nothing more, and finishes nothing. Call `stop` afterwards."""
         if self._running:
             self._halt()
             if self._peers is not None:
@@ -737,15 +744,15 @@ class Host:
         return Hello(NEWEST, self.module.PROTOCOL, self.module.SPEC_SHA256, self.id, peer)
 
     def introduce(self, peer: NodeId) -> dict[str, str]:
-        """Return what to say of disks to a peer."""
+        """Return the identifiers of disks that the handshake sends to a peer."""
         return self._disks.introduce(peer)
 
     def meet(self, peer: NodeId, disk: str, known: str) -> str | None:
-        """Return why not to talk to a peer, if it or this node has lost its disk."""
+        """Return the reason to refuse a peer, if it or this node has lost its disk."""
         return self._disks.meet(peer, disk, known)
 
     def received(self, peer: NodeId, body: bytes) -> None:
-        """Take bytes of the application on another node; `FrameError` if it refuses them."""
+        """Pass bytes from a peer's application to this one. Raises `FrameError` if refused."""
         if not self._running:
             return
         try:
@@ -754,7 +761,7 @@ class Host:
             raise FrameError(f"the application rejected it: {error!r}") from error
 
     def message(self, peer: NodeId, kind: int, body: Body) -> None:
-        """Take a message of a peer; `FrameError` if it is not what it should be."""
+        """Take a message from a peer. Raises `FrameError` if it is malformed."""
         steps = self._steps
         if steps is None or not steps.running:
             return
@@ -793,7 +800,7 @@ class Host:
 
     @property
     def busy(self) -> bool:
-        """Whether peers have to wait until some of what has come has been handled."""
+        """Whether the node has so much to handle that its peers must wait."""
         steps, staging = self._steps, self._staging
         return (steps is not None and steps.waiting > self.options.inbox_limit) or (
             staging is not None and staging.full

@@ -15,60 +15,64 @@ _DAY: Final = 86_400
 
 @dataclass(frozen=True, slots=True)
 class Options:
-    """How a node runs.
-
-    `insecure_listen` allows it to listen without TLS where other machines can reach it. `trace` is
-    the file that its steps are appended to, if any. `batch_limit` is the number of events that are
-    stepped together at most, and `inbox_limit` the length of the inbox from which on peers have to
-    wait. The other limits are in bytes. `frame_limit` bounds a frame, and is the same on all nodes;
-    a larger message goes in pieces of that size, up to `message_limit`. `waiting_limit` and
-    `disconnected_limit` bound what waits for a peer with and without a connection to it, small
-    messages and large ones each for themselves (host/peer.py). `outbox_limit` bounds the
-    unacknowledged fifo and reliable messages to each node (host/links.py). `serve_clients` lets
-    clients make requests and see outputs, which otherwise only administrators may.
-    `unproved_upgrade` migrates data although that upgrade is not proved (host/upgrade.py). With
-    `join`, a node without data joins a running cluster, and never founds one (host/joining.py).
-    Without `learn_addresses` it dials only the addresses in its file. `services` has URLs or
-    adapters that go before those of the cluster file, and a call to one is unknown after
-    `call_timeout` seconds. `rebind` has, by service, a recorded instance that is to be replaced by
-    the one which this node is given. With `stop_on_older_state`, the node stops when a service has
-    gone back to a state older than one that it has seen. `settings` has values for the spec's
-    settings, which go before those of the cluster file.
-
-    At most `queue_limit` calls with one key wait for their turn (host/turns.py). A node that stops
-    first lets its tasks end, for `stop_timeout` seconds; None leaves that to whatever runs it. With
-    `show_keys`, logs and metrics have the keys of tasks.
-
-    `submissions` is the URL of the database with the role's submitted requests. True is that of the
-    first service in a database that the role calls, and False is none. A node claims a request for
-    `submission_lease` seconds at a time. After a failure it waits for `submission_delay` seconds,
-    which double, and it is set aside after `submission_attempts` (host/submissions.py).
-    """
+    """The options of a running node."""
 
     insecure_listen: bool = False
+    """Allow listening without TLS on an address that other machines can reach."""
     trace: Path | None = None
+    """The file to which the node appends its steps."""
     frame_limit: int = DEFAULT_LIMIT
+    """The most bytes of a frame, equal on all nodes. A larger message is sent in pieces."""
     message_limit: int = DEFAULT_MESSAGE_LIMIT
+    """The most bytes of a message, equal on all nodes."""
     waiting_limit: int = 64 * 1024 * 1024
+    """The most bytes that wait for a connected peer. Small and large messages count separately."""
     disconnected_limit: int = 64 * 1024
+    """The same for a peer that is not connected."""
     batch_limit: int = 1000
+    """The most events whose steps share one commit."""
     inbox_limit: int = 20_000
+    """The number of waiting events from which peers have to wait."""
     outbox_limit: int = 256 * 1024 * 1024
+    """The most bytes of unacknowledged fifo and reliable messages to each node."""
     serve_clients: bool = False
+    """Let clients make requests and see outputs. Otherwise only administrators may."""
     unproved_upgrade: bool = False
+    """Migrate the node's data even if that upgrade is not proved."""
     join: bool = False
+    """If the node has no data, join a running cluster, and never found a new one."""
     learn_addresses: bool = True
+    """Learn addresses from peers. If False, the node dials only those in its cluster file."""
     services: Mapping[str, object] = field(default_factory=dict, repr=False, hash=False)
+    """URLs or adapters by service. They override those of the cluster file."""
     call_timeout: float = 5.0
+    """The seconds after which the outcome of a call to a service is unknown."""
     rebind: Mapping[str, str] = field(default_factory=dict, repr=False, hash=False)
+    """By service, a recorded instance to replace by the one that this node is given."""
     stop_on_older_state: bool = False
+    """Stop the node if a service has gone back to an older state than the node has seen."""
     queue_limit: int = 1000
+    """The most calls with one key that wait for their turn."""
     stop_timeout: float | None = None
+    """The seconds that a stopping node gives its tasks to end.
+
+    None means 5 seconds for `accordant node`, a blocking node and a node without a name. Any other
+    node then does not wait.
+    """
     show_keys: bool = False
+    """Put the keys of tasks into logs and metrics."""
     submissions: str | bool = field(default=True, repr=False)
+    """The URL of the database that has the role's submitted requests.
+
+    By default it is True, which means the first service in a database that the role calls. False
+    turns submitted requests off.
+    """
     submission_lease: float = 10.0
+    """The seconds for which a node claims a submitted request at a time."""
     submission_delay: float = 0.25
+    """The seconds before a failed request is tried again. This doubles with each failure."""
     submission_attempts: int = 20
+    """The number of failures after which a submitted request is set aside."""
 
     def problem(self) -> str | None:
         """Return what is wrong with the limits on tasks and submitted requests, if anything."""
@@ -87,6 +91,7 @@ class Options:
         return None
 
     settings: Mapping[str, int] = field(default_factory=dict, hash=False)
+    """Values for the spec's settings. They override those of the cluster file."""
 
 
 DEFAULT_OPTIONS: Final = Options()

@@ -30,17 +30,17 @@ _KEY_LENGTH: Final = 200
 
 @dataclass(frozen=True, slots=True)
 class RunningTask:
-    """A task that `awaits` an operation, or `sleep`, at a `line` such as `shop.accord:31`.
-
-    It has begun `age` seconds ago. `line` is empty if an earlier compiler has built the module, and
-    `key` is None unless it was asked for.
-    """
+    """A running task, and the place where it waits."""
 
     task: str
     awaits: str
+    """The operation that it waits for, or `sleep`."""
     line: str
+    """The line of the spec, such as `shop.accord:31`. It is empty for an older module."""
     age: float
+    """The seconds since the task began."""
     key: str | None = None
+    """The task's key. It is None unless you have asked for keys."""
 
 
 @dataclass(slots=True)

@@ -39,9 +39,11 @@ def read(method: _F) -> _F:
 def version(number: int, *, previous: Callable[[], object] | None = None) -> Callable[[_C], _C]:
     """Mark a class as version `number`. An unmarked class is version 1.
 
-    `previous` runs until all members have this version. Then a new instance takes its attributes,
-    or gets it as the argument of `upgrade(self, old)` if it has that method. That method must
-    account for each attribute that holds data, or `previous` keeps running.
+    The class `previous` keeps running until all members have this version. A new instance then
+    takes over the attributes of the old one.
+
+    If the class has a method `upgrade(self, old)`, that converts the old instance instead. It must
+    account for each attribute that holds data. Otherwise `previous` keeps running.
     """
     if type(number) is not int or number < 1:
         raise ClassError(f"a version is a positive integer, not {number!r}")

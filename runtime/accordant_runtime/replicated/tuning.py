@@ -9,31 +9,41 @@ from dataclasses import dataclass
 class Tuning:
     """Timeouts and sizes of a state machine on Raft. Times are in seconds.
 
-    A client waits for a leader for `patience`, and then gets an error. That is below the 5 seconds
-    after which client libraries give up, since some then repeat the command as a new one. Whatever
-    has not been answered is sent again after `resend`.
-
-    Commands are sent in batches of up to about `batch_bytes`. If no batch is under way, the next
-    waits up to `gathering` for the clients that were just answered. If one has been under way for
-    longer than `spacing`, another is sent, up to `in_flight`. So a fast disk gets a few large
-    batches, and a slow one is not waited for. A leader allows `submitted_bytes` to be on their way
-    through its log.
+    Commands are sent in batches. With `gathering` and `spacing`, a fast disk gets a few large
+    batches, and the node does not wait for a slow one.
 
     A node takes a snapshot when its log has grown by both `log_bytes` and `log_factor` times the
-    size of the state. It also does after `log_entries`, because the log is in memory too, and
-    discarding each entry takes time. A large snapshot has parts of about `part_bytes`.
+    size of the state.
     """
 
     patience: float = 4.0
+    """How long a client waits for a leader before it gets an error.
+
+    Client libraries give up after 5 seconds, and some then repeat the command as a new one. So keep
+    this below 5.
+    """
     resend: float = 0.5
+    """The time after which a batch or read without an answer is sent again."""
     check: float = 0.02
+    """How often the node looks at the batches and reads that still wait."""
     in_flight: int = 8
+    """The most batches that are under way at once."""
     gathering: float = 0.01
+    """If no batch is under way, how long the next waits for clients that were just answered."""
     spacing: float = 0.005
+    """If a batch has been under way for longer than this, another is sent."""
     reads_in_flight: int = 2
+    """The most groups of reads that are under way at once."""
     batch_bytes: int = 1024 * 1024
+    """The approximate limit on the size of a batch."""
     submitted_bytes: int = 64 * 1024 * 1024
+    """The most bytes that a leader allows to be on their way through its log."""
     log_bytes: int = 16 * 1024 * 1024
     log_factor: float = 0.3
     log_entries: int = 60_000
+    """The number of new entries after which a node takes a snapshot in any case.
+
+    The log is in memory too, and discarding each entry takes time.
+    """
     part_bytes: int = 2 * 1024 * 1024
+    """The approximate size of each part of a large snapshot."""

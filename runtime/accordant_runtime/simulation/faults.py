@@ -25,28 +25,40 @@ class Latency:
 
 @dataclass(frozen=True, slots=True)
 class Faults:
-    """Rates of all faults; a rate of 0 turns a fault off.
+    """The rates of the simulator's faults. A rate of 0 turns a fault off.
 
-    Probabilities are for each message sent. Intervals are means in virtual milliseconds, 0
-    for never; durations are a range in milliseconds.
+    An interval is a mean, and a range has the least and the greatest duration. Both are in virtual
+    milliseconds.
     """
 
     latency: Latency = Latency()
-    loss: float = 0.0  # the message is lost
-    duplication: float = 0.0  # it is delivered twice, each time with a latency of its own
-    delay: float = 0.0  # it is held back for `delay_range`
+    loss: float = 0.0
+    """The probability that a message is lost."""
+    duplication: float = 0.0
+    """The probability that a message is delivered twice, each time with its own latency."""
+    delay: float = 0.0
+    """The probability that a message is held back for `delay_range`."""
     delay_range: tuple[int, int] = (20, 400)
-    partition_interval: int = 0  # from the end of a partition to the next
+    partition_interval: int = 0
+    """The time from the end of one partition to the next."""
     partition_range: tuple[int, int] = (50, 500)
-    crash_interval: int = 0  # from one crash to the next, in the whole cluster
+    crash_interval: int = 0
+    """The time from one crash to the next, in the whole cluster."""
     down_range: tuple[int, int] = (10, 300)
-    torn: float = 0.0  # of the crashes, the share that falls into a step
-    forge_interval: int = 0  # from one message that Byzantine nodes make up to the next
-    skew: float = 0.0  # clocks run this much too fast or slow, at most
-    swarm: bool = False  # each run has a weather of its own, see `weather`
-    pause_interval: int = 0  # from one pause to the next; only in modules with clocks
-    pause_range: tuple[int, int] = (10, 500)  # of a pause that does not end at a threshold
-    jumps: bool = False  # time jumps to timers that would not fire within the run
+    torn: float = 0.0
+    """The share of the crashes that fall within a step."""
+    forge_interval: int = 0
+    """The time from one message that Byzantine nodes forge to the next."""
+    skew: float = 0.0
+    """The most by which clocks run too fast or too slow, as a fraction."""
+    swarm: bool = False
+    """Whether each run draws its own mix of the faults."""
+    pause_interval: int = 0
+    """The time from one pause to the next. Nodes pause only in a spec with clocks."""
+    pause_range: tuple[int, int] = (10, 500)
+    """The duration of a pause that is not aimed at a deadline."""
+    jumps: bool = False
+    """Whether time jumps ahead to timers that would otherwise not fire within the run."""
 
     def __post_init__(self) -> None:
         for name in ("loss", "duplication", "delay", "torn", "skew"):
@@ -132,7 +144,7 @@ DEFAULT_FAULTS: Final = Faults(
     pause_interval=300,
     jumps=True,
 )
-"""All faults on, more or less of each from run to run."""
+"""The simulator's usual faults. Each run draws its own mix of them."""
 
 PRESETS: Final[Mapping[str, Faults]] = {"none": Faults(jumps=True), "default": DEFAULT_FAULTS}
 """The choices of `accordant simulate --faults`; every timer gets its turn in both."""

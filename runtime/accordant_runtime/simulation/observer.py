@@ -11,40 +11,41 @@ from accordant_runtime.step import Step, Tick
 
 
 class Observer(Protocol):
-    """Watches the steps of one run. Whoever inherits from it writes the methods that it needs.
+    """Watches the steps of one run. A subclass defines only the methods that it needs.
 
-    For a crash, `code` is the node as it was before it; for a restart the new one. The
-    messages of a step count as sent, and its outputs as told, by the step itself, whatever
-    the network or a crash makes of them afterwards.
+    For a crash, `code` is the node as it was before. For a restart, it is the new node. The
+    messages and outputs of a step count from that step on, even if the network or a crash loses
+    them later.
 
-    In a module with clocks, an observer that has a method `clocks(readings)` is given those of all
-    nodes in nanoseconds: once before `begin`, and then for each tick. It returns True to stop.
+    If the spec has clocks, an observer may also define `clocks(readings)`. That gets the readings
+    of all nodes in nanoseconds, once before `begin` and then whenever time passes. It returns True
+    to stop the run.
     """
 
     def begin(self, module: Module, cluster: Any, code: Mapping[NodeId, Role]) -> None:
-        """Learn the nodes as they are before the first step."""
+        """Called with the nodes as they are before the first step."""
         return
 
     def before(self, step: Step, code: Role) -> None:
-        """Learn which step comes next; its answers are not known yet."""
+        """Called before each step. Its answers are not known yet."""
         return
 
     def permits(self, step: Step) -> bool:
-        """Say whether the environment lets `step` happen now; if not, it is put off.
+        """Return whether `step` may happen now. If not, it is postponed.
 
-        It does not where the step would break an assumption that the spec makes of it.
+        Return False for a step that would break one of the spec's assumptions.
         """
         return True
 
     def after(self, step: Step, code: Role, effects: Effects | None) -> bool:
-        """Learn what the step did, None if its handler ignored it; return True to stop.
+        """Called after each step. Return True to stop the run.
 
-        `effects` of a crash or restart are empty.
+        `effects` is None if the event was ignored, and is empty for a crash or a restart.
         """
         return False
 
     def end(self) -> None:
-        """Learn that no more steps come."""
+        """Called after the last step."""
         return
 
 

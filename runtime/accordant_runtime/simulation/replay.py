@@ -124,14 +124,21 @@ def replay(
     player: Player | None = None,
     steps: Iterable[Entry] | None = None,
 ) -> Replay:
-    """Take the steps of `schedule` in order, or `steps`, which may watch the `player` as they go.
+    """Run the steps of a schedule in order.
 
-    A step that is impossible (a message that was never sent, a step of a node that is down,
-    a question without an answer) raises `ReplayError`, or is skipped if `skip_impossible`. With
-    `adapt`, the latest message of the same kind between the two nodes takes the place of one that
-    was never sent; `taken` has the steps as they were taken. A step's `now` must be what its
-    node's clock reads, except with `skip_impossible`, which corrects it. An observer with a method
-    `admits(step)` can declare further steps impossible, and with `adapted(step)` adapt them.
+    A step is *impossible* if its message was never sent, its node is down, or a question has no
+    answer. It is also impossible if its `now` is not what its node's clock reads. Such a step
+    raises `ReplayError`. With `skip_impossible`, a wrong `now` is corrected, and other impossible
+    steps are skipped.
+
+    With `adapt`, a message that was never sent is replaced by the latest one of the same kind
+    between the same nodes. The result's `taken` has the steps as they were taken.
+
+    `steps` replaces the steps of the schedule. It can be a generator that looks at the `player` to
+    choose the next one.
+
+    The observer may have two further methods. `admits(step)` returns False to make a step
+    impossible. With `adapt`, `adapted(step)` returns the step to take in its place.
     """
     player = player or Player(module, schedule)
     taken: list[Entry] = []

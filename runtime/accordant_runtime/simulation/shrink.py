@@ -35,9 +35,11 @@ class Shrunk:
 
 
 def shrink(schedule: Schedule, attempt: Attempt, *, max_replays: int = 2000) -> Shrunk:
-    """Return a small schedule that fails as `attempt` says, after at most `max_replays`.
+    """Shorten a failing schedule, for as long as it still fails.
 
-    If `schedule` itself does not fail it is returned as it is.
+    `attempt` runs a schedule. It returns the steps that led to the failure, or None if there was no
+    failure. It is called at most `max_replays` times. If `schedule` itself does not fail, it is
+    returned unchanged.
     """
     steps = attempt(schedule)
     if steps is None:

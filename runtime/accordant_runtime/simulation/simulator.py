@@ -108,26 +108,26 @@ SimulationError = ContractError
 
 @dataclass(frozen=True, slots=True)
 class Run:
-    """What came of a run.
-
-    `steps` are handler calls, of which `ignored` were ignored; `time` is the virtual time at
-    the end in microseconds. `faults` counts what was injected, by kind. `records` is empty
-    unless the run was recorded. `failed` is the `assert` of the code that failed in the last step
-    and ended the run, if one did. `timeouts` says how often each `Role.timer` that was armed has
-    come due.
-    """
+    """The result of a simulated run."""
 
     seed: int
     steps: int
+    """The number of events that were given to nodes."""
     ignored: int
+    """How many of these no handler accepted."""
     time: int
+    """The virtual time at the end, in microseconds."""
     outputs: tuple[TimedOutput, ...]
     faults: Mapping[str, int]
+    """The number of injected faults of each kind."""
     records: tuple[Record, ...]
+    """Empty unless the run was recorded."""
     schedule: Schedule
     nodes: Mapping[NodeId, Role | None]
     failed: FailedAssertion | None = None
+    """The `assert` that failed in the last step and so ended the run, if there is one."""
     timeouts: Mapping[str, int] = field(default_factory=dict)
+    """For each `Role.timer` that was armed, how often it came due."""
 
 
 def simulate(
@@ -146,12 +146,16 @@ def simulate(
     possible: Callable[[Message], bool] = lambda _: True,
     stored_outputs: bool = True,
 ) -> Run:
-    """Run `module` on `cluster` until `steps` handler steps or `duration` virtual ms are over.
+    """Simulate one run of `module` on `cluster`. Equal arguments give equal runs, in any process.
 
-    Equal arguments give equal runs, in any process. `workload` and `application` are by
-    default random; constants that are not given are random too. `possible` says which messages
-    Byzantine nodes may make up. `stored_outputs` is as for an application on a real node
-    (host/application.py): without them, the observer is shown those that a crash has swallowed.
+    The run ends after `steps` steps of handlers, or after `duration` virtual milliseconds.
+
+    - `workload` makes the requests, and `application` answers the questions. By default both are
+      random.
+    - `constants` has the constants of each node by name. Those that you leave out are random.
+    - `possible` says which messages Byzantine nodes may forge.
+    - `stored_outputs=False` simulates an `Application` whose outputs a crash may lose. The observer
+      is told of each lost output.
     """
     simulation = Simulation(
         module,
