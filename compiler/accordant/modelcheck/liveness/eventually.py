@@ -9,7 +9,8 @@ many: they may be in the stem of a lasso, but not in its cycle.
 There is no symmetry reduction of states, because a cycle up to permutation need not be a real one.
 Only the values of the property's variables are taken up to symmetry.
 
-**What is guaranteed.** The evaluator replays each reported lasso, and confirms that it is fair.
+**What is guaranteed.** The reference evaluator replays each reported lasso. That it is fair is
+confirmed only with the evaluator of the search (`_is_fair`).
 "Holds" is said only of instances that were explored completely. An execution may reach a step that
 needs an ordered value or a set that the instance lacks. It is a counterexample if it repeats with
 ever greater values (see `livelock`). Otherwise the instance stays open, and the verdict names these
