@@ -131,7 +131,9 @@ def test_a_later_handler_has_to_wait_for_ever(first: str) -> None:
 )
 def test_there_is_no_greatest_value(text: str, wrong: str) -> None:
     trivial = "safety trivial: Node.begun or not Node.begun\n"
-    assert status_of(f"{HIGHER}{trivial}{text}\n", BRIEFLY) != wrong
+    # Nearly every walk reaches the greatest value, and each such state takes long to dismiss.
+    seconds = 0.5 if text.startswith("safety") else BRIEFLY
+    assert status_of(f"{HIGHER}{trivial}{text}\n", seconds) != wrong
 
 
 @pytest.mark.parametrize(
