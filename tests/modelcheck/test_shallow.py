@@ -67,6 +67,31 @@ safety counted: forall n: Node: n.clock[n] >= 0
 """
 
 
+BESIDE_A_DEADLINE = """
+protocol Booking
+
+clocks drift 1 percent
+
+request Open
+request Book(amount: int)
+record Entry(amount: int, due: int)
+
+role Node single:
+    opens: option int
+    entry: option Entry
+    total: int
+
+    on request Open when opens is none: opens := some (now + 9)
+
+    on request Book(amount) when entry is none and opens is some time and time <= now:
+        entry := some Entry(amount, now + 9)
+
+    on request Book(amount) when entry is some known: total := known.amount
+
+safety credit: Node.total != SIGNED
+"""
+
+
 def specimen(name):
     return model_of((Path(__file__).parent / "shallow" / f"{name}.accord").read_text("utf-8"))
 
@@ -86,6 +111,7 @@ def without_c(monkeypatch):
         ("checkout", "stock_never_negative", 4),
         ("blobs", "no_dangling", 19),
         ("stamps", "in_time", 13),
+        ("reservations", "never_oversold", 9),
     ],
 )
 def test_a_shallow_bug_of_a_service_is_found_on_the_evaluator(name, claim, most_steps, without_c):
@@ -142,6 +168,13 @@ def test_values_that_grow_for_ever_are_finitely_many_facts():
     search = WidthSearch(model, [*smallest_scopes(model, [{}])], ["counted"])
     assert search.violation(["counted"], 0.02) is None
     assert search.idle
+
+
+@pytest.mark.parametrize("amount", ["-1", "1"])
+def test_an_amount_beside_a_deadline_keeps_its_sign(amount):
+    model = model_of(BESIDE_A_DEADLINE.replace("SIGNED", amount))
+    search = WidthSearch(model, [*smallest_scopes(model, [{}])], ["credit"], fine=0)
+    assert search.violation(["credit"], 1.0) is not None
 
 
 @pytest.mark.parametrize("name", ["stamps", "blobs"])

@@ -121,6 +121,15 @@ def smallest_scopes(model: Model, needs: Iterable[Needs] = ()) -> Iterator[Scope
         yield from with_parameters(model, sizes)
 
 
+def one_node_scopes(model: Model) -> Iterator[Scope]:
+    """Yield the smallest instance, and then the one with two values of each opaque sort.
+
+    One node that runs tasks can write several rows of a service.
+    """
+    two = {d.sort.name: 2 for d in model.sorts_of(OpaqueSort) if d.sort != model.call_sort}
+    return smallest_scopes(model, ({}, two))
+
+
 def deep_scopes(model: Model, needs: Sequence[Needs] = ()) -> Iterator[tuple[Scope, ...]]:
     """Yield the instances of the deep search, each with smaller ones in case it is too large.
 

@@ -12,6 +12,7 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence, Set
 from enum import IntEnum
 from typing import cast
 
+from accordant.finite.integer_classes import IntegerClasses
 from accordant.finite.integers import integer_range, is_keyed, lookup
 from accordant.finite.stepping import Change
 from accordant.finite.structure import Row, Structure, Value
@@ -43,7 +44,8 @@ class Facts:
         self._count = 0
         self._marks = integer_range(model, {}, _RADIUS)
         self._layout = model.clocks if has_ticks(model) else None
-        self.timed = timed_symbols(model)
+        self._readings = _readings(model)
+        self.timed = frozenset(self._readings)
         self._ages = _ages(durations(model) if self._layout else [], fine)
 
     def of(self, state: Structure) -> int:
@@ -129,15 +131,31 @@ class Facts:
         return tuple(rounded)
 
     def _timed_row(self, symbol: Symbol, row: Row, now: int) -> Hashable:
-        """Return a row with the age of each integer. A small one may be no reading, so it stays."""
+        """Return a row with the age of each reading. A small one may be none, so it stays too."""
         assert self._layout is not None
         units = self._layout.units if symbol in self._layout.stamps else 1
         return tuple(
-            (min(abs(value), _RADIUS), bisect_left(self._ages, now - value // units))
-            if type(value) is int
+            (max(-_RADIUS, min(value, _RADIUS)), bisect_left(self._ages, now - value // units))
+            if type(value) is int and column in self._readings[symbol]
             else self._rounded((value,))
-            for value in row
+            for column, value in enumerate(row)
         )
+
+
+def _readings(model: Model) -> dict[Symbol, set[int]]:
+    """Return the symbols with the columns that may hold readings of clocks; the result is the last.
+
+    A row may have a deadline beside an amount, which has no age.
+    """
+    if model.clocks is None:
+        return {}
+    classes = IntegerClasses(model)
+    found: dict[Symbol, set[int]] = {}
+    for symbol in timed_symbols(model):
+        columns = range(len(symbol.arguments) + 1)
+        if timed := {n for n in columns if classes.find((symbol, n)) in classes.timed}:
+            found[symbol] = timed
+    return found
 
 
 def _ages(spans: Sequence[int], fine: bool) -> list[int]:

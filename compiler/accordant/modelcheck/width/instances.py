@@ -66,9 +66,17 @@ class WidthSearch:
     """The searches of one model, which all questions share."""
 
     def __init__(
-        self, model: Model, scopes: Sequence[Scope], claims: Collection[str], seed: int = 0
+        self,
+        model: Model,
+        scopes: Sequence[Scope],
+        claims: Collection[str],
+        seed: int = 0,
+        fine: int = _FINE,
     ) -> None:
-        """`scopes`: the instances, small ones first. `claims`: all that may be asked about."""
+        """`scopes`: the instances, small ones first. `claims`: all that may be asked about.
+
+        `fine`: how many of the instances are also searched finely.
+        """
         self.model = model
         self._rng = Random(seed)
         self._needs = claim_needs(model)
@@ -82,7 +90,7 @@ class WidthSearch:
         self._deadline = Deadline(None)
         self._states = 0
         self._shares: dict[tuple[Scope, bool], Share[_Found]] = {}
-        for plan in _plans(model, scopes):
+        for plan in _plans(model, scopes, fine):
             self._shares[plan] = Share(self._search(*plan), work=_HEAD_START)
         self._novel = set(self._shares.values())
         self._set_weights()
@@ -185,10 +193,10 @@ class WidthSearch:
         return found[:_STARTS]
 
 
-def _plans(model: Model, scopes: Sequence[Scope]) -> Iterator[tuple[Scope, bool]]:
+def _plans(model: Model, scopes: Sequence[Scope], fine: int) -> Iterator[tuple[Scope, bool]]:
     """Yield each instance, with whether it is searched finely."""
     differs = needs_range(model) or has_ticks(model)
     for number, scope in enumerate(scopes):
         yield scope, False
-        if differs and number < _FINE:
+        if differs and number < fine:
             yield scope, True
