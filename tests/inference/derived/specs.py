@@ -219,7 +219,26 @@ role Node:
 safety was_added: forall i: Id: output Taken(i) implies i in Db.known
 """
 
+TOTALS = """\
+protocol Totals
+opaque Id
+request Buy(id: Id, price: int, quantity: int)
+service Till:
+    totals: map Id to option int
+    revenue: int
+    operation order(id: Id, price: int, quantity: int):
+        totals[id] := some (price * quantity + price)
+    operation pay(id: Id):
+        if totals[id] is some total: revenue += total
+role Front:
+    async on request Buy(id, price, quantity) when price >= 0 and quantity > 0:
+        await Till.order(id, price, quantity)
+        await Till.pay(id)
+safety no_loss: Till.revenue >= 0
+"""
+
 FACTS = {
+    "the sign of a computed value": (TOTALS, (" and quantity > 0", "")),
     "two locals": (TWO_LOCALS, ("Stored(key, stored)", "Stored(key, value)")),
     "an enum that moves forward": (STAGES, ("status[id] := Closed", "status[id] := Missing")),
     "an entry written in one stage": (PRICES, ("    prices[id] := price", "prices[id] := price")),

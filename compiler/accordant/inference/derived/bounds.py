@@ -83,6 +83,27 @@ def closed(bounds: Iterable[Bound]) -> Gaps:
     return {(low, high): g for low, own in above.items() for high, g in own.items() if low != high}
 
 
+def signs(gaps: Gaps) -> Iterator[Bound]:
+    """Yield lower bounds of the sums and products in some gaps whose operands are not negative."""
+
+    def least(term: Term) -> int | None:
+        base, offset = offset_of(term)
+        known = 0 if base == ZERO else gaps.get((ZERO, base), computed(base))
+        return None if known is None else known + offset
+
+    def computed(term: Term) -> int | None:
+        if not isinstance(term, Arithmetic) or term.operator not in ("+", "*"):
+            return None
+        left, right = least(term.left), least(term.right)
+        if left is None or right is None or min(left, right) < 0:
+            return None
+        return left + right if term.operator == "+" else left * right
+
+    for term in dict.fromkeys(term for pair in gaps for term in pair):
+        if (ZERO, term) not in gaps and (gap := computed(term)) is not None:
+            yield Bound(ZERO, term, gap)
+
+
 class Orders:
     """Translates between the comparisons of a model and bounds."""
 

@@ -14,7 +14,7 @@ from itertools import combinations, islice, permutations, product
 from msgspec import structs
 
 from accordant.inference.derived.afterwards import afterwards
-from accordant.inference.derived.bounds import Bound, Gaps, Orders, closed, offset_of
+from accordant.inference.derived.bounds import Bound, Gaps, Orders, closed, offset_of, signs
 from accordant.inference.derived.holders import Holder
 from accordant.inference.derived.literals import (
     canonical,
@@ -234,7 +234,10 @@ class Transfer:
     ) -> Gaps:
         bounds = [bound for literal in after for bound in self._orders.bounds(literal)]
         found: Gaps = {}
-        every = [*closed(bounds).items()]
+        gaps = closed(bounds)
+        if more := [*signs(gaps)]:
+            gaps = closed((*bounds, *more))
+        every = [*gaps.items()]
         every += (((one, one), 0) for one in naming.classes if self._orders.has(one.sort))
         for (lower, higher), gap in every:
             if lower.sort != INT and gap < 0:
