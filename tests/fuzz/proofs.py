@@ -137,6 +137,9 @@ class QuickUpgrade(_Proof):
         except _Enough:
             return self.unknown("the versions' invariants do not prove it")
 
+    def _first_look(self) -> None:
+        pass
+
     def _short_search(self, model: Model) -> None:
         raise _Enough
 

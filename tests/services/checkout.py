@@ -34,14 +34,8 @@ SHIPPING = edited(
 WRONG_SHIPPING = edited(
     SHIPPING.replace("Reserved", "Held"),
     ("Status: Held,", "Status: Reserved, Held,"),
-    (
-        "safety charged_once",
-        "safety pending_orders_can_end:\n"
-        "    forall o in Shop.orders: o in Shop.pending implies Shop.orders[o].status != Reserved\n"
-        "safety charged_once",
-    ),
 )
-"""New orders begin in a new state, and no operation settles those that wait in the old one."""
+"""New orders begin in a new state, and the stock of those that wait in the old one is forgotten."""
 
 POSTAGE = edited(
     SHIPPING,
@@ -54,18 +48,8 @@ POSTAGE = edited(
 )
 """A new field, which two changed operations set and charge."""
 
-WRONG_POSTAGE = edited(
-    POSTAGE,
-    ("postage: int = 0", "postage: int = 490"),
-    (
-        "safety charged_once",
-        "safety refusals_are_free:\n"
-        "    forall o in Shop.orders:\n"
-        "        Shop.orders[o].status = OutOfStock implies Shop.orders[o].postage = 0\n"
-        "safety charged_once",
-    ),
-)
-"""Its default adds postage to all earlier orders, even to those that were refused."""
+WRONG_POSTAGE = edited(POSTAGE, ("postage: int = 0", "postage: int = 490"))
+"""Its default adds postage to all earlier orders, even to those that were charged without it."""
 
 DEADLINES = edited(
     POSTAGE,
@@ -86,16 +70,7 @@ DEADLINES = edited(
 )
 """A migration that moves a field out of every order."""
 
-WRONG_DEADLINES = edited(
-    DEADLINES,
-    ("            deadline[id] := o.expires\n", ""),
-    (
-        "safety charged_once",
-        "safety pending_orders_have_time:\n"
-        "    forall o in Shop.pending: Shop.deadline[o] >= HOLD\n"
-        "safety charged_once",
-    ),
-)
-"""Its migration forgets the deadlines, so all reservations would expire at once."""
+WRONG_DEADLINES = edited(DEADLINES, ("o.status, o.postage)", "o.status, 0)"))
+"""Its migration drops the postage, which customers have paid."""
 
 VERSIONS = FIRST, SHIPPING, POSTAGE, DEADLINES

@@ -1,8 +1,10 @@
-"""Harmless changes of stored records are proved at the first attempt, with small formulas."""
+"""Changes of stored records are proved at the first attempt, or refuted before slower ones."""
 
 import pytest
 from accordant.model.term import Apply, subterms
 from accordant.pipeline import upgrade_proof
+from accordant.prove import houdini
+from accordant.prove.counterexample import CounterexampleFinder
 from accordant.prove.options import VerifyOptions
 
 from tests.services.test_change_proofs import violation
@@ -87,3 +89,21 @@ def test_a_changed_operation_gets_the_old_lemmas_before_any_search(monkeypatch):
     system = composed("rolling", old, TICKETS)
     found = upgrade_proof.attempt(system, VerifyOptions(jobs=1), 0, lambda *_: None)
     assert (found.proved, found.how) == (True, "by the invariants of both versions")
+
+
+def test_old_data_is_searched_before_the_slower_attempts_of_the_solver(monkeypatch):
+    def quick_only(work, *, effort, **options):
+        assert effort == "quick"
+        return solve(work, effort=effort, **options)
+
+    solve = houdini.solve
+    monkeypatch.setattr(houdini, "solve", quick_only)
+    monkeypatch.delattr(CounterexampleFinder, "has_counterexample")
+    new = edited(GROWN, ("fee: int = 0", "fee: int = 2"), (".seats > 0", ".fee = 0"))
+    system = composed("stop", TICKETS, new)
+    found = upgrade_proof.attempt(system, VerifyOptions(jobs=1), 0, lambda *_: None)
+    assert found.how == "seated is violated"
+    steps = [step.action for step in found.execution.trace.steps]
+    assert [action.name for action in steps[1:]] == ["Box.book_of_web_runs_old", "Web.stop"]
+    assert all(action in system.model.actions for action in steps[:-1])
+    assert "only upgrades were tried after the full stop" in found.execution.bound

@@ -172,9 +172,9 @@ def deploy(paths, directory):
 @pytest.mark.parametrize(
     ("old", "wrong", "claim"),
     [
-        (checkout.FIRST, checkout.WRONG_SHIPPING, "pending_orders_can_end"),
-        (checkout.SHIPPING, checkout.WRONG_POSTAGE, "refusals_are_free"),
-        (checkout.POSTAGE, checkout.WRONG_DEADLINES, "pending_orders_have_time"),
+        (checkout.FIRST, checkout.WRONG_SHIPPING, "stock_conserved"),
+        (checkout.SHIPPING, checkout.WRONG_POSTAGE, "charged_what_is_due"),
+        (checkout.POSTAGE, checkout.WRONG_DEADLINES, "charged_what_is_due"),
     ],
     ids=["state", "field", "migration"],
 )

@@ -2,8 +2,9 @@
 
 The cheap ways come first: the new version's invariants, or for a full stop those of both; a short
 search for a violation; all candidate lemmas; and inference, beside a longer search. If the old
-version has outlines or operations of its own, a rolling upgrade starts with all lemmas. Every proof
-is Houdini on all actions of the composed model, so no lemma and no other proof is trusted.
+version has outlines or operations of its own, a rolling upgrade starts with all lemmas. The short
+search begins earlier if a proof needs the solver's slower attempts. Every proof is Houdini on all
+actions of the composed model, so no lemma and no other proof is trusted.
 Linearizability is proved by its linearization points in the same way, or else model checked.
 If the composition has payloads, all but inference is first tried with opaque ones.
 """
@@ -13,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import cached_property
 from itertools import pairwise, product
 from typing import TypeAlias
 
@@ -27,8 +29,12 @@ from accordant.model.system import Linearizability, Model, Requested
 from accordant.model.term import Symbol
 from accordant.modelcheck.background import Beside, Question
 from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.linearizability import check as linearizability
+from accordant.modelcheck.needs import claim_needs
 from accordant.modelcheck.search import Search
+from accordant.modelcheck.shallow import first_look, usual_work
+from accordant.modelcheck.trace_transfer import by_name, taken_again
 from accordant.pipeline import lemmas as inferred
 from accordant.prove.facts import contradictory, prove_facts
 from accordant.prove.houdini import Filtered, Houdini
@@ -37,7 +43,7 @@ from accordant.prove.vacuity import Evidence, findings
 from accordant.report.text.plurals import plural
 from accordant.upgrade import Composed, Lemma
 from accordant.upgrade.losses import exact, forgetting, lossy, needed, observed
-from accordant.upgrade.phases import Part, phases
+from accordant.upgrade.phases import Part, phases, until_stop
 from accordant.upgrade.quorums import inclusions, of_all_nodes
 from accordant.verdict import FactProved, Induction, Obligation, Reachable, Unknown
 
@@ -46,6 +52,12 @@ _Lost: TypeAlias = frozenset[Symbol]
 
 _FIRST_SEARCH = 3.0
 """The work of the search for a violation before the slower ways of proving."""
+
+_COMPILED = 50
+"""With more actions that search stays on the evaluator: compiling takes many times its work."""
+
+_OLD_DATA = 2.0
+"""The first look at the data before a full stop gets so many times the usual work."""
 
 _OBJECT_SHARE = 4.0
 """Model checking of linearizability may take so many times the work of a search."""
@@ -82,8 +94,18 @@ def attempt(
     proof = _Proof(composed, options, progress)
     try:
         return limited(None, lambda: proof.decide(seconds))
+    except _Violated as violated:
+        return proof.refuted(violated.execution)
     except OutOfTime:
         return proof.unknown("the time limit was reached; raise it with --timeout")
+
+
+class _Violated(Exception):
+    """The first look has found an `execution` that violates a claim, so no proof is needed."""
+
+    def __init__(self, execution: Reachable) -> None:
+        super().__init__()
+        self.execution = execution
 
 
 class _Proof:
@@ -115,6 +137,17 @@ class _Proof:
         self._vacuous = ""
         self._induction: Induction | None = None
         self._opaque = False  # whether payloads are abstracted
+        self._has_looked = False
+
+    @cached_property
+    def _real(self) -> Model:
+        """The model that is searched: its executions are those of a real cluster."""
+        return exact(_only(self._composed.model, self._required), self._stops, self._newly_reliable)
+
+    @cached_property
+    def _begun(self) -> EvaluatedSearch:
+        """Its search on the evaluator, which each later search continues."""
+        return EvaluatedSearch(self._real)
 
     def unknown(self, reason: str) -> Attempt:
         """Return the verdict without a proof or a counterexample."""
@@ -162,7 +195,7 @@ class _Proof:
             model, claim, work, options.liveness_states, options.cache, None, dict(options.sizes)
         )
         if isinstance(found, Reachable):
-            return self._refuted(found)
+            return self.refuted(found)
         if not rest.proved:
             return rest
         if isinstance(found, Unknown):
@@ -196,9 +229,10 @@ class _Proof:
             with suppress(SpecError):
                 if not self._filter(composed.lemmas, lost, known).failed:
                     return self._proved(_with(known))
-        real = exact(_only(composed.model, self._required), self._stops, self._newly_reliable)
+        self._first_look()
+        real = self._real
         if (found := self._short_search(real)) is not None:
-            return self._refuted(confirmed(real, found))
+            return self.refuted(confirmed(real, found))
         starts: dict[_Lost, Filtered] = {}
         for lost in losses:
             starts[lost] = self._filter(composed.lemmas, lost, finish=True)
@@ -214,12 +248,36 @@ class _Proof:
             del starts[losses[0]]
         return self._inferred(real, starts, min(seconds, time_left()))
 
+    def _first_look(self) -> None:
+        """Search on the evaluator, once. Raises `_Violated`.
+
+        A claim that old data violates fails at the full stop. Few states lead there, compared with
+        those that can follow, so that part is searched by itself first.
+        """
+        if self._has_looked:
+            return
+        self._has_looked = True
+        self._progress(0, 1, "searching the smallest instances for a counterexample")
+        real, most = self._real, self._options.search_seconds
+        if (before := until_stop(self._composed, real)) is not None:
+            work = min(_OLD_DATA * usual_work(before), most)
+            for found in first_look(before, claim_needs(before), work=work).values():
+                bound = f"{found.bound} (only upgrades were tried after the full stop)"
+                again = taken_again(real, by_name(structs.replace(found, bound=bound)))
+                raise _Violated(confirmed(real, again))
+        work = min(usual_work(real), most)
+        for found in first_look(real, claim_needs(real), work=work, begun=self._begun).values():
+            raise _Violated(found)
+
     def _short_search(self, model: Model) -> Reachable | None:
         self._progress(0, 1, "searching for a counterexample")
-        search, work = Search(model), min(_FIRST_SEARCH, self._options.search_seconds)
+        search = Search(model, begun=self._begun)
+        work = min(_FIRST_SEARCH, self._options.search_seconds)
         # Meeting a new value takes many steps, but no rare ones, so random walks find it first.
         if self._row_uses and (met := next(search.walks.violations(self._row_uses, work), None)):
             return met
+        if len(model.actions) > _COMPILED:
+            return next(search.shallow_violations(claim_needs(model), work), None)
         found = search.find_violation(None, work)
         return found if isinstance(found, Reachable) else None
 
@@ -279,7 +337,7 @@ class _Proof:
         first = {p.formula: p.name for p in reversed(model.properties)}
         candidates = {*first.values(), *self._written} - required
         first_phase, others = self._phases(model, required | candidates)
-        houdini = Houdini(first_phase, candidates, self._options, self._progress)
+        houdini = Houdini(first_phase, candidates, self._options, self._progress, self._first_look)
         filtered = houdini.run(others, finish=finish)
         if not filtered.failed:
             self._induction = Induction(
@@ -304,7 +362,7 @@ class _Proof:
         claims = [*self._required, *(c.name for a in real.actions for c in a.assertions)]
         names = [name for name in dict.fromkeys((*suspects, *sorted(claims))) if name in claims]
         work, jobs = self._options.search_seconds, self._options.jobs
-        with Beside(Question(real, tuple(names), work, jobs=jobs)) as search:
+        with Beside(Question(real, tuple(names), work, jobs=jobs), self._begun) as search:
             for lost, start in starts.items():
                 if seconds >= 1 and not search.has_found:
                     found = self._completed(start, lost, search, seconds / len(starts))
@@ -315,7 +373,7 @@ class _Proof:
                 search.wait(0.2)
             for answer in search.answers.values():
                 if isinstance(answer, Reachable):
-                    return self._refuted(confirmed(real, answer))
+                    return self.refuted(confirmed(real, answer))
         if time_left() <= 0:
             raise OutOfTime
         self._notes.append("An `upgrade invariant` in the new spec can supply a missing lemma.")
@@ -350,7 +408,8 @@ class _Proof:
             return self.unknown(self._vacuous)
         return Attempt(self._composed, True, how, induction=self._induction)
 
-    def _refuted(self, execution: Reachable) -> Attempt:
+    def refuted(self, execution: Reachable) -> Attempt:
+        """Return the verdict with a counterexample."""
         how = f"{execution.name} is violated"
         if (span := self._row_uses.get(execution.name)) is not None:
             place = f"{span.source.path}:{span.line}"

@@ -43,8 +43,18 @@ class Houdini:
     """One model. All of its assertions and properties are required, except the `candidates`."""
 
     def __init__(
-        self, model: Model, candidates: Set[str], options: VerifyOptions, progress: Progress
+        self,
+        model: Model,
+        candidates: Set[str],
+        options: VerifyOptions,
+        progress: Progress,
+        before_effort: Callable[[], object] = lambda: None,
     ) -> None:
+        """`before_effort` is called before the solver's slower attempts, and it may raise.
+
+        For a required claim, these include the look for a counterexample to induction.
+        """
+        self._before_effort = before_effort
         self._model, self._candidates = model, frozenset(candidates)
         self._options, self._progress = options, progress
         progress(0, 1, "generating proof obligations")
@@ -85,7 +95,7 @@ class Houdini:
         return Filtered(self._candidates - self._dropped, tuple(failed.values()), count, proofs)
 
     def _part(self, model: Model, is_goal: Callable[[str], bool]) -> Houdini:
-        part = Houdini(model, self._candidates, self._options, self._progress)
+        part = Houdini(model, self._candidates, self._options, self._progress, self._before_effort)
         part._dropped = self._dropped
         part._answers = [
             answer
@@ -138,6 +148,8 @@ class Houdini:
         ]
         if false or not open_:
             return false
+        if any(answers[i].obligation.name not in self._candidates for i in open_):
+            self._before_effort()
         properties = tuple(p for p in self._model.properties if p.name not in self._dropped)
         finder = CounterexampleFinder(Context(self._model, properties, self._axioms))
         declared = {p.name for p in properties}
@@ -148,6 +160,7 @@ class Houdini:
                 false.append(obligation)
         efforts: tuple[Effort, ...] = () if false else ("short only", "long only")
         for effort in efforts:
+            self._before_effort()
             found = self._solve([answers[i] for i in open_], effort)
             for i, answer in zip(open_, found, strict=True):
                 answers[i] = answer

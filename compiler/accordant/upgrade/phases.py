@@ -26,15 +26,26 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from accordant.model.forms import transform
-from accordant.model.system import Action, Assertion, Content, Forged, Model, Property, Update
+from accordant.model.system import (
+    Action,
+    Assertion,
+    Axiom,
+    Content,
+    Forged,
+    Model,
+    Property,
+    Update,
+)
 from accordant.model.term import (
     FALSE,
     TRUE,
     Apply,
     Symbol,
     Term,
+    Var,
     conjunction,
     conjuncts,
+    forall,
     negation,
     symbols_of,
 )
@@ -86,6 +97,34 @@ def phases(composed: Composed, model: Model) -> tuple[Model, list[Part]]:
         (_named_as(composed.versions[-2], own), lambda name: name not in others),
         (rest, lambda name: name in others),
     ]
+
+
+def until_stop(composed: Composed, model: Model) -> Model | None:
+    """Return the model in which only migrations follow the last full stop, if there is one.
+
+    No node starts in the new version, since it would take no step. The model has fewer initial
+    states and steps, so each of its executions is one of `model`. It is only for searches.
+    """
+    step = composed.steps[-1]
+    if step.stopped is None:
+        return None
+    axioms = list(model.axioms)
+    for role in model.roles:
+        if any(variable.name == step.born for variable in role.variables):
+            born = symbol_of(role, step.born)
+            node = Var("node", born.arguments[0])
+            is_old = forall((node,), negation(Apply(born, (node,))))
+            axioms.append(Axiom(f"{role.name} starts old", is_old, "assumption"))
+    stopped = symbol_of(model.ghosts, step.stopped)
+    running = negation(Apply(stopped, ()))
+    upgrades = composed.upgrade_actions
+    actions = []
+    for action in model.actions:
+        if action.name in upgrades:
+            actions.append(action)
+        elif not _is_disabled(_given(action, {stopped: FALSE})):
+            actions.append(replace(action, guard=conjunction((running, action.guard))))
+    return replace(model, axioms=tuple(axioms), actions=tuple(actions))
 
 
 def _named_as(version: Version, model: Model) -> Model:
