@@ -40,7 +40,7 @@ from accordant.model.membership import has_base
 from accordant.model.sorts import MapSort, OrderedSort, QuorumSort, RoleSort
 from accordant.model.substitute import exists_conjunction
 from accordant.model.system import Effect
-from accordant.model.tags import padded
+from accordant.model.tags import padded, well_formed
 from accordant.model.term import (
     FALSE,
     INT,
@@ -492,7 +492,9 @@ class Scope(Context):
         def contains(row: Columns) -> Term:
             entry = entry_at(row)
             assert isinstance(entry, OptionValue)
-            return values.is_present(entry, self.names)
+            # The invariant `padded` covers a set's elements, but not a map's keys.
+            is_key = well_formed(self.shapes.sorts, table.key, row, self.names, minimal=False)
+            return conjunction((is_key, values.is_present(entry, self.names)))
 
         return SetValue(table.key, contains)
 

@@ -46,6 +46,34 @@ def test_loops_sums_and_picks_see_the_keys_with_a_value(kind, tmp_path):
     assert statuses == ["proved", "proved", "refuted"]
 
 
+PICKED = """protocol Picked
+union Id: Guest, Member(admin: bool)
+request Add(id: KEY)
+request Take
+output Taken(id: KEY)
+role Node single:
+    durable rows: map KEY to option bool
+    on request Add(id): rows[id] := some true
+    on request Take:
+        pick id in rows
+        output Taken(id)
+safety stored: forall id: KEY: output Taken(id) implies id in Node.rows
+safety wrong: not output Taken(VALUE)
+"""
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(("key", "value"), [("Id", "Guest"), ("list Id", "[Guest]")])
+def test_the_proof_checker_confirms_a_pick_among_keys_with_cases(key, value, tmp_path):
+    """The wrong claim keeps the prover from taking the keys to be opaque."""
+    text = PICKED.replace("KEY", key).replace("VALUE", value)
+    result = verified(text, tmp_path)
+    checker = result.data["check"]["checker"]
+    assert [result.claim(name).status for name in ("stored", "wrong")] == ["proved", "refuted"]
+    assert checker["confirmed"] == checker["obligations"]
+    assert validation(text) == "validated"
+
+
 def test_the_code_is_validated_and_a_wrong_set_of_keys_is_not():
     text = KEYS["opaque"]
     assert validation(text) == "validated"
