@@ -225,7 +225,8 @@ def test_the_code_of_both_versions_conforms(tmp_path, name, mode):
 
 @pytest.mark.ci
 @pytest.mark.parametrize(("value", "code"), [("old(total)", 0), ("0 - old(total)", 1)])
-def test_the_simulator_runs_a_migration_of_a_service(tmp_path, value, code):
+def test_the_simulator_runs_a_migration_of_a_service(tmp_path, value, code, monkeypatch):
+    monkeypatch.chdir(tmp_path)  # where the schedule of a violation is saved
     old, new = tmp_path / "old.accord", tmp_path / "new.accord"
     old.write_text(COUNT)
     migration = f"    spare: int\n    on upgrade: total := {value}\n    operation"
