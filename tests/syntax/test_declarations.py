@@ -171,6 +171,8 @@ def test_places_are_exact(path: Path) -> None:
     protocol = parsed(source.text)
     for node in nodes(protocol):
         match node:
+            case tree.Name(text="int"):  # the type of a setting is not written
+                assert text_of(node.span) in ("int", "")
             case tree.Name():
                 assert text_of(node.span) == node.text
             case tree.BinaryExpression():

@@ -318,7 +318,8 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         self, meta: Meta, name: tree.Name, low: int, high: int, default: int, doc: str | None
     ) -> tree.SignatureDeclaration:
         span, range_ = self._span(meta), tree.SettingRange(low, high, default)
-        result = tree.NamedType(tree.Name("int", span), span)
+        unwritten = Span(span.source, span.line, span.column, span.line, span.column)
+        result = tree.NamedType(tree.Name("int", unwritten), unwritten)
         return tree.SignatureDeclaration("ask", name, (), result, doc, span, setting=range_)
 
     def whole_number(self, meta: Meta, minus: Token | None, digits: Token) -> int:
