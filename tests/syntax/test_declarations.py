@@ -173,6 +173,8 @@ def test_places_are_exact(path: Path) -> None:
         match node:
             case tree.Name(text="int"):  # the type of a setting is not written
                 assert text_of(node.span) in ("int", "")
+            case tree.Name() if node.text.startswith("answer "):  # stands for an inner `await`
+                assert text_of(node.span).startswith("await ")
             case tree.Name():
                 assert text_of(node.span) == node.text
             case tree.BinaryExpression():
