@@ -192,6 +192,7 @@ def test_places_are_exact(path: Path) -> None:
                     "async",
                     "every",
                     "if",
+                    "while",  # one whose condition has an `await` becomes a loop with an `if`
                 }
                 assert text == text.strip()
             case tree.Assign():
