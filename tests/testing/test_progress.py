@@ -4,6 +4,7 @@ import accordant
 import pytest
 
 from tests.compiling import ROOT
+from tests.upgrade.verified import edited
 
 NAMES = sorted(path.stem for path in (ROOT / "specs").glob("*.accord"))
 WITHOUT = ["bucket_log", "fast_paxos", "reliable_broadcast", "table_commit"]
@@ -26,9 +27,24 @@ def test_every_protocol_states_its_progress():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", sorted({*NAMES} - {*WITHOUT, "raft"}))
+@pytest.mark.parametrize("name", sorted({*NAMES} - {*WITHOUT, "job_queue", "raft"}))
 def test_it_recovers_on_a_stable_network(tmp_path, name):
     result = simulate(tmp_path, name, **{"seeds": 12} | OPTIONS.get(name, {}))
+    assert result.exit_code == 0, result.text
+
+
+@pytest.mark.slow
+def test_the_job_queue_recovers_if_its_leases_are_short(tmp_path):
+    """Workers would poll for more steps than a stable phase has, until a lease of an hour ends."""
+    spec = tmp_path / "job_queue.accord"
+    spec.write_text(
+        edited(
+            (ROOT / "specs/job_queue.accord").read_text("utf-8"),
+            ("100 to 3600000 default 5000", "100 to 1000 default 500"),
+            ('upgrades from "previous/job_queue_1.accord" by rolling', ""),
+        )
+    )
+    result = simulate(tmp_path, spec, seeds=12)
     assert result.exit_code == 0, result.text
 
 

@@ -160,6 +160,7 @@ EDITS: dict[str, tuple[str, ...]] = {
         ),
     ),
     "a kept variable is changed": in_boss(
+        "    durable spare: bool\n"  # with the same code, the migration would never run
         "    on upgrade: seq := seq.next\n    on rollback: log[seq] := none"
     ),
     "initial values and kinds change": (
