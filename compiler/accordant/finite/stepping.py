@@ -22,6 +22,7 @@ from accordant.finite.integers import OTHER, canonical, inputs, is_keyed, lookup
 from accordant.finite.normal import assume, equations, same_row
 from accordant.finite.operations import rank
 from accordant.finite.propagate import propagated
+from accordant.finite.stored_inputs import stored_inputs
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.forms import branches
 from accordant.model.system import Action, Received, Requested, Update
@@ -45,7 +46,7 @@ from accordant.model.term import (
 _NONE: frozenset[Row] = frozenset()
 
 _MANY_OPTIONS = 4
-"""From this many optional fields of an event on, an absent field gets only one value."""
+"""From this many columns in the optional fields of an event on, an absent one gets one value."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -232,7 +233,7 @@ def _idle(action: Action) -> dict[Var, Var]:
     if not isinstance(trigger, Received | Requested):
         return {}
     optional = [field for field in trigger.fields if field.present is not None]
-    if len(optional) < _MANY_OPTIONS:
+    if sum(len(field.variables) for field in optional) < _MANY_OPTIONS:
         return {}
     return {v: f.present for f in optional if f.present is not None for v in f.variables}
 
@@ -256,7 +257,8 @@ class Guard:
         program = Program(known, indexes, sizes)
         self._computed = program.integers.computed
         determined = []
-        for content in action.contents:
+        stored = stored_inputs(action, known)
+        for content in (*stored.options, *action.contents):
             formula = program.normalizer.formula(content.formula)
             read = free_variables(formula) - set(content.variables)
             determined.append(Determined(content.variables, formula, read))
@@ -272,7 +274,7 @@ class Guard:
         program.lines.append("found = []")
         program.collect(
             [v for v in action.parameters if v not in known],
-            [program.normalizer.formula(action.guard)],
+            [program.normalizer.formula(stored.guard)],
             known,
             lambda: [f"{test}found.append({row})"],
             determined,

@@ -278,7 +278,9 @@ def initial_structure(model: Model, rigid: Structure) -> Structure:
                 machine(model).initial.below(rigid, update.symbol, ())
             )
             continue
-        if update.symbol.lists:
+        sparse = [formal for formal in update.formals if update.symbol.is_sparse_in(formal.sort)]
+        if update.symbol.lists or (sparse and not free_among(sparse, update.value)):
+            # Only the default is stored. A key of eight integers has far too many rows to list.
             functions[update.symbol] = machine(model).initial.below(rigid, update.symbol, ())
             continue
         every = list(table_rows(rigid, update.symbol))

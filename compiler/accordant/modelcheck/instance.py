@@ -12,7 +12,7 @@ from accordant.finite.integers import integer_range
 from accordant.finite.links import burst
 from accordant.finite.naming import element_names
 from accordant.finite.priority import event_inputs
-from accordant.finite.ranges import shape_rows, shape_size, with_ranges
+from accordant.finite.ranges import ShapeRows, shape_size, with_ranges
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.layout import Flat, leaves
 from accordant.model.sorts import (
@@ -43,6 +43,9 @@ _CAPACITY = 3
 
 _SETS = 500
 """The most sets of one type. Small sets are taken first."""
+
+_ELEMENTS = 2_000
+"""The most values that those sets are made of."""
 
 
 def instance(
@@ -209,8 +212,13 @@ def has_all_sets(model: Model, carriers: Mapping[Sort, Sequence[Value]]) -> bool
 def small_sets(
     element: Flat, carriers: Mapping[Sort, Sequence[Value]]
 ) -> tuple[frozenset[Row], ...]:
-    """Return all sets of elements of a shape, up to the greatest size that `_SETS` allows."""
-    rows = shape_rows(element, carriers)
+    """Return all sets of elements of a shape, up to the greatest size that `_SETS` allows.
+
+    A record of five integers has millions of values. Only a sample of them gets a set.
+    """
+    every = ShapeRows(element, carriers)
+    stride = every.size // _ELEMENTS + 1
+    rows = [every.row(place) for place in range(0, every.size, stride)]
     found: list[frozenset[Row]] = []
     for size in range(len(rows) + 1):
         if size > 1 and len(found) + comb(len(rows), size) > _SETS:
