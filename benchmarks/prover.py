@@ -48,7 +48,7 @@ def answers_of(model: Model, seed: int, jobs: int, timeout: float) -> tuple[list
     answers = solve(work, seed=seed, jobs=jobs, timeout=timeout)
     hard = [i for i, answer in enumerate(answers) if not isinstance(answer.outcome, Proved)]
     if hard:  # as `verify` does, after it has looked for counterexamples
-        again = replace(work, tasks=tuple(answers[i].task for i in hard))
+        again = replace(work, goals=tuple(answers[i].goal for i in hard))
         left = max(0.1, timeout - (time.monotonic() - start))
         for i, answer in zip(
             hard,

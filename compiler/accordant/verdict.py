@@ -90,6 +90,9 @@ class Unknown(Struct, frozen=True):
 Verdict: TypeAlias = Union[Proved, Refuted, Unknown]
 
 
+Key = tuple[str, str, str | None]
+
+
 class Obligation(Struct, frozen=True):
     """One thing to prove.
 
@@ -100,6 +103,11 @@ class Obligation(Struct, frozen=True):
     kind: Literal["initial", "preserved", "assertion"]
     name: str  # of the property or assertion
     action: Action | None
+
+    @property
+    def key(self) -> Key:
+        """What the obligation is known by, also in another version of the model."""
+        return self.kind, self.name, None if self.action is None else self.action.name
 
 
 class ObligationResult(Struct, frozen=True):

@@ -91,7 +91,13 @@ def _fields(model: Model, action: Action) -> Iterator[_Input]:
     trigger = action.trigger
     if isinstance(trigger, Requested):
         for site in model.calls:
-            if trigger.request in (site.runs, site.answered, site.unknown, site.delayed, site.lands):
+            if trigger.request in (
+                site.runs,
+                site.answered,
+                site.unknown,
+                site.delayed,
+                site.lands,
+            ):
                 return
         layout = next((s for s in model.requests if s.name == trigger.request), None)
     elif isinstance(trigger, Forged):

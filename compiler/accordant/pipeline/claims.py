@@ -48,7 +48,7 @@ from accordant.prove.advice import advised, lacks_hints
 from accordant.prove.assumed import assumptions, work_of
 from accordant.prove.corollaries import Corollaries
 from accordant.prove.facts import contradictory, prove_facts, usable
-from accordant.prove.obligations import Obligations, Task, uses_sums
+from accordant.prove.obligations import Obligations, Goal, uses_sums
 from accordant.prove.options import Progress as Progress
 from accordant.prove.options import VerifyOptions as VerifyOptions
 from accordant.prove.solve import NOT_ASKED, Answer, Failed, closure, dependencies, solve
@@ -281,7 +281,7 @@ class _Verification:
         answers = [answer for answer, kept in zip(answers, named, strict=True) if kept]
         results = [result for result, kept in zip(results, named, strict=True) if kept]
         self.answered.clear()
-        self.answered.update(zip((_key(answer.task) for answer in answers), results, strict=True))
+        self.answered.update(zip((_key(answer.goal) for answer in answers), results, strict=True))
         properties = self._properties(depends, results, covered)
         findings = self._findings(results, covered)
         proved = all(isinstance(result.verdict, Proved) for result in results)
@@ -421,52 +421,52 @@ class _Verification:
         answers: list[Answer] = []
         results: list[ObligationResult] = []
         while True:
-            known = {_key(answer.task) for answer in answers}
+            known = {_key(answer.goal) for answer in answers}
             names = self._covered(dependencies(answers))
-            tasks = tuple(
-                task
-                for task in self.work.tasks
-                if (names is None or self._selected(task, names)) and _key(task) not in known
+            goals = tuple(
+                goal
+                for goal in self.work.goals
+                if (names is None or self._selected(goal, names)) and _key(goal) not in known
             )
-            if not tasks:
+            if not goals:
                 return answers, results
-            for task in tasks:
-                self._note(task, Unknown("out of time"), 0.0)
-            found = self._first_attempts(tasks)
+            for goal in goals:
+                self._note(goal, Unknown("out of time"), 0.0)
+            found = self._first_attempts(goals)
             results += self._results(found)
             answers += found
             self._show_without_lemmas(answers, results)
             self._without_unproved(answers, results)
 
-    def _first_attempts(self, tasks: Sequence[Task]) -> list[Answer]:
+    def _first_attempts(self, goals: Sequence[Goal]) -> list[Answer]:
         """Return the first answers. Histories call for corollaries, and for hints."""
         advise = None
         has_violation = self.options.has_violation
         if (advisor := self.options.advisor) and lacks_hints(self.model) and not has_violation:
             model = structs.replace(self.model, axioms=(*self.model.axioms, *self.axioms))
             advise = partial(advised, model=model, advisor=advisor, seconds=self.left / 2)
-        solved = {t: replace(self.proofs[_key(t)], task=t) for t in tasks if _key(t) in self.proofs}
-        solved |= self.corollaries.beforehand([t for t in tasks if t not in solved], advise)
-        work = replace(self.work, tasks=tuple(task for task in tasks if task not in solved))
+        solved = {t: replace(self.proofs[_key(t)], goal=t) for t in goals if _key(t) in self.proofs}
+        solved |= self.corollaries.beforehand([t for t in goals if t not in solved], advise)
+        work = replace(self.work, goals=tuple(goal for goal in goals if goal not in solved))
         if advise is not None:
-            solved |= {one.task: one for one in self._solve(work, "triage", noted=True)}
-            hard = tuple(t for t in work.tasks if not isinstance(solved[t].outcome, Proved))
-            work = advise(replace(work, tasks=hard))
+            solved |= {one.goal: one for one in self._solve(work, "triage", noted=True)}
+            hard = tuple(t for t in work.goals if not isinstance(solved[t].outcome, Proved))
+            work = advise(replace(work, goals=hard))
             self.work = replace(self.work, model=work.model)  # greater efforts follow them too
-        solved |= {one.task: one for one in self._solve(work, noted=True)}
+        solved |= {one.goal: one for one in self._solve(work, noted=True)}
         if has_violation:
             self.patience = self._limit(self.patience, _AFTER_VIOLATION, 0.5)
-        open_ = {_key(task): task for task in tasks if not isinstance(solved[task].outcome, Proved)}
+        open_ = {_key(goal): goal for goal in goals if not isinstance(solved[goal].outcome, Proved)}
         if open_ and uses_sums(self.model) and not uses_sums(self.work.model):
             # Sizes were read as quorums, which loses their arithmetic.
             work = work_of(self.model, self.axioms)
-            work = replace(work, tasks=tuple(task for task in work.tasks if _key(task) in open_))
+            work = replace(work, goals=tuple(goal for goal in work.goals if _key(goal) in open_))
             for one in self._solve(work, "short"):
                 if isinstance(one.outcome, Proved):
-                    solved[open_[_key(one.task)]] = one
-        return [solved[task] for task in tasks]
+                    solved[open_[_key(one.goal)]] = one
+        return [solved[goal] for goal in goals]
 
-    def _selected(self, one: Task | ObligationResult, names: Set[str]) -> bool:
+    def _selected(self, one: Goal | ObligationResult, names: Set[str]) -> bool:
         action = one.obligation.action
         return one.obligation.name in names or (
             action is not None and action.name in self.options.only
@@ -493,13 +493,13 @@ class _Verification:
     # --- obligations -------------------------------------------------------------------------
 
     @cached_property
-    def without_lemmas(self) -> dict[tuple[str, str, str | None], Task]:
-        """The tasks in which no assertion is given, by `_key`."""
+    def without_lemmas(self) -> dict[tuple[str, str, str | None], Goal]:
+        """The goals in which no assertion is given, by `_key`."""
         plain = work_of(self.model, self.axioms, lemmas=False, counted=True)
-        return {_key(task): task for task in plain.tasks}
+        return {_key(goal): goal for goal in plain.goals}
 
-    def _note(self, task: Task, verdict: Verdict, seconds: float) -> None:
-        self.answered[_key(task)] = ObligationResult(task.obligation, verdict, seconds)
+    def _note(self, goal: Goal, verdict: Verdict, seconds: float) -> None:
+        self.answered[_key(goal)] = ObligationResult(goal.obligation, verdict, seconds)
 
     def _solve(
         self, work: Obligations, effort: Effort = "quick", *, noted: bool = False
@@ -510,11 +510,11 @@ class _Verification:
             nonlocal done
             done += 1
             if noted:
-                self._note(answer.task, _settled(answer), answer.seconds)
+                self._note(answer.goal, _settled(answer), answer.seconds)
                 self._look_early(answer)
-            self.progress(done, len(work.tasks), _PROVING)
+            self.progress(done, len(work.goals), _PROVING)
 
-        self.progress(0, len(work.tasks), _PROVING)
+        self.progress(0, len(work.goals), _PROVING)
         return solve(
             work,
             seed=self.options.seed,
@@ -587,7 +587,7 @@ class _Verification:
                 self._show_step(found, ObligationResult(answer.obligation, refuted, answer.seconds))
                 found[i] = refuted
                 self.patience = self._limit(self.patience, self.after_failure, 0.5)
-                self._note(answer.task, refuted, answer.seconds)
+                self._note(answer.goal, refuted, answer.seconds)
             elif among is None:
                 return
 
@@ -603,8 +603,8 @@ class _Verification:
             i for i in among if not (i in found or isinstance(answers[i].outcome, Proved))
         )
         if hard and self.patience.remaining > 0:
-            tasks = tuple(answers[i].task for i in hard)
-            again = self._solve(replace(self.work, tasks=tasks), effort, noted=True)
+            goals = tuple(answers[i].goal for i in hard)
+            again = self._solve(replace(self.work, goals=goals), effort, noted=True)
             for i, answer in zip(hard, again, strict=True):
                 answers[i] = answer
 
@@ -615,11 +615,11 @@ class _Verification:
             for result in results
             if result.obligation.kind == "assertion" and not isinstance(result.verdict, Proved)
         }
-        again = [i for i, answer in enumerate(answers) if failed.intersection(answer.task.given)]
+        again = [i for i, answer in enumerate(answers) if failed.intersection(answer.goal.given)]
         if not again or self.patience.remaining <= 0:  # they stay unproved
             return
-        tasks = tuple(self.without_lemmas[_key(answers[i].task)] for i in again)
-        found = self._solve(replace(self.work, tasks=tasks))
+        goals = tuple(self.without_lemmas[_key(answers[i].goal)] for i in again)
+        found = self._solve(replace(self.work, goals=goals))
         for i, answer, result in zip(again, found, self._results(found), strict=True):
             answers[i], results[i] = answer, result
 
@@ -647,13 +647,13 @@ class _Verification:
                 1,
                 f"checking whether {answers[again[0]].obligation.name} depends on a failed claim",
             )
-            tasks = [answers[i].task for i in again]
+            goals = [answers[i].goal for i in again]
             work = replace(
                 self.work,
                 properties=tuple(p for p in self.work.properties if p.name not in out),
-                tasks=tuple(
-                    task if out.isdisjoint(task.given) else self.without_lemmas[_key(task)]
-                    for task in tasks
+                goals=tuple(
+                    goal if out.isdisjoint(goal.given) else self.without_lemmas[_key(goal)]
+                    for goal in goals
                 ),
             )
             found = solve(
@@ -940,9 +940,9 @@ class _Abstraction(_Verification):
     def _look_early(self, answer: Answer) -> None:
         """Look in the spec's own model, so that a caller who waits for a failure gets it now."""
         if not isinstance(answer.outcome, Proved):
-            for task in self.concrete.work.tasks:
-                if _key(task) == _key(answer.task):
-                    self.concrete._look_early(replace(answer, task=task))
+            for goal in self.concrete.work.goals:
+                if _key(goal) == _key(answer.goal):
+                    self.concrete._look_early(replace(answer, goal=goal))
 
     def reusable(self, answers: Sequence[Answer]) -> dict[tuple[str, str, str | None], Answer]:
         """Return the proofs that can stand beside those of the spec's own model.
@@ -955,7 +955,7 @@ class _Abstraction(_Verification):
         depends = dependencies([one for one in answers if one.obligation.name in helpers])
         failed = helpers & {a.obligation.name for a in answers if not isinstance(a.outcome, Proved)}
         return {
-            _key(one.task): replace(one, core=tuple(sorted(core)))
+            _key(one.goal): replace(one, core=tuple(sorted(core)))
             for one in answers
             if isinstance(one.outcome, Proved) and not one.corollary
             if one.obligation.name not in helpers
@@ -970,15 +970,15 @@ def _no_numbers(model: Model) -> Finding:
     return Finding("error", "inconsistent", model.name, message, model.assumptions[0].span)
 
 
-def _key(task: Task) -> tuple[str, str, str | None]:
+def _key(goal: Goal) -> tuple[str, str, str | None]:
     """Return what an obligation is known by among those of one model."""
-    obligation = task.obligation
+    obligation = goal.obligation
     action = obligation.action.name if obligation.action is not None else None
     return obligation.kind, obligation.name, action
 
 
 def _size(answer: Answer) -> tuple[bool, int]:
-    size = sum(1 for formula in answer.task.formulas for _ in subterms(formula))
+    size = sum(1 for formula in answer.goal.task.formulas for _ in subterms(formula))
     return answer.obligation.kind == "assertion", size
 
 

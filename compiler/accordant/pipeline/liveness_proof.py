@@ -152,7 +152,7 @@ class _Check:
                 limit = self._tools.limit()
                 found = _counterexample(self._problem, self._facts, answer.obligation, limit)
                 if found is None and answer.obligation.name not in self._added_names:
-                    alone = dataclasses.replace(self._work, tasks=(answer.task,))
+                    alone = dataclasses.replace(self._work, goals=(answer.goal,))
                     (answer,) = self._tools.solve(alone, "long")
                 if not isinstance(answer.outcome, Proved):
                     if found is None and time_left() < 1:

@@ -32,13 +32,13 @@ def lacks_hints(model: Model) -> bool:
 
 
 def advised(work: Obligations, model: Model, advisor: Advisor, seconds: float) -> Obligations:
-    """Return some work on a model with hints for its tasks."""
-    steps = [task.obligation for task in work.tasks if task.inductive]
+    """Return some work on a model with hints for its goals."""
+    steps = [goal.obligation for goal in work.goals if goal.inductive]
     needs = advisor(model, steps, seconds) if steps else {}
     uses = {(o.name, o.action.name if o.action else ""): names for o, names in needs.items()}
 
     def supports(name: str) -> tuple[tuple[str, str], ...]:
-        """One without any is given to every task, as those of the encoding must be."""
+        """One without any is given to every goal, as those of the encoding must be."""
         own = ((name, name),) * any(p.name == name for p in model.properties)
         return *own, *(use for use, names in uses.items() if name in names)
 

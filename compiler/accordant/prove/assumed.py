@@ -9,7 +9,6 @@ axioms the guards are unchanged, and an assumption whose axiom is in no core was
 from __future__ import annotations
 
 from collections.abc import Container, Sequence, Set
-from dataclasses import replace
 
 from msgspec import structs
 
@@ -33,7 +32,7 @@ from accordant.model.term import (
 )
 from accordant.prove.columns import Columns
 from accordant.prove.counted import with_quorum_tests
-from accordant.prove.obligations import Generator, Obligations, Task, generator
+from accordant.prove.obligations import Encodings, Generator, Obligations
 from accordant.prove.relational import relationalise
 
 
@@ -63,27 +62,7 @@ def generator_of(
     read = with_quorum_tests(switched) if counted and mixed else switched
     columns = Columns(read)
     encoded = relationalise(columns.model, map(columns.property, padding_invariants(read)))
-    generate = generator(switched, encoded, facts, lemmas=lemmas, read=columns.model)
-    return generate if switched is model else lambda only: _of_the_model(model, generate(only))
-
-
-def _of_the_model(model: Model, work: Obligations) -> Obligations:
-    """Return some work with the actions of a model in place of those with switches."""
-    originals = {action.name: action for action in model.actions}
-
-    def of_the_model(task: Task) -> Task:
-        action = task.obligation.action
-        if action is None:
-            return task
-        return replace(
-            task, obligation=structs.replace(task.obligation, action=originals[action.name])
-        )
-
-    untouched = (
-        structs.replace(o, action=None if o.action is None else originals[o.action.name])
-        for o in work.untouched
-    )
-    return replace(work, tasks=tuple(map(of_the_model, work.tasks)), untouched=tuple(untouched))
+    return Generator(model, Encodings(read, columns.model, encoded), facts, lemmas=lemmas)
 
 
 def assumptions(model: Model, names: Set[str]) -> tuple[Span, ...]:

@@ -6,7 +6,8 @@ such tuples for so many variables. Here `R(key, c1, …, cn)` becomes `has(key) 
 …`. The equations then eliminate the columns from quantifiers and sums, which range over keys alone.
 
 The same helps where several columns are enums or Booleans. A quantifier over them is expanded into
-all their combinations, and the uniqueness of a row into the square of that number.
+all their combinations, and the uniqueness of a row into the square of that number. The light
+encoding rewrites every table, since Z3 then finds the instances of quantifiers by E-matching.
 
 Why it is sound. Any values of `has` and the functions stand for one relation, and each formula has
 the value there that it has for that relation. Eliminating `c` from `c = t and F` keeps the value of
@@ -19,6 +20,7 @@ the model is one of the result. A relation with any other update is left as it i
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from functools import cached_property
 from math import prod
 from typing import Final, NamedTuple
 
@@ -50,6 +52,7 @@ from accordant.model.term import (
     conjuncts,
     disjunction,
     equal,
+    forall,
     free_among,
     implication,
     ite,
@@ -78,22 +81,30 @@ class _Solved(NamedTuple):
 
 
 class Columns:
-    """Rewrites such tables of a model. `model` is the result, and `tables` are those."""
+    """Rewrites such `tables` of a model, as a whole or part by part."""
 
-    def __init__(self, model: Model) -> None:
-        self.tables = {symbol: _table(symbol) for symbol in (*_summed(model), *_many_cases(model))}
+    def __init__(self, model: Model, *, every: bool = False) -> None:
+        """With `every`, all relations of options are rewritten whose updates allow it."""
+        options = (symbol for symbol in model.symbols if symbol.unique and symbol.mutable)
+        wanted = options if every else (*_summed(model), *_many_cases(model))
+        self.tables = {symbol: _table(symbol) for symbol in wanted}
+        self._rewritten: dict[Term, Term] = {}
         updates = (*model.initial, *(one for action in model.actions for one in action.updates))
         while unsolved := {
-            one.symbol for one in updates if one.symbol in self.tables and not self._updates(one)
+            one.symbol for one in updates if one.symbol in self.tables and not self.updates(one)
         }:
             self.tables = {s: table for s, table in self.tables.items() if s not in unsolved}
-        self.model = self._model(model) if self.tables else model
+            self._rewritten.clear()
+        self._given = model
+
+    @cached_property
+    def model(self) -> Model:
+        """The result."""
+        return self._model(self._given) if self.tables else self._given
 
     def property(self, property_: Property) -> Property:
         """Return a property of the given model as one of the result."""
-        if not self.tables:
-            return property_
-        return structs.replace(property_, formula=self._term(property_.formula))
+        return structs.replace(property_, formula=self.term(property_.formula))
 
     def _model(self, model: Model) -> Model:
         symbols: list[Symbol] = []
@@ -103,16 +114,17 @@ class Columns:
         return structs.replace(
             model,
             symbols=tuple(symbols),
-            initial=tuple(new for one in model.initial for new in self._updates(one)),
-            actions=tuple(map(self._action, model.actions)),
+            initial=tuple(new for one in model.initial for new in self.updates(one)),
+            actions=tuple(map(self.action, model.actions)),
             properties=tuple(map(self.property, model.properties)),
         )
 
-    def _action(self, action: Action) -> Action:
+    def action(self, action: Action) -> Action:
+        """Return an action of the given model as one of the result."""
         contents = []
         known = []
         for content in action.contents:
-            formula = self._term(content.formula)
+            formula = self.term(content.formula)
             solved = None if content.value is not None else _solved_all(content.variables, formula)
             if solved is None:
                 contents.append(Content(content.variables, formula))
@@ -123,16 +135,16 @@ class Columns:
         return structs.replace(
             action,
             contents=tuple(contents),
-            guard=conjunction((*known, self._term(action.guard))),
-            updates=tuple(new for one in action.updates for new in self._updates(one)),
+            guard=conjunction((*known, self.term(action.guard))),
+            updates=tuple(new for one in action.updates for new in self.updates(one)),
             assertions=tuple(
-                structs.replace(one, formula=self._term(one.formula)) for one in action.assertions
+                structs.replace(one, formula=self.term(one.formula)) for one in action.assertions
             ),
         )
 
-    def _updates(self, update: Update) -> tuple[Update, ...]:
+    def updates(self, update: Update) -> tuple[Update, ...]:
         """Return the updates that stand for one, or none if it cannot be rewritten."""
-        value = self._term(update.value)
+        value = self.term(update.value)
         table = self.tables.get(update.symbol)
         if table is None:
             return (Update(update.symbol, update.formals, value),)
@@ -146,8 +158,21 @@ class Columns:
         pairs = zip((table.has, *table.columns), (present, *values), strict=True)
         return tuple(Update(symbol, keys, new) for symbol, new in pairs)
 
-    def _term(self, term: Term) -> Term:
-        new = rebuild(term, self._term)
+    def term(self, term: Term) -> Term:
+        """Return a term of the given model as one of the result."""
+        if not self.tables:
+            return term
+        if (known := self._rewritten.get(term)) is None:
+            known = self._rewritten[term] = self._rewrite(term)
+        return known
+
+    def _rewrite(self, term: Term) -> Term:
+        match term:
+            case Quantified(kind="forall", body=Iff(left=left, right=right)):
+                if _bound_columns(term, self.tables):  # each direction determines the columns
+                    ways = (implication(left, right), implication(right, left))
+                    return conjunction(self.term(forall(term.variables, way)) for way in ways)
+        new = rebuild(term, self.term)
         if isinstance(new, Apply) and (table := self.tables.get(new.symbol)) is not None:
             keys = new.arguments[: -new.symbol.unique]
             columns = (Apply(column, keys) for column in table.columns)

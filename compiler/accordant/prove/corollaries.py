@@ -16,7 +16,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from accordant.model.history import has_histories
-from accordant.prove.obligations import Obligations, Task, consequence
+from accordant.prove.obligations import Obligations, Goal, consequence
 from accordant.prove.solve import Answer
 from accordant.verdict import Proved
 
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 
 class Corollaries:
-    """The derivations in one verification; `solve` answers their tasks."""
+    """The derivations in one verification; `solve` answers their goals."""
 
     def __init__(
         self, work: Obligations, solve: Callable[[Obligations, Effort], list[Answer]]
@@ -35,17 +35,17 @@ class Corollaries:
         self._tried: set[tuple[str, frozenset[str], Effort]] = set()
 
     def beforehand(
-        self, tasks: Sequence[Task], advise: Callable[[Obligations], Obligations] | None
-    ) -> dict[Task, Answer]:
-        """Return answers for the tasks of each safety property that the invariants imply.
+        self, goals: Sequence[Goal], advise: Callable[[Obligations], Obligations] | None
+    ) -> dict[Goal, Answer]:
+        """Return answers for the goals of each safety property that the invariants imply.
 
         With histories that is the usual case, and its proof across a step is often out of reach.
         `advise` adds hints for a second attempt.
         """
-        model, found = self._work.model, dict[Task, Answer]()
+        model, found = self._work.model, dict[Goal, Answer]()
         invariants = {p.name for p in model.properties if p.kind == "invariant"}
         premises = tuple(p for p in self._work.properties if p.name in invariants - self._derived)
-        names = dict.fromkeys(task.obligation.name for task in tasks if has_histories(model))
+        names = dict.fromkeys(goal.obligation.name for goal in goals if has_histories(model))
         for name in (p.name for p in model.properties if p.kind == "safety" and p.name in names):
             work = replace(consequence(self._work, name), properties=premises)
             (proof,) = self._solve(work, "quick")
@@ -53,8 +53,8 @@ class Corollaries:
                 (proof,) = self._solve(advise(work), "quick")
             if isinstance(proof.outcome, Proved):
                 self._derived.add(name)
-                own = (task for task in tasks if task.obligation.name == name)
-                found |= {task: replace(proof, task=task, corollary=True) for task in own}
+                own = (goal for goal in goals if goal.obligation.name == name)
+                found |= {goal: replace(proof, goal=goal, corollary=True) for goal in own}
         return found
 
     def derive(self, answers: list[Answer], refuted: Set[str], effort: Effort) -> None:

@@ -61,7 +61,7 @@ class Houdini:
         self._axioms = usable(model, prove_facts(model, options.cache))
         self._work = work_of(model, self._axioms)
         self._dropped: set[str] = set()
-        self._answers = [Answer(task, NOT_ASKED, (), 0.0) for task in self._work.tasks]
+        self._answers = [Answer(goal, NOT_ASKED, (), 0.0) for goal in self._work.goals]
 
     def run(
         self, others: Sequence[tuple[Model, Callable[[str], bool]]] = (), *, finish: bool = False
@@ -130,9 +130,9 @@ class Houdini:
     def excludes(self, names: Set[str]) -> bool:
         """Whether the properties show that one of these actions is never enabled."""
         work = self._current()
-        tasks = tuple(exclusion(work, a) for a in work.model.actions if a.name in names)
+        goals = tuple(exclusion(work, a) for a in work.model.actions if a.name in names)
         return any(
-            map(_holds, self._solve([Answer(t, NOT_ASKED, (), 0.0) for t in tasks], "quick"))
+            map(_holds, self._solve([Answer(t, NOT_ASKED, (), 0.0) for t in goals], "quick"))
         )
 
     def _failures(self, answers: list[Answer], open_: Sequence[int]) -> list[Obligation]:
@@ -188,7 +188,7 @@ class Houdini:
         if time_left() <= 0:
             raise OutOfTime
         return solve(
-            replace(self._current(), tasks=tuple(answer.task for answer in earlier)),
+            replace(self._current(), goals=tuple(answer.goal for answer in earlier)),
             seed=options.seed,
             timeout=min(options.timeout, time_left()),
             jobs=options.jobs,

@@ -6,7 +6,8 @@ put into P (`P[updates]`, the weakest precondition), so that an obligation has o
 state, not two. An action that changes no symbol of P, or whose weakest precondition is P
 again, keeps it and nothing is sent to the solver.
 
-A `Task` holds the *negation* of what is to be shown, in negation normal form, miniscoped, its
+A `Goal` is an obligation that is not encoded yet, since most need only the `light` encoding. Its
+`Task` holds the *negation* of what is to be shown, in negation normal form, miniscoped, its
 outermost existentials turned into constants (free variables): the obligation holds if the task's
 formulas and the hypotheses together have no model.
 
@@ -18,10 +19,11 @@ declaration. The cache files proofs under these digests.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Container, Iterable, Mapping
+from collections.abc import Callable, Container, Iterable, Mapping, Sized
+from copy import copy
 from dataclasses import dataclass, field, replace
-from functools import lru_cache
-from typing import TypeAlias, assert_never
+from functools import cached_property, lru_cache, partial
+from typing import NamedTuple, assert_never
 
 from msgspec import structs
 
@@ -35,11 +37,13 @@ from accordant.model.forms import (
     rebuild,
     rename,
     transform,
+    uniqueness,
     without_finite,
 )
 from accordant.model.membership import mentioned
 from accordant.model.sorts import IntegerSort, ListSort
 from accordant.model.system import Action, Axiom, Model, Update
+from accordant.model.tags import padding_invariants
 from accordant.model.term import (
     BOOL,
     FALSE,
@@ -74,6 +78,7 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
+from accordant.prove.light import Light
 from accordant.prove.size_axioms import axioms_about_totals, with_known_bases
 from accordant.verdict import Obligation
 
@@ -96,7 +101,7 @@ class Hypothesis:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Question:
-    """An obligation in the terms of the model itself, for `direct`.
+    """An obligation in the terms of the model itself, for `light` and `direct`.
 
     Where the `action` is enabled and the `assumed` formulas hold, `goal` holds after the `updates`.
     """
@@ -125,11 +130,54 @@ class Task:
     question: Question | None = field(default=None, compare=False)
     guards: int = 0
     """How many of the first `formulas` come from the guard."""
+    is_unchanged: bool = False
+    """Whether the weakest precondition is the property itself, so that no solver is needed."""
+
+
+@dataclass(frozen=True, eq=False)
+class Goal:
+    """One obligation before it is encoded. Most are proved from the `question`, by `light`.
+
+    `inductive` and `given` are those of its task.
+    """
+
+    obligation: Obligation
+    question: Question
+    inductive: bool
+    given: tuple[str, ...]
+    encode: Callable[[], Task] = field(repr=False)
+
+    @cached_property
+    def task(self) -> Task:
+        """The obligation for the other engines, which is costly to make."""
+        return replace(self.encode(), obligation=self.obligation)
+
+
+class Source:
+    """A `model` before it is encoded, and what each property of the `encoded` model says of it.
+
+    The encoding adds that the graph of a function has one value for each argument. A state of the
+    model has the function itself, so there such a property is simply true.
+    """
+
+    def __init__(self, model: Model, encoded: Model) -> None:
+        self.model = model
+        self.actions = {action.name: action for action in model.actions}
+        stated: dict[str, Term] = {}
+        for claim in (*model.properties, *padding_invariants(model)):
+            stated[claim.name] = conjunction((stated.get(claim.name, TRUE), claim.formula))
+        options = (symbol for symbol in model.symbols if symbol.unique and symbol.mutable)
+        stated |= {f"unique {symbol.name}": uniqueness(symbol) for symbol in options}
+        graphs = {f"unique {symbol.name}" for symbol in encoded.symbols if symbol.unique}
+        self.properties = {
+            p.name: TRUE if p.name in graphs and p.name not in stated else stated[p.name]
+            for p in encoded.properties
+        }
 
 
 @dataclass(frozen=True, slots=True)
 class Obligations:
-    """All that must be shown of a model: `tasks` by a solver, `untouched` not.
+    """All that must be shown of a model: `goals` by a solver, `untouched` not.
 
     `model` is the encoded model, whose symbols the formulas use. `axioms` and `properties` are the
     hypotheses. `total` are the relations of it that relate all that there is to something: those
@@ -139,14 +187,17 @@ class Obligations:
     model: Model
     axioms: tuple[Hypothesis, ...]
     properties: tuple[Hypothesis, ...]
-    tasks: tuple[Task, ...]
+    goals: tuple[Goal, ...]
     untouched: tuple[Obligation, ...]
     total: tuple[Symbol, ...]
     members: Mapping[Sort, tuple[Element, ...]] = field(repr=False)
+    source: Source = field(repr=False)
+    light: Light = field(repr=False)
 
-
-Generator: TypeAlias = Callable[[Container[str] | None], Obligations]
-"""Gives the obligations of all assertions, and of the properties with some names; None: of all."""
+    @property
+    def tasks(self) -> tuple[Task, ...]:
+        """The tasks of all goals but those that turn out to need no solver."""
+        return tuple(goal.task for goal in self.goals if not goal.task.is_unchanged)
 
 
 def obligations(
@@ -155,115 +206,185 @@ def obligations(
     facts: Iterable[Axiom] = (),
     *,
     lemmas: bool = True,
-    read: Model | None = None,
     only: Container[str] | None = None,
 ) -> Obligations:
     """Return everything to be shown so that all properties of `encoded` are inductive.
 
     `encoded` is `model` after `relationalise` (or `model` itself); the obligations name the
     actions of `model`. `facts` are the quorum facts that were proved. With `lemmas`, an action's
-    assertions are given to what it has to show besides them. `read` is what was encoded, if that
-    is not `model` but one with all its steps; see `counted` and `columns`. With `only`, the other
-    properties are hypotheses that the caller has proved.
+    assertions are given to what it has to show besides them. With `only`, the other properties are
+    hypotheses that the caller has proved.
     """
-    return generator(model, encoded, facts, lemmas=lemmas, read=read)(only)
+    return Generator(model, Encodings(model, model, encoded), facts, lemmas=lemmas)(only)
 
 
-def generator(
-    model: Model, encoded: Model, facts: Iterable[Axiom], *, lemmas: bool, read: Model | None
-) -> Generator:
-    """Return what gives the `obligations` for any value of `only`, and shares their common part."""
-    enums = members(encoded)
-    given = [one for a in (*encoded.axioms, *facts) for one in with_known_bases(encoded, a)]
-    totals = tuple(axioms_about_totals(model)) if uses_sums(model) else ()
-    axioms = tuple(hypothesis(axiom.name, axiom.formula, enums) for axiom in (*given, *totals))
-    if model.clocks is not None:  # true in every reachable state, whatever the handlers do
-        axioms += tuple(hypothesis(*named, enums) for named in model.clocks.invariants())
-    properties = tuple(hypothesis(p.name, p.formula, enums) for p in encoded.properties)
-    graphs = zip((read or model).symbols, encoded.symbols, strict=True)
-    total = (
-        *model.counters.values(),
-        *(after for before, after in graphs if before != after),
-    )
-    originals = {action.name: action for action in model.actions}
-    initial = Transition(None, encoded.initial, enums)
-    steps: list[tuple[Action, Transition, list[Task]]] = []
-    for action in encoded.actions:
-        step, asserted = Transition(action, action.updates, enums), []
-        for assertion in action.assertions:
-            obligation = Obligation("assertion", assertion.name, originals[action.name])
-            asserted.append(step.task(obligation, step.before(assertion.formula)))
-            if lemmas:
-                step.give(assertion.name, assertion.formula)
-        steps.append((action, step, asserted))
+class Encodings(NamedTuple):
+    """A model in three forms. Each has all steps of the one before, and actions of the same names.
 
-    def of(only: Container[str] | None) -> Obligations:
-        wanted = [p for p in encoded.properties if only is None or p.name in only]
+    The light encoding reads the `source`. The `direct` engine reads it with some of its tables as
+    `columns`. The other engines read that after `relationalise`.
+    """
+
+    source: Model
+    columns: Model
+    relational: Model
+
+
+class Generator:
+    """Gives the obligations of a `model` for some of its properties, and shares their common part."""
+
+    def __init__(
+        self, model: Model, forms: Encodings, facts: Iterable[Axiom], *, lemmas: bool
+    ) -> None:
+        encoded = self._encoded = forms.relational
+        enums = self._enums = members(encoded)
+        self._lemmas = lemmas
+        self._originals = {action.name: action for action in model.actions}
+        self._direct = _Direct(forms.columns, encoded) if model.sorts_of(ListSort) else None
+        self._steps: dict[tuple[str, int], Transition] = {}
+        given = [one for a in (*encoded.axioms, *facts) for one in with_known_bases(encoded, a)]
+        totals = tuple(axioms_about_totals(model)) if uses_sums(model) else ()
+        axioms = tuple(hypothesis(axiom.name, axiom.formula, enums) for axiom in (*given, *totals))
+        if model.clocks is not None:  # true in every reachable state, whatever the handlers do
+            axioms += tuple(hypothesis(*named, enums) for named in model.clocks.invariants())
+        properties = tuple(hypothesis(p.name, p.formula, enums) for p in encoded.properties)
+        if self._direct is not None:
+            properties = tuple(map(self._direct.hypothesis, properties))
+        graphs = zip(forms.columns.symbols, encoded.symbols, strict=True)
+        total = (*model.counters.values(), *(after for before, after in graphs if before != after))
+        source = Source(forms.source, encoded)
+        light = Light(source.model, axioms, source.properties)
+        self._common = Obligations(encoded, axioms, properties, (), (), total, enums, source, light)
+
+    def __call__(self, only: Container[str] | None) -> Obligations:
+        """Return the obligations of all assertions, and of some properties; None: of all."""
+        wanted = [p for p in self._encoded.properties if only is None or p.name in only]
         symbols = {p.name: symbols_of(p.formula) for p in wanted}
-        lifted = {p.name: lift_conditionals(_apart(p.formula)) for p in wanted}
-        tasks: list[Task] = []
+        source = self._common.source
+        goals: list[Goal] = []
         untouched: list[Obligation] = []
-        for property_ in wanted:
-            obligation = Obligation("initial", property_.name, None)
-            tasks.append(initial.task(obligation, initial.after(property_.formula)))
-        for action, step, asserted in steps:
-            tasks += asserted
-            for property_ in wanted:
-                obligation = Obligation("preserved", property_.name, originals[action.name])
-                after = None
-                if not step.updates.keys().isdisjoint(symbols[property_.name]):
-                    after = step.after(property_.formula)
-                if after is None or after == lifted[property_.name]:
+        for claim in wanted:
+            obligation = Obligation("initial", claim.name, None)
+            question = Question(None, source.model.initial, source.properties[claim.name])
+            encode = partial(self._after, obligation, None, claim.formula, ())
+            goals.append(Goal(obligation, question, False, (), encode))
+        for action in self._encoded.actions:
+            original, plain = self._originals[action.name], source.actions[action.name]
+            given: tuple[str, ...] = ()
+            assumed: tuple[Term, ...] = ()
+            for assertion, stated in zip(action.assertions, plain.assertions, strict=True):
+                obligation = Obligation("assertion", assertion.name, original)
+                question = Question(plain, (), stated.formula, assumed)
+                encode = partial(self._before, obligation, action, assertion.formula, given)
+                goals.append(Goal(obligation, question, True, given, encode))
+                if self._lemmas:
+                    given += (assertion.name,)
+                    assumed += (stated.formula,)
+            changed = action.changed
+            for claim in wanted:
+                obligation = Obligation("preserved", claim.name, original)
+                if changed.isdisjoint(symbols[claim.name]):
                     untouched.append(obligation)
-                else:
-                    tasks.append(step.task(obligation, after))
-        work = Obligations(encoded, axioms, properties, (*tasks,), (*untouched,), total, enums)
-        return _with_sources(read or model, work) if model.sorts_of(ListSort) else work
+                    continue
+                question = Question(plain, plain.updates, source.properties[claim.name], assumed)
+                encode = partial(self._after, obligation, action, claim.formula, given)
+                goals.append(Goal(obligation, question, True, given, encode))
+        return replace(self._common, goals=tuple(goals), untouched=tuple(untouched))
 
-    return of
+    def _step(self, action: Action | None, given: int) -> Transition:
+        """Return the start, or an action with so many of its first assertions given."""
+        key = "" if action is None else action.name, given
+        if key not in self._steps:
+            if action is None:
+                step = Transition(None, self._encoded.initial, self._enums)
+            elif not given:
+                step = Transition(action, action.updates, self._enums)
+            else:
+                step = copy(self._step(action, given - 1))
+                step.give(action.assertions[given - 1].name, action.assertions[given - 1].formula)
+            self._steps[key] = step
+        return self._steps[key]
+
+    def _before(self, obligation: Obligation, action: Action, formula: Term, given: Sized) -> Task:
+        step = self._step(action, len(given))
+        task = step.task(obligation, step.before(formula))
+        return task if self._direct is None else self._direct.task(task)
+
+    def _after(
+        self, obligation: Obligation, action: Action | None, formula: Term, given: Sized
+    ) -> Task:
+        step = self._step(action, len(given))
+        after = step.after(formula)
+        task = step.task(obligation, after)
+        if action is not None and after == lift_conditionals(_apart(formula)):
+            return replace(task, is_unchanged=True)
+        return task if self._direct is None else self._direct.task(task)
 
 
-def _with_sources(model: Model, work: Obligations) -> Obligations:
-    """Add the formulas of the model itself to the properties and tasks, where there are any."""
-    own = frozenset(model.symbols)
-    sources = {p.name: p.formula for p in work.model.properties if symbols_of(p.formula) <= own}
-    sources |= {p.name: p.formula for p in model.properties}
-    # The names of assertions have line numbers, which are not to be in the keys of the cache.
-    steps = {action.name: structs.replace(action, assertions=()) for action in model.actions}
-    asserted = {action.name: action.assertions for action in model.actions}
+class _Direct:
+    """Adds the formulas of a model with lists to hypotheses and tasks, for the `direct` engine."""
 
-    def asked(task: Task) -> Task:
-        action, name = task.obligation.action, task.obligation.name
-        assertions = asserted[action.name] if action is not None else ()
+    def __init__(self, model: Model, encoded: Model) -> None:
+        own = frozenset(model.symbols)
+        self._model = model
+        self._actions = {action.name: action for action in model.actions}
+        self._sources = {
+            p.name: p.formula for p in encoded.properties if symbols_of(p.formula) <= own
+        }
+        self._sources |= {p.name: p.formula for p in model.properties}
+
+    def hypothesis(self, one: Hypothesis) -> Hypothesis:
+        return replace(one, source=self._sources.get(one.name))
+
+    def task(self, task: Task) -> Task:
+        name, action = task.obligation.name, task.obligation.action
+        action = action and self._actions[action.name]
+        assertions = action.assertions if action is not None else ()
         assumed = tuple(a.formula for a in assertions[: len(task.given)])
-        action = action and steps[action.name]
+        # The names of assertions have line numbers, which are not to be in the keys of the cache.
+        action = action and structs.replace(action, assertions=())
         if task.obligation.kind == "assertion":
             goal = conjunction(a.formula for a in assertions if a.name == name)
             return replace(task, question=Question(action, (), goal, assumed))
-        if name not in sources:
+        if name not in self._sources:
             return task
-        updates = model.initial if action is None else action.updates
-        return replace(task, question=Question(action, updates, sources[name], assumed))
-
-    properties = tuple(replace(h, source=sources.get(h.name)) for h in work.properties)
-    return replace(work, properties=properties, tasks=tuple(map(asked, work.tasks)))
+        updates = self._model.initial if action is None else action.updates
+        return replace(task, question=Question(action, updates, self._sources[name], assumed))
 
 
-def exclusion(work: Obligations, action: Action) -> Task:
-    """Return the task to show that the properties exclude the guard of `action` (encoded)."""
-    step = Transition(action, action.updates, work.members)
-    return step.task(Obligation("assertion", "never", action), FALSE)
+def exclusion(work: Obligations, action: Action) -> Goal:
+    """Return the goal to show that the properties exclude the guard of `action` (encoded)."""
+    obligation = Obligation("assertion", "never", action)
+
+    def encode() -> Task:
+        return Transition(action, action.updates, work.members).task(obligation, FALSE)
+
+    return Goal(obligation, Question(work.source.actions[action.name], (), FALSE), True, (), encode)
 
 
 def consequence(work: Obligations, name: str) -> Obligations:
     """Return the work of showing that a property follows from the others, without a step."""
-    formula = next(p.formula for p in work.model.properties if p.name == name)
-    step = Transition(None, (), work.members)
-    task = step.task(Obligation("assertion", name, None), step.before(formula))
-    if (source := next(p.source for p in work.properties if p.name == name)) is not None:
-        task = replace(task, question=Question(None, (), source))
+    obligation = Obligation("assertion", name, None)
+
+    def encode() -> Task:
+        formula = next(p.formula for p in work.model.properties if p.name == name)
+        step = Transition(None, (), work.members)
+        task = replace(step.task(obligation, step.before(formula)), inductive=True)
+        if (source := next(p.source for p in work.properties if p.name == name)) is not None:
+            task = replace(task, question=Question(None, (), source))
+        return task
+
+    goal = Goal(obligation, Question(None, (), work.source.properties[name]), True, (), encode)
     others = tuple(p for p in work.properties if p.name != name)
-    return replace(work, properties=others, tasks=(replace(task, inductive=True),), untouched=())
+    return replace(work, properties=others, goals=(goal,), untouched=())
+
+
+def contradiction(work: Obligations) -> Obligations:
+    """Return the work of showing that the axioms alone are contradictory."""
+    obligation = Obligation("assertion", "axioms", None)
+    task = Task(obligation, (), False, "", frozenset())
+    goal = Goal(obligation, Question(None, (), FALSE), False, (), lambda: task)
+    return replace(work, goals=(goal,), untouched=())
 
 
 def hypothesis(name: str, formula: Term, enums: Mapping[Sort, tuple[Element, ...]]) -> Hypothesis:

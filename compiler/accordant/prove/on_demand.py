@@ -1,7 +1,11 @@
 """Houdini on demand: proving some claims with those candidate lemmas that their proofs need.
 
-An obligation is tried with ever more of the candidates. Those in its unsat core become claims too.
-A candidate with an obligation that fails is dropped, and the proofs that used it are made again.
+An obligation is tried with the candidates assumed. Those in its unsat core become claims too. A
+candidate with an obligation that fails is dropped, and the proofs that used it are made again.
+
+The work goes breadth first, by `Pass`. No obligation enters a pass while another waits for an
+earlier one. So within a second or two, each obligation of the claims is known to hold if some
+candidates do, to fail with all of them, or to be hard.
 
 The result is no verdict. The proofs go into the cache, where the verification of the model with the
 needed candidates finds them.
@@ -9,28 +13,46 @@ needed candidates finds them.
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence, Set
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence, Set
+from enum import IntEnum
+from functools import cached_property, partial
+from typing import TYPE_CHECKING, Final, Literal, TypeAlias
 
 from accordant.cache import Cache
 from accordant.deadline import Deadline, meter
 from accordant.model.system import Axiom, Model
 from accordant.prove.assumed import generator_of
 from accordant.prove.cache_keys import Seals
-from accordant.prove.obligations import Task, total_digest
-from accordant.prove.prover import Prover
+from accordant.prove.obligations import Goal, total_digest
 from accordant.prove.solve import closure
 from accordant.prove.theory import Effort, Theory
-from accordant.verdict import Obligation
+from accordant.verdict import Key, Obligation
+
+if TYPE_CHECKING:
+    from accordant.prove.prover import Prover
 
 Offers = Callable[[Obligation], Iterable[Set[str]]]
 """Gives the candidates for an obligation, in groups: the most reliable ones first."""
 
-_MANY = 100
+_Attempt: TypeAlias = Callable[[Set[str]], frozenset[str] | None]
+"""Tries one goal with some candidates. It gives the names of what a proof uses, or None."""
+
+_Result: TypeAlias = frozenset[str] | Literal["fails", "open"]
+"""The names of what a proof uses; or that no candidates help; or that a later pass must decide."""
+
+_MANY: Final = 100
 """Among more candidates than this, no others are tried in place of those in a core."""
 
-_AFTER_FAILURE = 4.0
+_AFTER_FAILURE: Final = 4.0
 """Once a required claim has failed, as much work is left as was done, and at least this."""
+
+
+class Pass(IntEnum):
+    """How an obligation is tried: in the light encoding, or by the prover with some effort."""
+
+    LIGHT = 1
+    BRIEF = 2
+    QUICK = 3
 
 
 class OnDemand:
@@ -48,182 +70,265 @@ class OnDemand:
         offers: Offers,
         cache: Cache,
         seed: int,
+        first: Container[Key] = (),
     ) -> None:
-        self._generate = generator_of(model, facts, counted=True)
-        self._work = self._generate(())
-        theory = Theory.of(self._work)
-        self._prover, self._seal = Prover(theory, seed), Seals(theory).of
+        """The obligations of `first` come first in each pass."""
+        self._work = generator_of(model, facts, counted=True)(None)
+        self._light = self._work.light
         self._candidates = {name: position for position, name in enumerate(candidates, 1)}
-        self._offers, self._cache = offers, cache
-        self._hypotheses = {hypothesis.name: hypothesis for hypothesis in theory.properties}
-        self._named: dict[str, set[str]] = {}
-        for hypothesis in theory.properties:
-            self._named.setdefault(hypothesis.digest, set()).add(hypothesis.name)
-        self._always = {*(a.digest for a in theory.axioms), *map(total_digest, theory.total)}
-        self._digests: set[str] | None = None
-        self._tasks: dict[str, list[Task]] = {}
-        for task in self._work.tasks:
-            self._tasks.setdefault(task.obligation.name, []).append(task)
-        self._uses: dict[str, dict[int, frozenset[str]]] = {}
-        """What each proof of a claim depends on, by the position of its task."""
-        self._used: dict[str, dict[str, None]] = {}
-        """What all proofs of a claim depend on, in the order in which they were made."""
-        self._agenda: tuple[deque[str], set[str]] | None = None
-        """The claims that may have open tasks, and all needed ones; None if they have changed."""
+        self._offers = offers
+        self._cache = cache
+        self._seed = seed
+        self._first = first
+        self._properties = frozenset(one.name for one in self._work.properties)
+        self._goals: dict[str, list[Goal]] = {}
+        for goal in self._work.goals:
+            self._goals.setdefault(goal.obligation.name, []).append(goal)
+        self._uses: dict[Goal, frozenset[str]] = {}
+        """The claims that each proof depends on. A goal that has failed depends on none."""
+        self._passes: dict[Goal, Pass] = {}
         self._ended = False
         self.dropped: set[str] = set()
         self.failed: list[Obligation] = []
 
     def select(
-        self, roots: Sequence[str], deadline: Deadline, progress: Callable[[str], None]
+        self,
+        roots: Sequence[str],
+        deadline: Deadline,
+        progress: Callable[[str], None],
+        after_failure: float = _AFTER_FAILURE,
     ) -> set[str]:
         """Prove some claims as far as possible; return the needed candidates that are proved."""
         start = meter().done
-        self._agenda = None
-        while deadline.remaining > 0 and (found := self._next(roots)) is not None:
-            name, position, needed = found
-            task = self._tasks[name][position]
-            progress("selecting the derived lemmas that the proof needs")
-            uses = self._prove(task, needed, deadline)
-            if uses is None and name in self._candidates:
-                self._drop(name)
-                continue
-            if uses is None:
-                deadline = deadline.after_work(max(_AFTER_FAILURE, meter().done - start))
-                self.failed.append(task.obligation)
-            self._uses.setdefault(name, {})[position] = uses or frozenset()
-            used = self._used.setdefault(name, {})
-            if uses and not used.keys() >= uses:
-                used.update(dict.fromkeys(sorted(uses)))
-                self._agenda = None
+        limit = deadline  # of the prover. Light attempts cost so little that they all take place.
+        self._ended = False
+        while not self._ended:
+            needed = self._needed(roots)
+            due, goals = self._due(needed)
+            self._ended = not goals
+            end = deadline if due is Pass.LIGHT else limit
+            for goal in goals:
+                name = goal.obligation.name
+                if name in self.dropped:
+                    continue
+                progress("selecting the derived lemmas that the proof needs")
+                result = self._prove(goal, due, needed, end)
+                if isinstance(result, frozenset):
+                    self._uses[goal] = result
+                    needed.update(dict.fromkeys(sorted(result)))
+                elif end.remaining <= 0:  # the attempt was cut short, so its failure means nothing
+                    return self._proved(roots)
+                elif result == "open":
+                    self._passes[goal] = Pass(due + 1)
+                elif name in self._candidates:
+                    self._drop(name)
+                    if due is not Pass.LIGHT:
+                        break  # the claims that used it come first
+                else:
+                    limit = limit.after_work(max(after_failure, meter().done - start))
+                    end = deadline if due is Pass.LIGHT else limit
+                    self._uses[goal] = frozenset()
+                    self.failed.append(goal.obligation)
         return self._proved(roots)
 
     def require(self, names: Set[str]) -> None:
         """Treat some dropped candidates as claims that have to be proved, and that may be used."""
         self.dropped -= names
-        self._digests = None
         self._candidates = {n: at for n, at in self._candidates.items() if n not in names}
 
     @property
+    def has_ended(self) -> bool:
+        """Whether each obligation of the claims is proved from proved candidates, or has failed."""
+        return self._ended
+
+    @property
     def is_complete(self) -> bool:
-        """Whether nothing has failed, and all claims that were begun are proved or dropped."""
+        """Whether the claims are proved."""
         return not self.failed and self._ended
 
-    def _next(self, roots: Sequence[str]) -> tuple[str, int, Collection[str]] | None:
-        """Return an open task and all needed claims. Candidates come first, since they may fail."""
-        if self._agenda is None:
-            self._agenda = self._needed(roots)
-        waiting, needed = self._agenda
-        while waiting:
-            done = self._uses.get(waiting[0], {})
-            if len(done) < len(tasks := self._tasks_of(waiting[0])):
-                self._ended = False
-                return waiting[0], next(n for n in range(len(tasks)) if n not in done), needed
-            waiting.popleft()
-        self._ended = True
-        return None
+    # --- the agenda ---------------------------------------------------------------------------
 
-    def _needed(self, roots: Sequence[str]) -> tuple[deque[str], set[str]]:
-        """Return the claims that the roots depend on: in the order to prove them, and as a set."""
+    def _needed(self, roots: Sequence[str]) -> dict[str, None]:
+        """Return the roots and the claims that their proofs so far depend on, the nearest first."""
         order = [*roots]
-        needed = {*roots}
+        needed = dict.fromkeys(roots)
         for name in order:
-            for used in self._used.get(name, ()):
-                if used not in needed:
-                    needed.add(used)
-                    order.append(used)
-        lemmas = (name for name in reversed(order) if name in self._candidates)
-        return deque((*lemmas, *(name for name in order if name not in self._candidates))), needed
+            for goal in self._goals.get(name, ()):
+                new = sorted(self._uses.get(goal, frozenset()).difference(needed))
+                needed.update(dict.fromkeys(new))
+                order += new
+        return needed
 
-    def _tasks_of(self, name: str) -> list[Task]:
-        if name not in self._tasks:
-            tasks = self._generate((name,)).tasks
-            self._tasks[name] = [task for task in tasks if task.obligation.name == name]
-        return self._tasks[name]
+    def _due(self, needed: Iterable[str]) -> tuple[Pass, list[Goal]]:
+        """Return the earliest pass for which goals of some claims wait, and these goals.
+
+        The claims get their brief attempts first. In the last pass the candidates come first, the
+        latest ones leading: a long proof of a claim is wasted if a lemma in it is dropped.
+        """
+        goals = [g for name in needed for g in self._goals.get(name, ()) if g not in self._uses]
+        due = min((self._passes.get(goal, Pass.LIGHT) for goal in goals), default=Pass.LIGHT)
+        goals = [goal for goal in goals if self._passes.get(goal, Pass.LIGHT) is due]
+        lemmas = [goal for goal in goals if goal.obligation.name in self._candidates]
+        claims = [goal for goal in goals if goal.obligation.name not in self._candidates]
+        claims.sort(key=lambda goal: goal.obligation.key not in self._first)
+        if due is Pass.QUICK:
+            return due, (lemmas[::-1] or claims)[:1]
+        return due, claims or lemmas
 
     def _drop(self, name: str) -> None:
         self.dropped.add(name)
-        self._digests = None
-        self._agenda = None
-        for user in [user for user, used in self._used.items() if name in used]:
-            kept = {n: uses for n, uses in self._uses[user].items() if name not in uses}
-            self._uses[user] = kept
-            self._used[user] = dict.fromkeys(n for uses in kept.values() for n in sorted(uses))
+        for goal in [goal for goal, uses in self._uses.items() if name in uses]:
+            del self._uses[goal]
+            self._passes.pop(goal, None)
 
     def _proved(self, roots: Sequence[str]) -> set[str]:
         """Return the candidates that the roots use, and whose proofs use no unproved candidate."""
-        depends = {name: set[str]().union(*own.values()) for name, own in self._uses.items()}
-        needed = closure({*roots}, depends) & self._candidates.keys()
-        open_ = {n for n in needed if len(self._uses.get(n, ())) < len(self._tasks_of(n))}
-        among = {name: depends.get(name, set()) & needed for name in needed}
-        return {name for name in needed if open_.isdisjoint(closure({name}, among))}
+        needed = self._needed(roots).keys() & self._candidates.keys()
+        goals = {name: self._goals.get(name, []) for name in needed}
+        open_ = {name for name in needed if any(goal not in self._uses for goal in goals[name])}
+        depends = {
+            name: needed & set[str]().union(*(self._uses.get(goal, ()) for goal in goals[name]))
+            for name in needed
+        }
+        return {name for name in needed if open_.isdisjoint(closure({name}, depends))}
 
-    def _prove(
-        self, task: Task, needed: Collection[str], deadline: Deadline
-    ) -> frozenset[str] | None:
-        """Return the names of the claims that a proof of a task uses; None if there is none."""
-        given = self._candidates.keys() & needed
-        digests = self._usable() if task.inductive else self._always
-        core = self._cache.find(task.digest, digests, self._seal(task))
-        for offered, effort in self._attempts(task, given) if core is None else ():
-            if (core := self._attempt(task, given | offered, effort, deadline)) is not None:
-                core = self._shrunk(task, core, given, offered, deadline)
-                self._cache.store(task.digest, core, self._seal(task))
-                break
-        return None if core is None else frozenset((*self._names(core, given), *task.given))
+    # --- one goal -----------------------------------------------------------------------------
 
-    def _usable(self) -> Set[str]:
-        """Return the digests of the axioms, and of the properties that are not dropped."""
-        if self._digests is None:
-            names = self._hypotheses.keys() - self.dropped
-            self._digests = self._always.union(self._hypotheses[name].digest for name in names)
-        return self._digests
+    def _prove(self, goal: Goal, due: Pass, needed: Iterable[str], end: Deadline) -> _Result:
+        """Try a goal in one pass. Candidates that are `needed` anyway cost nothing."""
+        given = (self._candidates.keys() & set(needed)) - self.dropped
+        result: _Result
+        if due is Pass.LIGHT:
+            result = self._lightly(goal, given, end)
+        elif (stored := self._stored(goal, given)) is not None:
+            result = stored
+        else:
+            result = self._by_prover(goal, given, due, end)
+        if isinstance(result, frozenset):
+            return (result & self._properties).union(goal.given)
+        return result
 
-    def _attempts(self, task: Task, given: Set[str]) -> Iterator[tuple[set[str], Effort]]:
-        """Yield ever more candidates besides the `given` ones, each time with an effort."""
+    def _lightly(self, goal: Goal, given: Set[str], end: Deadline) -> _Result:
+        light, cache = self._light, self._cache
+        written = self._properties - self._candidates.keys()
+        usable = self._properties - self.dropped
+        if (core := light.cached(goal, usable, cache)) is not None:
+            return core
+        if light.was_hard(goal, cache) and (core := self._stored(goal, given)) is not None:
+            return core
+
+        def attempt(candidates: Set[str]) -> frozenset[str] | None:
+            return light.attempt(goal, written | candidates, end)
+
+        # Most obligations need only their own property, and no later attempt is as cheap.
+        core = light.attempt(goal, usable & {goal.obligation.name}, end)
+        if core is None and light.is_worthwhile:
+            core = self._with_fewest(goal, given, attempt)
+        if core is None:
+            status, core = light.prove(goal, usable, end)
+            is_false = status == "probably sat" and goal.obligation.name in self._candidates
+            if status != "unsat":
+                return "fails" if status == "sat" or is_false else "open"
+            core = self._shrunk(goal, core, given, usable - written - given, attempt)
+        light.store(goal, core, cache)
+        return core
+
+    def _by_prover(self, goal: Goal, given: Set[str], due: Pass, end: Deadline) -> _Result:
+        cores: dict[frozenset[str], frozenset[str]] = {}  # their digests, by their names
+
+        def attempt(effort: Effort, candidates: Set[str]) -> frozenset[str] | None:
+            without = frozenset(self._candidates.keys() - candidates)
+            finding = self._prover.prove(goal.task, effort, (), end, without)
+            if finding.status != "unsat":
+                return None
+            cores[names := self._names(finding.core, given)] = finding.core
+            return names
+
+        briefly = partial(attempt, "brief")
+        if due is Pass.BRIEF:
+            if (core := attempt("alone", given)) is None:
+                core = self._with_fewest(goal, given, briefly)
+        else:
+            live = self._candidates.keys() - self.dropped
+            if (core := attempt("quick", live)) is not None:
+                core = self._shrunk(goal, core, given, live - given, briefly)
+        if core is None:
+            return "open" if due is Pass.BRIEF else "fails"
+        self._cache.store(goal.task.digest, cores[core], self._seals.of(goal.task))
+        self._light.note_hard(goal, self._cache)
+        return core
+
+    def _with_fewest(self, goal: Goal, given: Set[str], attempt: _Attempt) -> frozenset[str] | None:
+        """Return a proof with the `given` candidates, and as few of the nearest others as will do."""
+        for offered in self._offered(goal, given):
+            if (core := attempt(given | offered)) is not None:
+                return self._shrunk(goal, core, given, offered, attempt)
+        return None
+
+    def _offered(self, goal: Goal, given: Set[str]) -> Iterator[set[str]]:
+        """Yield ever more of the candidates that are near a goal, besides the `given` ones."""
         offered: set[str] = set()
-        yield offered, "alone"
-        yield offered, "brief"
-        others = self._candidates.keys() - given - self.dropped if task.inductive else set()
-        for group in self._offers(task.obligation):
-            if near := {n for n in (others & group) - offered if self._distance(task, n) <= 1}:
+        yield offered
+        others = self._candidates.keys() - given - self.dropped if goal.inductive else set()
+        for group in self._offers(goal.obligation):
+            new = (others & group) - offered
+            if near := {name for name in new if self._light.distance(goal, name) <= 1}:
                 offered = offered | near
-                yield offered, "brief"
-        yield others, "quick"
-
-    def _distance(self, task: Task, name: str) -> int:
-        """Return how many variables a property reads that a task does not."""
-        return sum(symbol.mutable for symbol in self._hypotheses[name].symbols - task.symbols)
-
-    def _attempt(
-        self, task: Task, given: Set[str], effort: Effort, deadline: Deadline
-    ) -> frozenset[str] | None:
-        without = frozenset(self._candidates.keys() - given)
-        finding = self._prover.prove(task, effort, (), deadline, without)
-        return finding.core if finding.status == "unsat" else None
+                yield offered
 
     def _shrunk(
-        self, task: Task, core: frozenset[str], given: Set[str], offered: Set[str], end: Deadline
+        self,
+        goal: Goal,
+        core: frozenset[str],
+        given: Set[str],
+        offered: Set[str],
+        attempt: _Attempt,
     ) -> frozenset[str]:
         """Return a core in which each new candidate is replaced by cheaper ones, if it can be."""
         kept = {*given}
-        prices = {name: (self._distance(task, name), self._candidates[name]) for name in offered}
-        while new := (self._names(core, kept) & offered) - kept:
+        prices = {n: (self._light.distance(goal, n), self._candidates[n]) for n in offered}
+        while new := (core & offered) - kept:
             last = max(new, key=prices.__getitem__)
             earlier = {name for name in offered if prices[name] < prices[last]}
             if len(offered) > _MANY:
                 earlier &= new
-            if not earlier or not (found := self._attempt(task, kept | earlier, "brief", end)):
+            if not earlier or (found := attempt(kept | earlier)) is None:
                 kept.add(last)
             else:
                 core = found
         return core
 
-    def _names(self, core: Set[str], given: Set[str]) -> set[str]:
+    # --- the prover, whose cores are digests --------------------------------------------------
+
+    @cached_property
+    def _prover(self) -> Prover:
+        from accordant.prove.prover import Prover  # loads Z3
+
+        return Prover(Theory.of(self._work), self._seed)
+
+    @cached_property
+    def _seals(self) -> Seals:
+        return Seals(Theory.of(self._work))
+
+    def _stored(self, goal: Goal, given: Set[str]) -> frozenset[str] | None:
+        """Return what the prover's stored proof of a goal uses, if there is one."""
+        task, work = goal.task, self._work
+        if task.is_unchanged:
+            return frozenset()
+        digests = {*(axiom.digest for axiom in work.axioms), *map(total_digest, work.total)}
+        if task.inductive:
+            digests.update(one.digest for one in work.properties if one.name not in self.dropped)
+        core = self._cache.find(task.digest, digests, self._seals.of(task))
+        return None if core is None else self._names(core, given)
+
+    def _names(self, core: Set[str], given: Set[str]) -> frozenset[str]:
         """Return the properties of a core. Of equal ones, one that is needed anyway is taken."""
 
         def price(name: str) -> int:
             return 0 if name in given else self._candidates.get(name, -1)
 
-        same = (self._named.get(digest, set()) - self.dropped for digest in core)
-        return {min(sorted(names), key=price) for names in same if names}
+        same: dict[str, list[str]] = {}
+        for one in self._work.properties:
+            if one.digest in core and one.name not in self.dropped:
+                same.setdefault(one.digest, []).append(one.name)
+        return frozenset(min(sorted(names), key=price) for names in same.values())

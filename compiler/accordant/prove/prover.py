@@ -21,13 +21,14 @@ from typing import Final, Literal, assert_never
 from accordant.deadline import Deadline
 from accordant.model.term import INT, is_nonlinear, subterms
 from accordant.prove.attempts import LONG, SHORT, TABLES, Attempt
-from accordant.prove.engines import LONGEST, Counts, Engines
+from accordant.prove.engines import LONGEST, Counts, Engines, Outcome
 from accordant.prove.obligations import Task, has_integers, opened
 from accordant.prove.parts import Parts
 from accordant.prove.repeated_goals import RepeatedGoals
 from accordant.prove.selection import Hypotheses, Selector
 from accordant.prove.sum_lemmas import Depth
 from accordant.prove.theory import Effort as Effort
+from accordant.prove.theory import Failures
 from accordant.prove.theory import Finding as Finding
 from accordant.prove.theory import Theory as Theory
 from accordant.prove.without_maps import FirstOrder
@@ -99,26 +100,29 @@ class Prover:
         near: Iterable[frozenset[str]],
         deadline: Deadline,
         without: frozenset[str] = frozenset(),
+        failed: Failures | None = None,
     ) -> Finding:
         """Try to prove `task` until `deadline`, `without` the properties of some names.
 
         `near` are cores of earlier proofs of the same formulas, possibly with other hypotheses.
+        Attempts that fail are added to `failed`, so that a later call continues after them.
         """
+        failed = {} if failed is None else failed
         if task.obligation.name not in without:
             alone = partial(self.prove, effort="alone", near=(), deadline=deadline, without=without)
             if (shared := self._goals.proof(task, alone)) is not None:
                 return shared
         start, cores = time.monotonic(), tuple(near)
         if (smaller := self._for_parts(task)) is not None:
-            found = smaller.prove(task, effort, cores, deadline, without)
+            found = smaller.prove(task, effort, cores, deadline, without, failed)
             if found.status in ("unsat", "late") or effort in _GUESSES:
                 return found
         if self._without_maps and (part := self._without_maps[0].task(task)):
-            found = self._without_maps[1].prove(part, effort, cores, deadline, without)
+            found = self._without_maps[1].prove(part, effort, cores, deadline, without, failed)
             if found.status == "unsat":
                 return found
         for left_out in dict.fromkeys((self._selector.unhinted(task), frozenset[str]())):
-            found = self._prove(task, effort, cores, left_out, without, deadline)
+            found = self._prove(task, effort, cores, left_out, without, deadline, failed)
             if found.status in ("unsat", "late"):
                 break
         return replace(found, seconds=time.monotonic() - start)
@@ -131,6 +135,7 @@ class Prover:
         left_out: frozenset[str],
         without: frozenset[str],
         deadline: Deadline,
+        failed: Failures,
     ) -> Finding:
         usable = tuple(h for h in self._selector.usable(task, without) if h.name not in left_out)
         table, engines = self.table(task), self._engines
@@ -176,10 +181,15 @@ class Prover:
             if key in made and attempt.engine != "direct":
                 continue  # two selections have given the same hypotheses
             made.add(key)
-            outcome = engines.run(task, hypotheses, attempt, left)
+            if (known := failed.get((table, key))) is not None:
+                outcome = Outcome(known[0], why=known[1])
+            else:
+                outcome = engines.run(task, hypotheses, attempt, left)
             if outcome.status == "unsat":
                 self._remember(_action(task), attempt)
                 return Finding("unsat", outcome.core, "", 0.0)
+            if not attempt.split:  # the choice of later rows depends on the steps of such a one
+                failed[table, key] = outcome.status, outcome.why
             if attempt.engine != "z3" and not model_based:
                 continue  # E-matching assumes less than is known
             if outcome.status == "sat" and engines.collections:

@@ -1,12 +1,19 @@
-"""Schedules the tasks of a model: each is answered from the cache, in this process or by a worker.
+"""Schedules the goals of a model, breadth first.
 
-What is tried for one task is in `attempts`. This module does not import Z3, so a run that is
-answered from the cache never loads it.
+A few hard obligations must not starve the easy ones, so the work goes in passes:
 
-Budgets count the solver's steps, and each attempt has a solver and a context of its own. So for one
-seed the result does not depend on the load of the machine, and hardly on the number of jobs. Each
-process translates a formula once, and the orientation of an equation may depend on what it has
-translated before; a proof may then use other hypotheses.
+1. Each goal is looked up in the cache.
+2. Each other one gets a few milliseconds in the `light` encoding.
+3. Each one that is left gets the first rows of `attempts`, for a moment.
+4. Only then does any get the remaining rows.
+
+The last two passes run in this process or in workers. This module does not import Z3, so a run that
+is answered from the cache never loads it.
+
+Budgets count the solver's steps. So for one seed the result does not depend on the load of the
+machine, and hardly on the number of jobs. Each process translates a formula once, and the
+orientation of an equation may depend on what it has translated before; a proof may then use other
+hypotheses.
 """
 
 from __future__ import annotations
@@ -14,26 +21,27 @@ from __future__ import annotations
 import math
 import time
 from collections import deque
-from collections.abc import Callable, Generator, Iterator, Mapping, Sequence, Set
+from collections.abc import Callable, Container, Generator, Iterator, Mapping, Sequence, Set
 from contextlib import closing
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, TypeAlias, Union
+from functools import cached_property
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias, Union
 
 from accordant_common.workers.local import Processes
 from accordant_common.workers.pool import Job, Lost, Piece, WorkerPool
 
-from accordant.cache import Cache
+from accordant.cache import Cache, RunCache
 from accordant.deadline import Deadline, meter
 from accordant.prove.cache_keys import Seals
-from accordant.prove.obligations import Obligations, Task, total_digest
-from accordant.prove.theory import Theory
-from accordant.verdict import Obligation, Proved, Unknown
+from accordant.prove.obligations import Goal, Obligations, total_digest
+from accordant.prove.theory import Effort, Failures, Finding, Theory
+from accordant.verdict import Key, Obligation, Proved, Unknown
 
 if TYPE_CHECKING:
-    from accordant.prove.prover import Effort, Finding
-    from accordant.prove.worker import Setup
+    from accordant.prove.prover import Prover
+    from accordant.prove.worker import Question
 
-_FEW = 6  # tasks that are not worth starting processes for
+_FEW = 6  # goals that are not worth starting processes for
 
 _ALONE = 0.4
 """Seconds of work in this process before others are started, which takes about as long: many
@@ -54,17 +62,30 @@ class Failed:
 Outcome: TypeAlias = Union[Proved, Failed, Unknown]
 
 NOT_ASKED: Final = Unknown("skipped, because another obligation is not proved")
-"""What is known of the other tasks after the first failure, where one is enough."""
+"""What is known of the other goals after the first failure, where one is enough."""
+
+POSTPONED: Final = Unknown("the solver's first attempts did not decide it")
+"""What is known of a goal that has got only those, since others have used up the patience."""
+
+_BRIEF_WORK: Final = 0.15
+"""The work after which no further attempt at a goal begins in the third pass."""
+
+_CONTINUED: Final = ("short only", "long only")
+"""The efforts that follow a failed one. The light encoding has been tried by then."""
+
+_LATE: Final = Finding("late", frozenset(), "out of time", 0.0)
+
+_STATE: Final = "the solver found a state in which it fails"
 
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """The result of one task. `core`: the names of the axioms and properties it used.
+    """The result of one goal. `core`: the names of the axioms and properties it used.
 
     A `corollary` derives the property from these in one state.
     """
 
-    task: Task
+    goal: Goal
     outcome: Outcome
     core: tuple[str, ...]
     seconds: float
@@ -73,12 +94,12 @@ class Answer:
     @property
     def obligation(self) -> Obligation:
         """The obligation."""
-        return self.task.obligation
+        return self.goal.obligation
 
     @property
     def depends_on(self) -> frozenset[str]:
         """The names of all that must be proved for the proof to count: assertions as well."""
-        return frozenset((*self.core, *self.task.given))
+        return frozenset((*self.core, *self.goal.given))
 
 
 def dependencies(answers: Sequence[Answer]) -> dict[str, set[str]]:
@@ -114,172 +135,237 @@ def solve(
     pool: WorkerPool | None = None,
     most: float = math.inf,
     spare: float = 0.0,
+    patience: float = math.inf,
+    first: Container[Key] = (),
+    light: bool = True,
 ) -> list[Answer]:
-    """Prove the tasks of `work`; return an answer for each, in their order.
+    """Prove the goals of `work`; return an answer for each, in their order.
 
     `timeout` is in seconds, for all of them; what is not answered by then is `Unknown`. `jobs` is
-    how many solvers run at once. `on_result` is called in this thread with each answer as it
-    comes. `effort`: `short` gives up early, so that a false obligation is soon left to the
-    search for a counterexample; for what that search leaves open, ask again with `long` and
-    `dataclasses.replace(work, tasks=…)`. `quick` gives up sooner still, where nothing is lost by
-    it. `first_failure`: once a task is not proved, and the failed attempts in this process have
-    used the `spare` work, the others are `Unknown`, since they are not asked. `fails_once`: the
-    others of the same property are not asked. `pool`: who solves, in place of `jobs` processes
-    here. `most`: the work after which this process begins no further attempt. On an exception,
-    `KeyboardInterrupt` among them, no process is left behind.
+    how many solvers run at once. `pool`: who solves, in place of `jobs` processes here. `on_result`
+    is called in this thread with each answer as it comes. On an exception, `KeyboardInterrupt`
+    among them, no process is left behind.
+
+    `effort`: `short` gives up early, so that a false obligation is soon left to the search for a
+    counterexample; for what that search leaves open, ask again with `long` and
+    `dataclasses.replace(work, goals=…)`. `quick` gives up sooner still, where nothing is lost by it.
+
+    These options end the work early:
+
+    - `first_failure`: once the failed goals have used the `spare` work, no other is asked.
+    - `fails_once`: once a goal has failed, the others of its property are not asked.
+    - `patience`: once the failed goals have used so much work, the fourth pass ends.
+    - `most`: the work after which this process begins no further attempt.
+
+    The goals of `first` come first in each pass. Without `light`, the second pass is left out.
     """
-    deadline = time.monotonic() + timeout
-    answers: dict[int, Answer] = {}
-    open_tasks: list[int] = []
-    names = _names(work)
-    axioms = frozenset(axiom.digest for axiom in work.axioms)
-    properties = frozenset(property_.digest for property_ in work.properties)
-    total = frozenset(total_digest(symbol) for symbol in work.total)
-    initial = axioms | total
-    inductive = initial | properties
-    seal = Seals(Theory.of(work)).of
-
-    def record(index: int, answer: Answer) -> None:
-        answers[index] = answer
-        if on_result is not None:
-            on_result(answer)
-
-    for index, task in enumerate(work.tasks):
-        hypotheses = inductive if task.inductive else initial
-        core = cache.find(task.digest, hypotheses, seal(task)) if cache is not None else None
-        if core is None:
-            open_tasks.append(index)
-        else:
-            assert cache is not None
-            by = Proved("solver" if cache.is_new(task.digest) else "cache")
-            record(index, Answer(task, by, _named(core, names), 0.0))
-
-    def near(index: int) -> tuple[frozenset[str], ...]:
-        return cache.near(work.tasks[index].digest) if cache is not None else ()
-
-    failed: set[str] = set()
-    begun = meter().done
-
-    def wanted(index: int) -> bool:
-        return work.tasks[index].obligation.name not in failed
-
-    with closing(
-        _findings(work, open_tasks, near, seed, deadline, jobs, effort, pool, wanted, most)
-    ) as findings:
-        for index, finding in findings:
-            task = work.tasks[index]
-            if fails_once and finding.status != "unsat":
-                failed.add(task.obligation.name)
-            if finding.status == "unsat" and cache is not None:
-                cache.store(task.digest, finding.core, seal(task))
-            record(index, _answer(task, finding, names))
-            if first_failure and finding.status != "unsat":
-                spare -= meter().done - begun
-                if spare <= 0:
+    end = Deadline(timeout).after_work(most)
+    run = _Run(work, seed, jobs, pool, cache or RunCache(None), effort, end, patience)
+    goals = sorted(work.goals, key=lambda goal: goal.obligation.key not in first)
+    answers: dict[Goal, Answer] = {}
+    with closing(run.answers(goals, light)) as found:
+        for answer, spent in found:
+            answers[answer.goal] = answer
+            if on_result is not None:
+                on_result(answer)
+            if not isinstance(answer.outcome, Proved):
+                spare -= spent
+                if fails_once:
+                    run.given_up.add(answer.obligation.name)
+                if first_failure and spare <= 0:
                     break
+    return [answers.get(goal) or Answer(goal, NOT_ASKED, (), 0.0) for goal in work.goals]
+
+
+_Answers: TypeAlias = Generator[tuple[Answer, float], None, None]
+"""Answers as they come, each with the work that it took."""
+
+
+class _Run:
+    """One call of `solve`. The goals of the properties that are `given_up` get no answer."""
+
+    def __init__(
+        self,
+        work: Obligations,
+        seed: int,
+        jobs: int,
+        pool: WorkerPool | None,
+        cache: Cache,
+        effort: Effort,
+        end: Deadline,
+        patience: float,
+    ) -> None:
+        self.given_up: set[str] = set()
+        self._work = work
+        self._seed = seed
+        self._jobs = jobs
+        self._pool = pool
+        self._cache = cache
+        self._effort: Effort = effort
+        self._end = end
+        self._patience = patience
+        self._usable = frozenset(one.name for one in work.properties)
+        self._names = {one.digest: one.name for one in (*work.properties, *work.axioms)}
+        self._initial = frozenset(axiom.digest for axiom in work.axioms).union(
+            map(total_digest, work.total)
+        )
+        self._inductive = self._initial.union(one.digest for one in work.properties)
+
+    def answers(self, goals: Sequence[Goal], light: bool) -> _Answers:
+        """Make all passes."""
+        unknown: list[Goal] = []
+        for goal in goals:
+            if answer := light and self._from_cache(goal):
+                yield answer, 0.0
+            else:
+                unknown.append(goal)
+        hard: list[Goal] = []
+        for goal in filter(self._is_wanted, unknown):
             begun = meter().done
-    for index in range(len(work.tasks)):
-        if index not in answers:
-            answers[index] = Answer(work.tasks[index], NOT_ASKED, (), 0.0)
-    return [answers[index] for index in range(len(work.tasks))]
+            answer = self._lightly(goal) if light and self._effort not in _CONTINUED else None
+            if answer := answer or self._without_solver(goal):
+                yield answer, meter().done - begun
+            else:
+                hard.append(goal)
+        if hard:
+            yield from self._by_prover(hard)
+
+    def _is_wanted(self, goal: Goal) -> bool:
+        return goal.obligation.name not in self.given_up
+
+    # --- the first two passes -----------------------------------------------------------------
+
+    def _from_cache(self, goal: Goal) -> Answer | None:
+        light, cache = self._work.light, self._cache
+        if (core := light.cached(goal, self._usable, cache)) is not None:
+            by = Proved("solver" if light.is_new(goal, cache) else "cache")
+            return Answer(goal, by, tuple(sorted(core)), 0.0)
+        return self._without_solver(goal) if light.was_hard(goal, cache) else None
+
+    def _lightly(self, goal: Goal) -> Answer | None:
+        begun = time.monotonic()
+        status, core = self._work.light.prove(goal, self._usable, self._end)
+        if status == "unsat":
+            self._work.light.store(goal, core, self._cache)
+            return Answer(goal, Proved("solver"), tuple(sorted(core)), time.monotonic() - begun)
+        return (
+            Answer(goal, Failed(_STATE), (), time.monotonic() - begun) if status == "sat" else None
+        )
+
+    def _without_solver(self, goal: Goal) -> Answer | None:
+        """Return the answer if the task is trivial, or the prover's proof of it is stored."""
+        if self._end.seconds_left <= 0:  # encoding all goals would overrun the limit
+            return Answer(goal, Unknown(_LATE.reason), (), 0.0)
+        task = goal.task
+        if task.is_unchanged:
+            return Answer(goal, Proved("untouched"), (), 0.0)
+        hypotheses = self._inductive if task.inductive else self._initial
+        if (core := self._cache.find(task.digest, hypotheses, self._seals.of(task))) is None:
+            return None
+        by = Proved("solver" if self._cache.is_new(task.digest) else "cache")
+        return Answer(goal, by, self._named(core), 0.0)
+
+    @cached_property
+    def _seals(self) -> Seals:
+        return Seals(Theory.of(self._work))
+
+    def _named(self, core: Set[str]) -> tuple[str, ...]:
+        return tuple(sorted(self._names[digest] for digest in core if digest in self._names))
+
+    # --- the prover's passes ------------------------------------------------------------------
+
+    def _by_prover(self, goals: Sequence[Goal]) -> _Answers:
+        brief = _BRIEF_WORK if len(goals) > 1 else math.inf
+        waiting = deque(_Turn(goal, brief, {}) for goal in goals)
+        postponed: dict[Goal, float] = {}
+        while waiting:
+            with closing(self._findings(waiting)) as findings:
+                for turn, finding in findings:
+                    is_brief = turn.work < math.inf
+                    if finding.status == "late" and is_brief and self._end.remaining > 0:
+                        postponed[turn.goal] = finding.seconds
+                        waiting.append(_Turn(turn.goal, math.inf, finding.failed))
+                        continue
+                    if finding.status != "unsat":
+                        self._patience -= finding.work
+                    seconds = finding.seconds + postponed.pop(turn.goal, 0.0)
+                    yield self._answer(turn.goal, finding, seconds), finding.work
+        for goal in filter(self._is_wanted, postponed):
+            yield Answer(goal, POSTPONED, (), postponed[goal]), 0.0
+
+    def _answer(self, goal: Goal, finding: Finding, seconds: float) -> Answer:
+        outcome: Outcome = Unknown(finding.reason)
+        if finding.status == "unsat":
+            outcome = Proved("solver")
+            self._cache.store(goal.task.digest, finding.core, self._seals.of(goal.task))
+            self._work.light.note_hard(goal, self._cache)
+        elif finding.status == "sat":
+            outcome = Failed(finding.reason)
+        return Answer(goal, outcome, self._named(finding.core), seconds)
+
+    def _taken(self, waiting: deque[_Turn]) -> Iterator[_Turn]:
+        """Take the turns that are still wanted when they are due. Others may be added meanwhile."""
+        while waiting:
+            turn = waiting.popleft()
+            if self._is_wanted(turn.goal) and (turn.work < math.inf or self._patience > 0):
+                yield turn
+
+    def _question(self, number: int, turn: _Turn) -> Question:
+        from accordant.prove.worker import Question
+
+        task, left = turn.goal.task, self._end.seconds_left
+        near = self._cache.near(task.digest)
+        return Question(number, task, self._effort, near, left, turn.work, turn.failed)
+
+    @cached_property
+    def _prover(self) -> Prover:
+        from accordant.prove.prover import Prover  # loads Z3
+
+        return Prover(Theory.of(self._work), self._seed)
+
+    def _findings(self, waiting: deque[_Turn]) -> Generator[tuple[_Turn, Finding], None, None]:
+        """Yield the findings of some turns, in any order."""
+        alone = (self._pool is None and self._jobs <= 1) or len(waiting) <= _FEW
+        if alone or (self._pool is None and self._effort == "quick"):
+            until = time.process_time() + _ALONE
+            for turn in self._taken(waiting):
+                yield turn, self._question(0, turn).answered_by(self._prover, self._end)
+                if not alone and time.process_time() >= until:
+                    break
+        if waiting:
+            yield from self._shared(waiting)
+
+    def _shared(self, waiting: deque[_Turn]) -> Iterator[tuple[_Turn, Finding]]:
+        """Yield what the processes of a pool find out."""
+        from accordant.prove.worker import Setup, begin
+
+        pool = self._pool or Processes(min(self._jobs, len(waiting)))
+        asked: dict[int, _Turn] = {}
+
+        def questions() -> Iterator[Piece[Question]]:
+            for number, turn in enumerate(self._taken(waiting)):
+                asked[number] = turn
+                if self._end.seconds_left <= 0:
+                    return
+                yield Piece(self._question(number, turn))
+
+        job = Job(begin, Setup(Theory.of(self._work), self._seed))
+        deadline = time.monotonic() + self._end.seconds_left
+        with closing(pool.share(job, questions(), deadline=deadline)) as answers:
+            for piece, found in answers:
+                if isinstance(found, Lost):
+                    reason = found.reason or "the solver's process ended"
+                    broken = Finding("unknown", frozenset(), reason, 0.0)
+                    found = _LATE if self._end.seconds_left <= 0 else broken
+                yield asked.pop(piece.content.number), found
+        yield from ((turn, _LATE) for turn in asked.values())
+        if self._end.seconds_left <= 0:
+            yield from ((turn, _LATE) for turn in self._taken(waiting))
 
 
-def _names(work: Obligations) -> dict[str, str]:
-    """Return the name of each hypothesis by its digest."""
-    hypotheses = (*work.properties, *work.axioms)
-    return {hypothesis.digest: hypothesis.name for hypothesis in hypotheses}
+class _Turn(NamedTuple):
+    """So much `work` for a goal, at which some attempts have `failed` before."""
 
-
-def _named(core: frozenset[str], names: dict[str, str]) -> tuple[str, ...]:
-    return tuple(sorted(names[digest] for digest in core if digest in names))
-
-
-def _answer(task: Task, finding: Finding, names: dict[str, str]) -> Answer:
-    outcome: Outcome
-    if finding.status == "unsat":
-        outcome = Proved("solver")
-    elif finding.status == "sat":
-        outcome = Failed(finding.reason)
-    else:
-        outcome = Unknown(finding.reason)
-    return Answer(task, outcome, _named(finding.core, names), finding.seconds)
-
-
-def _findings(
-    work: Obligations,
-    indices: Sequence[int],
-    near: Callable[[int], tuple[frozenset[str], ...]],
-    seed: int,
-    deadline: float,
-    jobs: int,
-    effort: Effort,
-    pool: WorkerPool | None,
-    wanted: Callable[[int], bool],
-    most: float,
-) -> Generator[tuple[int, Finding], None, None]:
-    """Yield the finding for each index that is still `wanted` when it is due, in any order."""
-    if not indices:
-        return
-    from accordant.prove.prover import Prover
-    from accordant.prove.worker import Setup
-
-    theory = Theory.of(work)
-    alone = (pool is None and jobs <= 1) or len(indices) <= _FEW
-    waiting = deque(indices)
-    if alone or (pool is None and effort == "quick"):
-        prover, until = Prover(theory, seed), time.process_time() + _ALONE
-        end = Deadline(deadline - time.monotonic()).after_work(most)
-        if not alone:
-            waiting = deque(sorted(indices, key=lambda index: len(work.tasks[index].symbols)))
-        while waiting and (alone or time.process_time() < until):
-            index = waiting.popleft()
-            if wanted(index):
-                yield index, prover.prove(work.tasks[index], effort, near(index), end)
-    if not waiting:
-        return
-    yield from _shared(
-        work,
-        Setup(theory, seed),
-        # The largest come first, so that no worker is left alone with one at the end.
-        sorted(waiting, key=lambda index: -len(work.tasks[index].symbols)),
-        near,
-        deadline,
-        pool or Processes(min(jobs, len(waiting))),
-        effort,
-        wanted,
-    )
-
-
-def _shared(
-    work: Obligations,
-    setup: Setup,
-    indices: Sequence[int],
-    near: Callable[[int], tuple[frozenset[str], ...]],
-    deadline: float,
-    pool: WorkerPool,
-    effort: Effort,
-    wanted: Callable[[int], bool],
-) -> Iterator[tuple[int, Finding]]:
-    """Yield what the processes of a pool find out."""
-    from accordant.prove.prover import Finding
-    from accordant.prove.worker import Question, begin
-
-    def questions() -> Iterator[Piece[Question]]:
-        for index in filter(wanted, indices):
-            left = deadline - time.monotonic()
-            if left <= 0:
-                return
-            yield Piece(Question(index, work.tasks[index], effort, near(index), left))
-
-    late = Finding("late", frozenset(), "out of time", 0.0)
-    waiting = dict.fromkeys(indices)
-    with closing(pool.share(Job(begin, setup), questions(), deadline=deadline)) as answers:
-        for piece, found in answers:
-            index = piece.content.number
-            del waiting[index]
-            if isinstance(found, Lost):
-                reason = found.reason or "the solver's process ended"
-                broken = Finding("unknown", frozenset(), reason, 0.0)
-                found = late if time.monotonic() >= deadline else broken
-            yield index, found
-    yield from ((index, late) for index in filter(wanted, waiting))
+    goal: Goal
+    work: float
+    failed: Failures

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import Literal
+from dataclasses import dataclass, field
+from typing import Literal, TypeAlias
 
 from accordant.model.sorts import DeclaredSort
 from accordant.model.term import Element, Sort, Symbol
@@ -17,6 +17,10 @@ Effort = Literal[
 before, which have failed. `triage` sorts out the obligations for which hints are worth asking.
 `z3 only` is `quick` without model-based instantiation. `brief` is for hypotheses that may well be
 too few, and `alone` for an obligation that may need no other property."""
+
+
+Failures: TypeAlias = dict[object, tuple[Literal["sat", "unknown"], str]]
+"""The attempts at one task that have given no proof, each with the solver's answer and reason."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,10 +57,13 @@ class Finding:
     """The prover's result for one task.
 
     `unsat`: proved, from the hypotheses with the digests `core`. `sat`: with all hypotheses
-    the solver found a state. `unknown`: it gave up; `reason` in its words. `late`: no time.
+    the solver found a state. `unknown`: it gave up; `reason` in its words. `late`: the time or the
+    work ran out, after the attempts that have `failed`. `work` is that of all attempts.
     """
 
     status: Literal["unsat", "sat", "unknown", "late"]
     core: frozenset[str]
     reason: str
     seconds: float
+    work: float = 0.0
+    failed: Failures = field(default_factory=dict)

@@ -19,18 +19,19 @@ from accordant.cache import Cache, key_of
 from accordant.deadline import GRACE, Deadline, OutOfTime, allowance, budget, limited, time_left
 from accordant.model.system import Action, Model, Recovered, Requested, Started, TimedOut
 from accordant.model.term import FALSE, TRUE, conjuncts, never
-from accordant.prove.obligations import Obligations, Task, consequence, exclusion
+from accordant.prove.obligations import Obligations, consequence, contradiction, exclusion
 from accordant.prove.solve import solve
-from accordant.prove.theory import Effort, Theory
-from accordant.verdict import Finding, Obligation, Proved
+from accordant.prove.theory import Effort
+from accordant.verdict import Finding, Proved
 
 if TYPE_CHECKING:
     from accordant.modelcheck.search import Search
     from accordant.prove.counterexample import CounterexampleFinder
 
-_WORK = 20.0  # for executions of every action; one that is not seen by then is a note
+_WORK = 3.0  # for executions of every action; one that is not seen by then is a note
 _WALK_WORK = 0.5  # for random executions that spare the solver the actions they take
-_PROOF_WORK = 5.0  # for one proof, and for all that follows from the other properties
+_PROOF_WORK = 5.0  # for one proof that can show an error
+_NOTE_WORK = 1.0  # for finding the invariants that follow from the other properties
 
 
 @dataclass(frozen=True, slots=True)
@@ -260,7 +261,7 @@ def vacuity_of_part(
     exclusions = replace(
         work,
         properties=tuple(p for p in work.properties if p.name not in unproved),
-        tasks=tuple(exclusion(work, action) for action in unseen),
+        goals=tuple(exclusion(work, action) for action in unseen),
     )
     answers = solve(exclusions, timeout=max(0.5, seconds), effort=effort)
     evidence = Evidence(
@@ -291,43 +292,47 @@ def _redundant(model: Model, names: frozenset[str]) -> tuple[Finding, ...]:
 
 def _inconsistent(work: Obligations) -> bool:
     """Whether the axioms alone are contradictory."""
-    nothing = Task(Obligation("assertion", "axioms", None), (), False, "", frozenset())
-    return _holds(replace(work, tasks=(nothing,)))
+    return _holds(contradiction(work))
 
 
 def _excluded(work: Obligations, name: str) -> bool:
     """Whether the properties exclude the guard of the action."""
     action = next(action for action in work.model.actions if action.name == name)
-    return _holds(replace(work, tasks=(exclusion(work, action),)))
+    goal = exclusion(work, action)
+    if work.model.resumes(action):  # an `await` that is never reached is only a note
+        every = {one.name for one in work.properties}
+        return work.light.prove(goal, every, allowance(_NOTE_WORK)).status == "unsat"
+    return _holds(replace(work, goals=(goal,)))
 
 
 def _followers(work: Obligations, finder: CounterexampleFinder) -> frozenset[str]:
     """Return written invariants that follow from the other properties, without the step.
 
-    A small structure in which all others hold and the one does not settles most of them.
+    The light encoding settles most of them, and a small structure in which all others hold and the
+    one does not settles most of the rest.
     """
-    deadline = allowance(_PROOF_WORK)
+    deadline = allowance(_NOTE_WORK)
     claims = finder.context.model.properties
-    names = [p.name for p in claims if p.kind == "invariant" and p.span is not None]
-    if not names:
-        return frozenset()
+    statuses: dict[str, str] = {}
+    outlines = {None, *(outline.span for outline in work.model.outlines)}
+    for name in (p.name for p in claims if p.kind == "invariant" and p.span not in outlines):
+        implied = consequence(work, name)
+        others = {one.name for one in implied.properties}
+        statuses[name] = work.light.prove(implied.goals[0], others, deadline).status
+    found = {name for name, status in statuses.items() if status == "unsat"}
+    if not (open_ := [name for name, status in statuses.items() if status == "unknown"]):
+        return frozenset(found)
     try:
-        independent = limited(None, lambda: finder.independent(names, _PROOF_WORK))
+        independent = limited(None, lambda: finder.independent(open_, deadline.work_left))
     except OutOfTime:  # these are only notes, and the finder is not used after them
-        return frozenset()
-    return frozenset(
-        name
-        for name in names
-        if name not in independent
-        and deadline.remaining > 0
-        and _holds(consequence(work, name), deadline)
-    )
+        return frozenset(found)
+    for name in (name for name in open_ if name not in independent):
+        if deadline.remaining > 0 and _holds(consequence(work, name), deadline.work_left):
+            found.add(name)
+    return frozenset(found)
 
 
-def _holds(work: Obligations, deadline: Deadline | None = None) -> bool:
-    """Whether the only task is proved. A proof that can find an error outlasts the time limit."""
-    from accordant.prove.prover import Prover  # loads Z3
-
-    (task,) = work.tasks
-    deadline = deadline or Deadline(max(time_left(), GRACE)).after_work(_PROOF_WORK)
-    return Prover(Theory.of(work), 0).prove(task, "short", (), deadline).status == "unsat"
+def _holds(work: Obligations, most: float = _PROOF_WORK) -> bool:
+    """Whether the only goal is proved. A proof that can find an error outlasts the time limit."""
+    (answer,) = solve(work, timeout=max(time_left(), GRACE), most=most)
+    return isinstance(answer.outcome, Proved)

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, meter
 from accordant.prove.obligations import Task
 from accordant.prove.prover import Effort, Finding, Prover, Theory
+from accordant.prove.theory import Failures
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,13 +22,26 @@ class Setup:
 
 @dataclass(frozen=True, slots=True)
 class Question:
-    """A task, with the cores of earlier proofs to look at first, and the seconds left."""
+    """A task, with the cores of earlier proofs to look at first, and the seconds left.
+
+    No attempt begins after so much `work`, and those that have `failed` are not repeated.
+    """
 
     number: int
     task: Task
     effort: Effort
     near: tuple[frozenset[str], ...]
     seconds: float
+    work: float
+    failed: Failures
+
+    def answered_by(self, prover: Prover, deadline: Deadline) -> Finding:
+        """Return what a prover finds until a deadline."""
+        failed, begun = dict(self.failed), meter().done
+        limit = deadline if self.work == math.inf else deadline.after_work(self.work)
+        found = prover.prove(self.task, self.effort, self.near, limit, failed=failed)
+        found = replace(found, work=meter().done - begun)
+        return replace(found, failed=failed) if found.status == "late" else found
 
 
 def begin(setup: Setup) -> Callable[[Question], Finding]:
@@ -34,7 +49,6 @@ def begin(setup: Setup) -> Callable[[Question], Finding]:
     prover = Prover(setup.theory, setup.seed)
 
     def answer(question: Question) -> Finding:
-        deadline = Deadline(question.seconds)
-        return prover.prove(question.task, question.effort, question.near, deadline)
+        return question.answered_by(prover, Deadline(question.seconds))
 
     return answer

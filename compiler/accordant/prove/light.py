@@ -1,0 +1,281 @@
+"""The first attempt at every obligation: a few milliseconds in the light encoding.
+
+It proves nearly all obligations of a service, and about half of those of a consensus protocol. The
+rest go to `prover`. See `light_encoding` for why its proofs are sound.
+
+Proofs of both kinds make one induction. Each shows that a step of the model itself keeps a
+property, if the properties of its core hold before the step.
+
+Z3 is loaded only for a proof that is not in the cache.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence, Set
+from dataclasses import dataclass
+from functools import cached_property
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
+
+from accordant.cache import Cache
+from accordant.deadline import Deadline, meter
+from accordant.model.system import Action, Model, Update
+from accordant.model.term import Symbol, Term, Var
+from accordant.prove.columns import Columns
+from accordant.prove.light_encoding import Formula, LightEncoding, digest
+
+if TYPE_CHECKING:
+    from accordant.prove.light_solver import LightSolver
+    from accordant.prove.obligations import Goal, Hypothesis, Question
+
+_MATCHING: Final = 40_000
+_MODEL_BASED: Final = 60_000
+"""Z3's steps for E-matching, and for model-based instantiation after that."""
+
+_CREDIT: Final = 0.5
+_REWARD: Final = 0.03
+"""Failed attempts may take so much work, and so much more for each obligation that is decided here.
+Beyond that, an obligation is only tried with its own property. That keeps the loss small where
+quantifiers alternate, as in Paxos."""
+
+_HARD: Final = "proved by the other engines"
+"""In the cache, a core with only this says that the proof is filed under the obligation's task."""
+
+Status: TypeAlias = Literal["unsat", "sat", "probably sat", "unknown"]
+"""`sat`: the hypotheses do not prove it, in any encoding. `probably sat`: the same, unless the
+meaning of a sum or list matters that is in a hypothesis about other variables."""
+
+
+class Result(NamedTuple):
+    """What came of some attempts. The `core` of a proof has the names of its hypotheses."""
+
+    status: Status
+    core: frozenset[str] = frozenset()
+
+
+@dataclass(frozen=True, slots=True)
+class _Hypothesis:
+    name: str
+    formula: Formula
+    digest: str
+
+
+@dataclass(frozen=True, slots=True)
+class _Step:
+    """The constants for an action's parameters, its guard, and the macros for its updates."""
+
+    names: Mapping[Var, str]
+    guard: Formula
+    updates: Mapping[Symbol, Formula]
+
+
+@dataclass(frozen=True, slots=True)
+class _Query:
+    """An obligation holds if its `facts` contradict the hypotheses. The `label` is their digest."""
+
+    facts: tuple[str, ...]
+    label: str
+    reads: frozenset[Symbol]
+    is_exact: bool
+
+
+class Light:
+    """The light encoding of one `model`, whose other claims are given by name in `properties`."""
+
+    def __init__(
+        self, model: Model, axioms: Sequence[Hypothesis], properties: Mapping[str, Term]
+    ) -> None:
+        self._model = model
+        self._given_axioms = axioms
+        self._sources = properties
+        self._encoding = LightEncoding(model)
+        self._steps: dict[tuple[str, bool], _Step] = {}
+        self._queries: dict[Goal, _Query] = {}
+        self._failures: dict[object, str] = {}
+        self._credit = _CREDIT
+
+    # --- the cache ----------------------------------------------------------------------------
+
+    def cached(self, goal: Goal, usable: Set[str], cache: Cache) -> frozenset[str] | None:
+        """Return the core of a stored proof from the axioms and the `usable` properties."""
+        hypotheses = self._hypotheses(goal, usable)
+        core = cache.find(self._query(goal).label, {one.digest for one in hypotheses})
+        if core is None:
+            return None
+        names = {one.digest: one.name for one in reversed(hypotheses)}
+        names |= {one.digest: one.name for one in hypotheses if one.name == goal.obligation.name}
+        return frozenset(names[used] for used in core)
+
+    def store(self, goal: Goal, core: Set[str], cache: Cache) -> None:
+        """Store a proof. Axioms may share a name, so all those of a name count as used."""
+        used = (one for one in self._hypotheses(goal, core) if one.name in core)
+        cache.store(self._query(goal).label, (one.digest for one in used))
+
+    def is_new(self, goal: Goal, cache: Cache) -> bool:
+        """Whether the stored proof of a goal was made in this run."""
+        return cache.is_new(self._query(goal).label)
+
+    def was_hard(self, goal: Goal, cache: Cache) -> bool:
+        """Whether the other engines have proved a goal before, so that their cache comes first."""
+        return cache.find(f"hard {self._query(goal).label}", {_HARD}) is not None
+
+    def note_hard(self, goal: Goal, cache: Cache) -> None:
+        """Store that the other engines have proved a goal."""
+        cache.store(f"hard {self._query(goal).label}", (_HARD,))
+
+    # --- attempts -----------------------------------------------------------------------------
+
+    @property
+    def is_worthwhile(self) -> bool:
+        """Whether attempts with many hypotheses have paid for their failures so far."""
+        return self._credit > 0
+
+    def prove(self, goal: Goal, usable: Set[str], deadline: Deadline) -> Result:
+        """Try a goal with ever more of the `usable` properties, so that its core is small."""
+        query, name = self._query(goal), goal.obligation.name
+        every = self._hypotheses(goal, usable)
+        alone = self._hypotheses(goal, usable & {name})
+        near = [one for one in every if one in alone or _is_near(one.formula.reads, query.reads)]
+        choices = (alone, near, every) if self.is_worthwhile else (alone,)
+        begun = meter().done
+        status = "unknown"
+        for hypotheses in {len(some): some for some in choices}.values():
+            status, core = self._check(query, hypotheses, deadline, model_based=False)
+            if status in ("unsat", "unknown"):
+                break
+        if status == "saturated" and self.is_worthwhile:
+            status, core = self._check(query, every, deadline, model_based=True)
+        result = Result("unknown")
+        if status == "unsat":
+            result = Result("unsat", core)
+        elif status == "sat" and self.is_worthwhile:
+            result = Result(self._meaning_of_sat(query, every))
+        self._credit += begun - meter().done if result.status == "unknown" else _REWARD
+        return result
+
+    def attempt(self, goal: Goal, usable: Set[str], deadline: Deadline) -> frozenset[str] | None:
+        """Return a core if E-matching proves a goal with some properties at once."""
+        query, hypotheses = self._query(goal), self._hypotheses(goal, usable)
+        begun = meter().done
+        status, core = self._check(query, hypotheses, deadline, model_based=False)
+        if status == "unknown":
+            self._credit -= meter().done - begun
+        return core if status == "unsat" else None
+
+    def distance(self, goal: Goal, name: str) -> int:
+        """Return how many variables a property reads that a goal does not."""
+        if name not in self._properties:
+            return 0
+        variables = self._variables(self._properties[name].formula.reads)
+        return len(variables - self._variables(self._query(goal).reads))
+
+    def _check(
+        self,
+        query: _Query,
+        hypotheses: Sequence[_Hypothesis],
+        deadline: Deadline,
+        *,
+        model_based: bool,
+    ) -> tuple[str, frozenset[str]]:
+        if deadline.remaining <= 0:
+            return "unknown", frozenset()
+        texts = [one.formula.text for one in hypotheses]
+        key = query.label, model_based, *(one.digest for one in hypotheses)
+        if key in self._failures:
+            return self._failures[key], frozenset()
+        steps = _MODEL_BASED if model_based else _MATCHING
+        answer = self._solver.check(
+            query.facts, texts, steps, deadline.remaining, model_based=model_based
+        )
+        if answer.status != "unsat":
+            self._failures[key] = answer.status
+        return answer.status, frozenset(hypotheses[position].name for position in answer.core)
+
+    def _meaning_of_sat(self, query: _Query, hypotheses: Iterable[_Hypothesis]) -> Status:
+        """Return what a model shows. The other engines know more of counters, sums and lists."""
+        if (
+            not query.is_exact
+            or self._model.counters
+            or len(self._axioms) < len(self._given_axioms)
+        ):
+            return "unknown"
+        inexact = [one.formula.reads for one in hypotheses if not one.formula.is_exact]
+        if not inexact:
+            return "sat"
+        is_apart = all(reads and reads.isdisjoint(query.reads) for reads in inexact)
+        return "probably sat" if is_apart else "unknown"
+
+    # --- texts --------------------------------------------------------------------------------
+
+    @cached_property
+    def _solver(self) -> LightSolver:
+        from accordant.prove.light_solver import LightSolver  # loads Z3
+
+        return LightSolver(self._encoding.declarations)
+
+    @cached_property
+    def _columns(self) -> Columns:
+        return Columns(self._model, every=True)
+
+    @cached_property
+    def _tables(self) -> dict[Symbol, Symbol]:
+        """The relation that each function for a column belongs to."""
+        tables = self._columns.tables.items()
+        return {part: whole for whole, table in tables for part in (table.has, *table.columns)}
+
+    def _variables(self, reads: Iterable[Symbol]) -> set[Symbol]:
+        return {self._tables.get(symbol, symbol) for symbol in reads}
+
+    @cached_property
+    def _axioms(self) -> list[_Hypothesis]:
+        """The axioms, but for those about symbols that only the other encodings have."""
+        own = frozenset(self._model.symbols)
+        stated = (one for one in self._given_axioms if one.symbols <= own)
+        return [self._hypothesis(one.name, one.formula) for one in stated]
+
+    @cached_property
+    def _properties(self) -> dict[str, _Hypothesis]:
+        found = (self._hypothesis(name, formula) for name, formula in self._sources.items())
+        return {one.name: one for one in found if one.formula.text != "true"}
+
+    def _hypothesis(self, name: str, term: Term) -> _Hypothesis:
+        formula = self._encoding.formula(self._columns.term(term))
+        return _Hypothesis(name, formula, digest(formula.text))
+
+    def _hypotheses(self, goal: Goal, usable: Set[str]) -> list[_Hypothesis]:
+        """Return the axioms, and the `usable` properties unless the goal is about the start."""
+        if not goal.inductive:
+            return self._axioms
+        return [*self._axioms, *(one for one in self._properties.values() if one.name in usable)]
+
+    def _query(self, goal: Goal) -> _Query:
+        if goal not in self._queries:
+            self._queries[goal] = self._written(goal.question)
+        return self._queries[goal]
+
+    def _written(self, question: Question) -> _Query:
+        step = self._step(question.action, question.updates)
+        write, rewritten = self._encoding.formula, self._columns.term
+        assumed = [write(rewritten(formula), step.names) for formula in question.assumed]
+        claim = write(rewritten(question.goal), step.names, step.updates)
+        parts = (step.guard, *assumed, claim)
+        facts = (*(part.text for part in parts[:-1]), f"(not {claim.text})")
+        reads = frozenset[Symbol]().union(*(part.reads for part in parts))
+        return _Query(facts, digest("light", *facts), reads, all(part.is_exact for part in parts))
+
+    def _step(self, action: Action | None, updates: Sequence[Update]) -> _Step:
+        """Return a step with all updates of an action or of the start, or with none."""
+        key = "" if action is None else action.name, bool(updates)
+        if key not in self._steps:
+            encoding, columns = self._encoding, self._columns
+            names = encoding.parameters(action)
+            guard = encoding.guard(action and columns.action(action), names)
+            rewritten = (new for update in updates for new in columns.updates(update))
+            macros = {update.symbol: encoding.macro(update, names) for update in rewritten}
+            self._steps[key] = _Step(names, guard, macros)
+        return self._steps[key]
+
+
+def _is_near(hypothesis: Set[Symbol], query: Set[Symbol]) -> bool:
+    """Whether a hypothesis is about the variables of a query, and one more at most."""
+    others = {symbol.declared or symbol.name for symbol in hypothesis - query}
+    return len(others) <= 1 and not hypothesis.isdisjoint(query)
