@@ -30,7 +30,7 @@ from accordant.frontend import Compiled, compile_source
 from accordant.inference.find import Found
 from accordant.model.term import And, Iff, Implies, Or, Quantified, Term
 from accordant.pipeline.claims import VerifyOptions, verify
-from accordant.pipeline.lemmas import extended
+from accordant.pipeline.declarations import extended
 from accordant.syntax import load
 
 from benchmarks.checking import ROOT, source_tree

@@ -463,6 +463,10 @@ to be proved; scenarios happen, and what is to stay possible or to happen does i
 `nothing claimed`: there was nothing to look at."""
 
 
+TIME_RAN_OUT = "time ran out"
+"""The `reason` of inference that the time limit has ended."""
+
+
 class Inferred(Struct, frozen=True):
     """What was found of invariants that nobody wrote.
 
@@ -633,7 +637,8 @@ class Report(Struct, frozen=True):
         if "dead_action" in findings:
             return "unreachable handler"
         if any(isinstance(verdict, Refuted) for verdict in results):
-            return "not inductive"
+            # Inference that was cut short might have excluded the state.
+            return "unknown" if self.inferred.reason == TIME_RAN_OUT else "not inductive"
         if (
             "unknown" in statuses
             or any(result.is_open for result in self.eventualities)

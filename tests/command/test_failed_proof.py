@@ -87,7 +87,7 @@ def give_up(monkeypatch, reason, lemmas=(LEMMA,)):
         step = replace(result.verdict.counterexample, after=None)
         return Found(lemmas, False, reason, result.obligation.name, step)
 
-    monkeypatch.setattr("accordant.pipeline.infer.find_in_parallel", find, raising=False)
+    monkeypatch.setattr("accordant.pipeline.stages.of_infer.find_in_parallel", find)
     monkeypatch.setattr("accordant.inference.portfolio.find_in_parallel", find)
 
 
@@ -261,8 +261,8 @@ FIVE = "protocol Five\nrequest Go\nrole Node never crashes:\n    a: bool\n    b:
 @pytest.mark.parametrize(("seconds", "refuted"), [(1000.0, 5), (0.0, 1)])
 def test_after_one_counterexample_the_others_have_limited_time(monkeypatch, seconds, refuted):
     """As in a large spec, the first look for counterexamples is too short."""
-    monkeypatch.setattr("accordant.pipeline.claims._FIRST_LOOK", 0.0)
-    monkeypatch.setattr("accordant.pipeline.claims._Verification.after_failure", seconds)
+    monkeypatch.setattr("accordant.pipeline.induction._FIRST_LOOK", 0.0)
+    monkeypatch.setattr("accordant.pipeline.induction.Induction.after_failure", seconds)
     report = failed(FIVE)
     assert sum(isinstance(r.verdict, Refuted) for r in report.obligations) == refuted
     assert {result.status for result in report.properties} == {"unknown"}

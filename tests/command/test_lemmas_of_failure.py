@@ -10,8 +10,10 @@ from accordant.frontend import compile_file
 from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found, Options, find
 from accordant.inference.patience import STALLED
-from accordant.pipeline import derived_selection, lemmas, unfinished
+from accordant.options.stages import Stage
+from accordant.pipeline import unfinished
 from accordant.pipeline.declarations import extended
+from accordant.pipeline.stages import budget, inference
 
 from tests.inference.derived.specs import INTERFERENCE
 
@@ -56,8 +58,8 @@ def written(text):
 
 def after_inference(monkeypatch, text, found, **options):
     """Return the result of `verify` if inference ends with what is `found`."""
-    monkeypatch.setattr(lemmas, "_find", lambda *_: found)
-    monkeypatch.setattr(lemmas, "_attempts", lambda *_: found)
+    monkeypatch.setattr(inference, "_find", lambda *_: found)
+    monkeypatch.setattr(inference, "_attempts", lambda *_: found)
     monkeypatch.setattr("accordant.inference.first_try.first_try", lambda *_: None)
     return accordant.verify(written(text), search=0.1, jobs=1, cache=False, **options)
 
@@ -146,7 +148,7 @@ def test_a_long_list_of_lemmas_is_whole_only_with_details(monkeypatch):
 
 
 def test_a_selection_that_runs_out_of_time_asks_for_time(monkeypatch):
-    monkeypatch.setattr(derived_selection, "_SHARE", 0.0)
+    monkeypatch.setitem(budget._SHARES, Stage.DERIVED, 0.0)
     spec = written(SHOP)
     result = accordant.verify(spec, infer=False, search=0.1, jobs=1, cache=False)
     failure = result.data["failure"]

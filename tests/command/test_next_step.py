@@ -8,7 +8,8 @@ import pytest
 from accordant.inference import portfolio
 from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
-from accordant.pipeline import extended_proof, lemmas
+from accordant.pipeline import extended_proof
+from accordant.pipeline.stages import inference
 
 from tests.command.running import run
 from tests.command.test_json import printed
@@ -63,7 +64,7 @@ def test_nearly_inductive_lemmas_can_be_pasted(
     (spec := tmp_path / "spec.accord").write_text(RELAY)
     failed = Found((), False, "the search made no progress", nearly=(SECOND,), exhausted=True)
     with monkeypatch.context() as patch:
-        patch.setattr(lemmas, "_find", lambda *arguments: failed)
+        patch.setattr(inference, "_find", lambda *arguments: failed)
         output = run("verify", spec, *QUICK, "--infer-time", "5").out
         _, (document,) = printed("verify", str(spec), *QUICK, "--infer-time", "5")
     assert document["failure"]["additions"] == [{"name": "second", "text": SECOND.text}]
@@ -93,10 +94,10 @@ def test_the_end_of_inference_is_announced_while_the_search_goes_on(
         events.append("infer")
         return Found((), False, "the search made no progress", exhausted=True)
 
-    monkeypatch.setattr(lemmas, "_find", find)
-    monkeypatch.setattr(lemmas.Beside, "has_ended", False)
-    monkeypatch.setattr(lemmas.Beside, "wait", lambda self, *limits: events.append("wait"))
-    monkeypatch.setattr(lemmas, "_RETRIES", 0)
+    monkeypatch.setattr(inference, "_find", find)
+    monkeypatch.setattr(inference.Beside, "has_ended", False)
+    monkeypatch.setattr(inference.Beside, "wait", lambda self, *limits: events.append("wait"))
+    monkeypatch.setattr(inference, "_RETRIES", 0)
     result = run("verify", spec, "--jobs", "1")
     assert events == ["infer", "wait"]
     assert "out of candidates for caused. Only the search for a bug goes on" in result.err

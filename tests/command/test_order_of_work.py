@@ -16,10 +16,11 @@ from accordant.inference.declaration import Declaration
 from accordant.inference.first_try import first_try
 from accordant.inference.source import Options
 from accordant.options.settings import VerifySettings
-from accordant.pipeline import derived_selection, last_run, lemmas
+from accordant.options.stages import Stage
 from accordant.pipeline.claims import VerifyOptions
-from accordant.pipeline.guesses import Guesses
 from accordant.pipeline.proof import infer_seconds
+from accordant.pipeline.stages import budget, guesses, inference, last_run, selection
+from accordant.pipeline.stages.of_spec import STAGES
 
 from tests.inference.specimens import REGISTRATION
 
@@ -43,14 +44,19 @@ def verify(tmp_path):
     return run
 
 
+def shorten_patience(monkeypatch):
+    for module in (budget, inference):
+        monkeypatch.setattr(module, "patience_for", lambda seconds: 0.01)
+
+
 def forbidden(*arguments, **keywords):
     pytest.fail("this work is not needed")
 
 
 def forbid_searches_for_lemmas(monkeypatch):
-    monkeypatch.setattr(lemmas, "_find", forbidden)
-    monkeypatch.setattr(Guesses, "first_try", forbidden)
-    monkeypatch.setattr(derived_selection, "select", forbidden)
+    monkeypatch.setattr(inference, "_find", forbidden)
+    monkeypatch.setattr("accordant.inference.first_try.first_try", forbidden)
+    monkeypatch.setattr(selection, "select", forbidden)
 
 
 @pytest.mark.ci
@@ -88,7 +94,7 @@ def test_a_shallow_bug_comes_before_any_lemma_and_its_fix_has_the_old_ones(verif
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_new_claim_that_is_open_leaves_the_old_one_proved(verify, monkeypatch):
     verify(ELECTION)
-    monkeypatch.setattr(Guesses, "first_try", lambda self: None)
+    monkeypatch.delitem(STAGES, Stage.FIRST_INFERENCE)
     result = verify(ELECTION + ASKED, quick=True)
     verdicts = {claim["name"]: claim["status"] for claim in result.data["properties"]}
     assert (verdicts["one_leader"], verdicts["asked"]) == ("proved", "unknown")
@@ -96,8 +102,8 @@ def test_a_new_claim_that_is_open_leaves_the_old_one_proved(verify, monkeypatch)
 
 @pytest.mark.ci
 def test_a_proof_that_has_no_time_left_for_inference_says_so(verify, monkeypatch):
-    monkeypatch.setattr(Guesses, "first_try", lambda self: None)
-    monkeypatch.setattr(lemmas, "time_left", lambda: 0.5)
+    monkeypatch.delitem(STAGES, Stage.FIRST_INFERENCE)
+    monkeypatch.setattr(budget.Budget, "unreserved_seconds", lambda self: 0.5)
     assert "time ran out" in verify(ELECTION).text
 
 
@@ -155,7 +161,7 @@ def test_needless_lemmas_of_the_last_run_change_no_verdict(verify, handler):
 def test_a_liveness_proof_gets_no_needless_lemma_of_the_last_run(verify, monkeypatch):
     live = "eventually ends: true leads to true\n    proof:\n        inductive true\n"
     verify(PINGS + live, search=0.1)
-    monkeypatch.setattr(Guesses, "_derived", forbidden)
+    monkeypatch.setattr(guesses, "_derived", forbidden)
     verify(PINGS.replace("bad := true", "output Whisper") + live, search=0.1)
 
 
@@ -199,7 +205,7 @@ def test_inference_starts_from_the_lemmas_that_an_edit_has_left(verify, monkeypa
         return find.find(model, options)
 
     monkeypatch.setattr("accordant.inference.portfolio.find_in_parallel", search)
-    monkeypatch.setattr(Guesses, "first_try", lambda self: None)
+    monkeypatch.delitem(STAGES, Stage.FIRST_INFERENCE)
     assert verify(ELECTION + ASKED).status == "proved"
     assert seen
 
@@ -240,8 +246,8 @@ def test_a_search_stalls_when_no_further_claim_becomes_inductive(turns, stalled)
 @pytest.mark.ci
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_stalled_proof_stops_both_searches_and_says_so(verify, monkeypatch):
-    monkeypatch.setattr(lemmas, "patience_for", lambda seconds: 0.01)
-    monkeypatch.setattr(Guesses, "first_try", lambda self: None)
+    shorten_patience(monkeypatch)
+    monkeypatch.delitem(STAGES, Stage.FIRST_INFERENCE)
     result = verify(REGISTRATION, timeout=3000)
     assert result.status == "not inductive"
     assert "nothing had improved for a while" in result.text
@@ -255,9 +261,9 @@ def test_attempts_with_other_seeds_share_one_patience(monkeypatch, work, attempt
         seeds.append(options.seed)
         return find.Found((), False, "no candidates", exhausted=True, work=work)
 
-    monkeypatch.setattr(lemmas, "find_beside", exhausted)
+    monkeypatch.setattr(inference, "find_beside", exhausted)
     search = SimpleNamespace(has_ended=False)
-    lemmas._attempts(None, VerifyOptions(timeout=300), search, None, 300, {"safe"}, False)
+    inference._attempts(None, VerifyOptions(timeout=300), search, None, 300, {"safe"}, False)
     assert len(set(seeds)) == attempts
 
 
@@ -265,9 +271,9 @@ def test_attempts_with_other_seeds_share_one_patience(monkeypatch, work, attempt
 @pytest.mark.usefixtures("without_derived_lemmas")
 def test_a_search_for_bugs_that_is_stopped_after_the_last_candidate_says_so(verify, monkeypatch):
     exhausted = find.Found((), False, "no candidates", exhausted=True)
-    monkeypatch.setattr(lemmas, "patience_for", lambda seconds: 0.01)
-    monkeypatch.setattr(lemmas, "_attempts", lambda *_: exhausted)
-    monkeypatch.setattr(Guesses, "first_try", lambda self: None)
+    shorten_patience(monkeypatch)
+    monkeypatch.setattr(inference, "_attempts", lambda *_: exhausted)
+    monkeypatch.delitem(STAGES, Stage.FIRST_INFERENCE)
     result = verify(REGISTRATION, timeout=3000)
     assert "no candidates; nothing had improved for a while" in result.text
 

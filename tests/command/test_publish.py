@@ -88,7 +88,7 @@ def test_invariants_that_are_found_or_not(monkeypatch: pytest.MonkeyPatch, compl
     def find(*_: object) -> Found:
         return Found((), complete, "" if complete else "out of time")
 
-    monkeypatch.setattr("accordant.pipeline.infer.find_in_parallel", find)
+    monkeypatch.setattr("accordant.pipeline.stages.of_infer.find_in_parallel", find)
     code = 0 if complete else 3
     assert run("infer", "once.accord", *FORMATS).code == code
     assert reported(code)[0] == ["passed" if complete else "error"]

@@ -90,10 +90,10 @@ def test_an_inner_limit_does_not_end_the_outer_work(monkeypatch):
 @pytest.mark.parametrize(
     ("phase", "safety"),
     [
-        ("pipeline.claims.prove_facts", "unknown"),
-        ("pipeline.claims.work_of", "unknown"),
-        ("pipeline.claims.solve", "unknown"),
-        ("pipeline.derived.remembered", "unknown"),
+        ("pipeline.induction.prove_facts", "unknown"),
+        ("pipeline.induction.work_of", "unknown"),
+        ("pipeline.induction.solve", "unknown"),
+        ("pipeline.stages.written.remembered", "unknown"),
         ("pipeline.claims.vacuity_of_whole", "proved"),
         ("modelcheck.liveness.possible.decide", "proved"),
     ],

@@ -58,7 +58,7 @@ def work(tmp_path: Path, proofs: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 @pytest.mark.slow
 def test_a_worker_that_is_lost_costs_no_result(cluster: Any) -> None:
     work = work_of_file("two_phase_commit.accord")
-    work = replace(work, tasks=work.tasks[:16])
+    work = replace(work, goals=work.goals[:16])
     seen: list[Answer] = []
 
     def lose(answer: Answer) -> None:
@@ -68,10 +68,12 @@ def test_a_worker_that_is_lost_costs_no_result(cluster: Any) -> None:
 
     pool = Machines(*address(cluster))
     try:
-        there = solve(work, pool=pool, on_result=lose)
+        there = solve(work, light=False, pool=pool, on_result=lose)
     finally:
         pool.close()
-    assert [(a.task, a.outcome) for a in there] == [(a.task, a.outcome) for a in solve(work)]
+    assert [(a.goal, a.outcome) for a in there] == [
+        (a.goal, a.outcome) for a in solve(work, light=False)
+    ]
     assert len(seen) == len(there)
 
 

@@ -33,13 +33,13 @@ from accordant.modelcheck.liveness.eventually import decide
 from accordant.prove import engines
 from accordant.prove.assumed import work_of
 from accordant.prove.prover import Prover
-from accordant.prove.solve import solve
 from accordant.verdict import Proved
 from msgspec.structs import replace
 
 from tests.fuzz.cases import compiled
 from tests.fuzz.command import as_command, reported, seed_parser
 from tests.fuzz.opinions import Outcome
+from tests.prove.both import solve_both
 
 ALL_FORMS = False
 """Whether claims also use `when stable` and `leads to always`, if the model checker has them."""
@@ -276,8 +276,8 @@ def _failures(
         if (action.assertions[0].name in names if action.assertions else inductive)
     )
     work = work_of(replace(problem, actions=tuple(actions)), ())
-    tasks = tuple(task for task in work.tasks if task.obligation.name in names)
-    answers = solve(dataclasses.replace(work, tasks=tasks), effort="quick", fails_once=True)
+    goals = tuple(goal for goal in work.goals if goal.obligation.name in names)
+    answers = solve_both(dataclasses.replace(work, goals=goals), effort="quick", fails_once=True)
     return {names[a.obligation.name] for a in answers if not isinstance(a.outcome, Proved)}
 
 
@@ -333,7 +333,7 @@ def _search(model: Model, candidates: Sequence[ProofStep]) -> list[ProofStep] | 
 
 def holds_inductively(model: Model) -> bool:
     """Whether the prover's first attempts prove all properties of a model."""
-    answers = solve(work_of(model, ()), effort="quick", first_failure=True)
+    answers = solve_both(work_of(model, ()), effort="quick", first_failure=True)
     return all(isinstance(answer.outcome, Proved) for answer in answers)
 
 

@@ -227,10 +227,10 @@ class Comparison:
             with self.timed("prover"), nullcontext() if counts else hasty(self.seed):
                 Quick(first.model, cache).report()
             warm = self.spec(second, cache)
-        reused = [a.task for a in warm.answers if a.outcome == Proved("cache")]
+        reused = [a.goal for a in warm.answers if a.outcome == Proved("cache")]
         self.counts["obligations from the cache"] += len(reused)
         with self.timed("prover"):
-            cold = solve(replace(warm.work, tasks=tuple(reused)))
+            cold = solve(replace(warm.work, goals=tuple(reused)), light=False)
         for answer in cold:
             if not isinstance(answer.outcome, Proved):
                 self.find(f"stale cache: only a warm one proves {key_of(answer.obligation)}")

@@ -5,6 +5,7 @@ Effort is limited in attempts and solver steps, so a seed has the same outcome o
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
@@ -17,17 +18,21 @@ from accordant.cache import Cache
 from accordant.frontend import Compiled, abstracted
 from accordant.lower.payloads import _PAYLOADS, _Inference
 from accordant.model.system import Model
-from accordant.pipeline.claims import VerifyOptions, _settled, _Verification
-from accordant.pipeline.upgrade_proof import Attempt, _Proof
+from accordant.options.stages import Stage
+from accordant.pipeline.claims import VerifyOptions, _Verification
+from accordant.pipeline.induction import Induction
+from accordant.pipeline.stages.of_upgrade import Attempt, _Proof
+from accordant.prove import houdini
 from accordant.prove.engines import Engines, Outcome
 from accordant.prove.houdini import Houdini
 from accordant.prove.obligations import Obligations, Task
 from accordant.prove.prover import Effort, Finding, Prover
-from accordant.prove.solve import Answer, solve
+from accordant.prove.solve import Answer
 from accordant.upgrade import Composed
-from accordant.verdict import Obligation, ObligationResult
+from accordant.verdict import Obligation, ObligationResult, Report
 
 from tests.fuzz.walks import Key
+from tests.prove.both import solve_both
 
 OPTIONS = VerifyOptions(search=False, instances=False, vacuity=False)
 
@@ -76,6 +81,8 @@ def hasty(seed: int, refuted: Collection[Key] = ()) -> Iterator[None]:
         patch.object(Prover, "prove", briefly),
         patch.object(Engines, "run", in_turn),
         patch.object(Houdini, "_failures", failures),
+        patch.object(houdini, "solve", solve_both),
+        patch("accordant.prove.solve._BRIEF_WORK", math.inf),
     ):
         yield
 
@@ -99,26 +106,29 @@ def opaque_model(spec: Compiled) -> Model | None:
         return abstracted(spec.protocol, spec.model)
 
 
-class Quick(_Verification):
-    """A verification that gives a claim up at its first open obligation, `refuted` ones first."""
+class Quick(Induction):
+    """A verification that gives a claim up at its first open obligation, `refuted` ones first.
+
+    Each obligation goes to both the prover and the light encoding.
+    """
 
     def __init__(self, model: Model, cache: Cache | None, refuted: Collection[Key] = ()) -> None:
-        super().__init__(model, replace(OPTIONS, cache=cache), lambda *_: None, lambda _: None, {})
+        super().__init__(model, replace(OPTIONS, cache=cache), lambda *_: None, {})
         self.refuted = refuted
         self.answers: list[Answer] = []
 
-    def _solve(
-        self, work: Obligations, effort: Effort = "quick", *, noted: bool = False
-    ) -> list[Answer]:
-        tasks = sorted(work.tasks, key=lambda t: key_of(t.obligation) in self.refuted)[::-1]
-        work_, cache = replace(work, tasks=tuple(tasks)), self.options.cache
-        found = dict(
-            zip(tasks, solve(work_, cache=cache, effort=effort, fails_once=True), strict=True)
-        )
-        return [found[task] for task in work.tasks]
+    def report(self) -> Report:
+        return _Verification(self, lambda _: None).report()
+
+    def solve(self, work: Obligations, effort: Effort = "quick", **options: bool) -> list[Answer]:
+        goals = sorted(work.goals, key=lambda g: key_of(g.obligation) in self.refuted)[::-1]
+        ordered = replace(work, goals=tuple(goals))
+        answers = solve_both(ordered, cache=self.options.cache, effort=effort, fails_once=True)
+        found = {answer.goal: answer for answer in answers}
+        return [found[goal] for goal in work.goals]
 
     def _results(self, answers: list[Answer]) -> list[ObligationResult]:
-        return [ObligationResult(a.obligation, _settled(a), a.seconds) for a in answers]
+        return [ObligationResult(a.obligation, self._verdict(a), a.seconds) for a in answers]
 
     def _answers(self) -> tuple[list[Answer], list[ObligationResult]]:
         self.answers, results = super()._answers()
@@ -129,7 +139,9 @@ class QuickUpgrade(_Proof):
     """The proof of an upgrade from the versions' own invariants."""
 
     def __init__(self, composed: Composed) -> None:
-        super().__init__(composed, OPTIONS, lambda *_: None)
+        super().__init__(
+            composed, replace(OPTIONS, skipped=frozenset({Stage.DERIVED})), lambda *_: None
+        )
 
     def _safety(self, seconds: float) -> Attempt:
         try:
@@ -137,7 +149,7 @@ class QuickUpgrade(_Proof):
         except _Enough:
             return self.unknown("the versions' invariants do not prove it")
 
-    def _first_look(self) -> None:
+    def first_search(self) -> None:
         pass
 
     def _short_search(self, model: Model) -> None:

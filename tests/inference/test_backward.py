@@ -12,7 +12,7 @@ from accordant.inference.sampling.table import library
 from accordant.inference.source import Options, Problem
 from accordant.model.term import Equal, Or, Var
 from accordant.pipeline.claims import verify
-from accordant.pipeline.lemmas import extended
+from accordant.pipeline.declarations import extended
 
 from tests.compiling import compile_spec, compile_text
 from tests.inference.patiently import CHECK, infer

@@ -10,7 +10,7 @@ from accordant.inference.sampling import sizes
 from accordant.inference.sampling.walks import Walks
 from accordant.model.sorts import SetSort
 from accordant.pipeline.claims import verify
-from accordant.pipeline.lemmas import extended
+from accordant.pipeline.declarations import extended
 
 from benchmarks.infer import bare
 from tests.compiling import ROOT

@@ -8,7 +8,7 @@ from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.inference.declaration import Declaration, text_of
 from accordant.pipeline.claims import verify
-from accordant.pipeline.lemmas import extended
+from accordant.pipeline.declarations import extended
 from accordant.prove.engines import Engines
 from accordant.verdict import Proved
 

@@ -25,7 +25,7 @@ from accordant.inference.sampling.walks import Walks
 from accordant.model.term import INT, Apply, Arithmetic, Sort, Sum, Symbol, Var, conjunction
 from accordant.model.validate import validate
 from accordant.pipeline.claims import verify
-from accordant.pipeline.lemmas import extended
+from accordant.pipeline.declarations import extended
 
 from tests.compiling import ROOT
 from tests.end_to_end.declarations import WITH_INTEGERS

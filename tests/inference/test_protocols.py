@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from accordant.pipeline.claims import verify
-from accordant.pipeline.lemmas import extended
+from accordant.pipeline.declarations import extended
 
 from benchmarks.infer import bare, verdict
 from tests.compiling import ROOT, compile_spec

@@ -9,7 +9,7 @@ from accordant.inference.simplify import simplifications
 from accordant.model.slicing import Slice, weakened
 from accordant.model.validate import validate
 from accordant.pipeline.claims import verify
-from accordant.pipeline.lemmas import extended
+from accordant.pipeline.declarations import extended
 from accordant.prove.assumed import work_of
 from accordant.prove.counted import with_quorum_tests
 from accordant.prove.obligations import has_sums

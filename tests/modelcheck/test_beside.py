@@ -16,8 +16,10 @@ from accordant.modelcheck.background import Beside, Question, answers
 from accordant.modelcheck.enumeration import search_scopes
 from accordant.modelcheck.replay import broken_properties
 from accordant.modelcheck.search import Search
-from accordant.pipeline import lemmas as found
 from accordant.pipeline.claims import VerifyOptions
+from accordant.pipeline.stages import budget
+from accordant.pipeline.stages import inference as found
+from accordant.pipeline.stages.of_spec import verify_with_found
 from accordant.verdict import NotReached, Reachable
 
 from tests.compiling import compile_spec, compile_text
@@ -53,11 +55,11 @@ def test_it_ends_when_nobody_needs_it_any_more() -> None:
 
 @pytest.mark.ci
 def test_an_execution_ends_the_search_for_invariants(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(found, "_FIRST_SEARCH", 0.0)
-    monkeypatch.setattr(found, "LEAST_SECONDS", 0.0)
+    monkeypatch.setattr(budget, "_CLAIM_SEARCH", 0.0)
+    monkeypatch.setattr(budget, "LEAST_SECONDS", 0.0)
     one = compile_spec(SPEC)
     plain = replace(one, model=one.model.without_scenarios)
-    report = found.verify_with_found(plain, VerifyOptions(), lambda *told: None, 60.0)
+    report = verify_with_found(plain, VerifyOptions(), lambda *told: None, 60.0)
     (agreement,) = (r for r in report.properties if r.property.name == "agreement")
     assert agreement.status == "refuted"
     assert report.inferred.notes == ()
@@ -76,7 +78,7 @@ def test_the_search_for_invariants_is_in_the_time_that_is_told(
     monkeypatch.setattr(found, "_find", slow)
     monkeypatch.setattr(found, "time", SimpleNamespace(monotonic=lambda: clock[0]))
     one = compile_text(ALARM)
-    report = found.verify_with_found(one, VerifyOptions(), lambda *told: None, 60.0)
+    report = verify_with_found(one, VerifyOptions(), lambda *told: None, 60.0)
     assert (report.status, report.seconds) == ("proved", 100.0)
 
 

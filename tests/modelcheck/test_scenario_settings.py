@@ -11,8 +11,9 @@ from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.scenarios import search
 from accordant.modelcheck.scenarios.search import decide
 from accordant.modelcheck.search import Search
-from accordant.pipeline import lemmas, shallow_bugs
 from accordant.pipeline.claims import VerifyOptions
+from accordant.pipeline.stages import inference
+from accordant.pipeline.stages.of_spec import verify_with_found
 from accordant.verdict import Impossible, NotReached, Reachable, ScenarioResult, Unknown
 
 from tests.compiling import compile_text, model_of
@@ -106,10 +107,10 @@ def test_an_undecided_scenario_continues_beside_the_search(monkeypatch: pytest.M
 
     monkeypatch.setattr(search, "decide", slow)
     monkeypatch.setattr(Search, "find_violation", lambda *given: NotReached("nothing"))
-    monkeypatch.setattr(shallow_bugs, "first_look", lambda *given: {})
-    monkeypatch.setattr(lemmas, "Beside", beside)
+    monkeypatch.setattr("accordant.modelcheck.shallow.first_look", lambda *given: {})
+    monkeypatch.setattr(inference, "Beside", beside)
     one = compile_text(spec(ALL.format(1, "true"), "violation of stays"))
-    report = lemmas.verify_with_found(one, VerifyOptions(timeout=3600), lambda *told: None, 200.0)
+    report = verify_with_found(one, VerifyOptions(timeout=3600), lambda *told: None, 200.0)
     assert events == [10, "search", 50]
     assert [result.status for result in report.properties] == ["refuted"]
     assert isinstance(report.scenarios[0].verdict, Reachable)

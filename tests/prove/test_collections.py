@@ -16,12 +16,12 @@ from accordant.modelcheck.scope import uniform_scopes
 from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.prove.assumed import work_of
 from accordant.prove.counterexample import Context, CounterexampleFinder
-from accordant.prove.solve import solve
 from accordant.verdict import Obligation, Proved
 from msgspec.structs import replace
 
 from tests.compiling import model_of
 from tests.prove import graphs
+from tests.prove.both import solve_both
 from tests.prove.test_collection_laws import FALSE_CLAIMS, JOINS, SORTS, TRUE_CLAIMS
 
 SHORT = "safety short: len(Primary.log) <= 5"
@@ -34,7 +34,7 @@ def _model(name: str, old: str = "", new: str = "") -> Model:
 
 
 def _open(model: Model) -> list[Obligation]:
-    answers = solve(work_of(model, ()), effort="quick")
+    answers = solve_both(work_of(model, ()), effort="quick")
     return [answer.obligation for answer in answers if not isinstance(answer.outcome, Proved)]
 
 
@@ -103,7 +103,7 @@ def test_the_grounding_agrees_with_the_evaluator(term: Term) -> None:
     circuit, outcomes = state.circuit, set()
     for wanted in (True, False) * 3:
         kept = [state.closed(closed) if wanted else -state.closed(closed)]
-        if circuit.solve(kept, deadline):
+        if circuit.solve_both(kept, deadline):
             wishes = [circuit.equal(n, circuit.number(rng.randint(-1, 4))) for n in state.unknowns]
             circuit.prefer(kept, rng.sample(wishes, min(6, len(wishes))), deadline)
             assert evaluate(closed, state.solution(), {}) is wanted
@@ -120,7 +120,7 @@ role R single:
     on request Go(xs, ys) when len(xs) = 1 and len(ys) = 1 and xs[0].a = ys[0].a:
         assert xs = ys
 """)
-        return solve(work_of(model, ()), effort="quick", cache=Cache(tmp_path))[-1].outcome
+        return solve_both(work_of(model, ()), effort="quick", cache=Cache(tmp_path))[-1].outcome
 
     assert [outcome("a: int"), outcome("a: int")] == [Proved("solver"), Proved("cache")]
     assert not isinstance(outcome("a: int, b: int"), Proved)

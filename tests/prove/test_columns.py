@@ -4,10 +4,10 @@ import pytest
 from accordant.prove.assumed import work_of
 from accordant.prove.columns import Columns
 from accordant.prove.counterexample import Context, CounterexampleFinder
-from accordant.prove.solve import solve
 from accordant.verdict import Obligation, Proved
 
 from tests.compiling import compile_text
+from tests.prove.both import solve_both
 from tests.upgrade.verified import edited
 
 STOCK = """\
@@ -35,7 +35,7 @@ safety counted:
 
 
 def open_steps(text):
-    answers = solve(work_of(compile_text(text).model, ()), effort="quick")
+    answers = solve_both(work_of(compile_text(text).model, ()), effort="quick")
     actions = (one.obligation.action for one in answers if not isinstance(one.outcome, Proved))
     return {action.name if action else "initially" for action in actions}
 

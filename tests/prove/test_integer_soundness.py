@@ -22,11 +22,11 @@ from accordant.modelcheck.replay import broken_properties
 from accordant.modelcheck.scope import uniform_scopes
 from accordant.prove.assumed import work_of
 from accordant.prove.counterexample import Context, CounterexampleFinder
-from accordant.prove.solve import solve
 from accordant.verdict import Proved
 from msgspec import structs
 
 from tests.compiling import model_of
+from tests.prove.both import solve_both
 from tests.thorough import examples
 
 GUARDS = ("a > 0", "a > 0 and a <= x", "p not in s", "a >= 0 and size(s) < 2", "a < m[p]")
@@ -126,9 +126,9 @@ def check(seed: int) -> tuple[int, int]:
     obligations = 0
     while True:  # drop what is not proved, until the rest is inductive
         work = work_of(model, ())
-        answers = solve(work, effort="quick", fails_once=True)
-        open_ = tuple(a.task for a in answers if not isinstance(a.outcome, Proved))
-        answers += solve(replace(work, tasks=open_[:1]), effort="short", timeout=2)
+        answers = solve_both(work, effort="quick", fails_once=True)
+        open_ = tuple(a.goal for a in answers if not isinstance(a.outcome, Proved))
+        answers += solve_both(replace(work, goals=open_[:1]), effort="short", timeout=2)
         proved = [a.obligation for a in answers if isinstance(a.outcome, Proved)]
         finder = CounterexampleFinder(Context(model, model.properties))
         for obligation in proved:
@@ -136,7 +136,7 @@ def check(seed: int) -> tuple[int, int]:
         obligations += len(proved)
         if not open_:
             break
-        model = without(model, {task.obligation.name for task in open_})
+        model = without(model, {goal.obligation.name for goal in open_})
     assert not violated(model, rng, 10, 25), seed
     return obligations, len(model.properties)
 

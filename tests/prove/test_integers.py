@@ -10,18 +10,18 @@ from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.prove.assumed import work_of
 from accordant.prove.fragment import alternation_cycles
 from accordant.prove.prover import Effort
-from accordant.prove.solve import solve
 from accordant.verdict import Proved
 
 from tests.compiling import model_of
+from tests.prove.both import solve_both
 from tests.prove.integer_specs import PROVED, TWINS, Twin, text_of
 
 
 def unproved(model: Model, only: str | None = None, cache: Cache | None = None) -> set[str]:
     work = work_of(model, ())
-    tasks = tuple(task for task in work.tasks if only in (None, task.obligation.name))
+    goals = tuple(goal for goal in work.goals if only in (None, goal.obligation.name))
     effort: Effort = "short" if only is None else "quick"
-    answers = solve(replace(work, tasks=tasks), effort=effort, cache=cache, fails_once=True)
+    answers = solve_both(replace(work, goals=goals), effort=effort, cache=cache, fails_once=True)
     return {a.obligation.name for a in answers if not isinstance(a.outcome, Proved)}
 
 
@@ -72,7 +72,7 @@ def test_many_conditional_integers_in_one_comparison() -> None:
 def test_the_cache_tells_literals_and_summands_apart(tmp_path: Path) -> None:
     cache, model = Cache(tmp_path), model_of(text_of("crashes"))
     assert not unproved(model, cache=cache)
-    again = solve(work_of(model, ()), cache=cache)
+    again = solve_both(work_of(model, ()), cache=cache)
     assert {answer.outcome for answer in again} == {Proved("cache")}
     for old, new, broken in (
         ("amount >= 1", "amount >= -1", "loans_not_negative"),
@@ -84,7 +84,7 @@ def test_the_cache_tells_literals_and_summands_apart(tmp_path: Path) -> None:
 
 
 def test_a_proof_depends_on_the_invariants_that_bound_its_summands() -> None:
-    answers = solve(work_of(model_of(text_of("crashes")), ()), effort="quick")
+    answers = solve_both(work_of(model_of(text_of("crashes")), ()), effort="quick")
     used = {name for a in answers if a.obligation.name == "held_was_taken" for name in a.core}
     assert "held_not_negative" in used
 

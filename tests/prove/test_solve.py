@@ -6,6 +6,7 @@ import dataclasses
 import subprocess
 import sys
 from functools import cache as remembered
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -13,12 +14,16 @@ from accordant.cache import Cache
 from accordant.model.system import Model
 from accordant.prove.obligations import Obligations, obligations
 from accordant.prove.relational import relationalise
-from accordant.prove.solve import NOT_ASKED, Answer, Failed, solve
+from accordant.prove.solve import NOT_ASKED, Answer, Failed
+from accordant.prove.solve import solve as solve_with_light
 from accordant.verdict import Proved, Unknown
 
 from tests.compiling import ROOT, model_of
 from tests.processes import children
 from tests.prove.specimens import facts_of, model_of_file, text_of
+
+solve = partial(solve_with_light, light=False)
+"""These tests are about the prover. `test_light.py` has those of the passes before it."""
 
 SPECS = ("paxos.accord", "two_phase_commit.accord")
 
@@ -42,24 +47,24 @@ def not_proved(answers: list[Answer]) -> set[tuple[str | None, str]]:
 
 
 def without(work: Obligations, *names: str) -> Obligations:
-    """Return the work with some properties no longer hypotheses, and none of their tasks."""
+    """Return the work with some properties no longer hypotheses, and none of their goals."""
     return dataclasses.replace(
         work,
         properties=tuple(p for p in work.properties if p.name not in names),
-        tasks=tuple(task for task in work.tasks if task.obligation.name not in names),
+        goals=tuple(goal for goal in work.goals if goal.obligation.name not in names),
     )
 
 
 def only(work: Obligations, action: str, name: str) -> Obligations:
-    """Return the work with one task."""
-    tasks = [
-        task
-        for task in work.tasks
-        if task.obligation.name == name
-        and task.obligation.action is not None
-        and task.obligation.action.name == action
+    """Return the work with one goal."""
+    goals = [
+        goal
+        for goal in work.goals
+        if goal.obligation.name == name
+        and goal.obligation.action is not None
+        and goal.obligation.action.name == action
     ]
-    return dataclasses.replace(work, tasks=tuple(tasks))
+    return dataclasses.replace(work, goals=tuple(goals))
 
 
 @pytest.mark.slow_cases("*")
@@ -69,7 +74,7 @@ def only(work: Obligations, action: str, name: str) -> Obligations:
 def test_specs_are_proved(name: str, seed: int) -> None:
     answers = solve(work_of_file(name), seed=seed)
     assert not_proved(answers) == set()
-    assert [answer.task for answer in answers] == list(work_of_file(name).tasks)
+    assert [answer.goal for answer in answers] == list(work_of_file(name).goals)
     assert {answer.outcome for answer in answers} == {Proved("solver")}
 
 
@@ -77,7 +82,7 @@ def test_specs_are_proved(name: str, seed: int) -> None:
 def test_answers_are_the_same_in_processes() -> None:
     work = work_of_file("two_phase_commit.accord")
     alone, together = solve(work), solve(work, jobs=2)
-    assert [(a.task, a.outcome) for a in alone] == [(a.task, a.outcome) for a in together]
+    assert [(a.goal, a.outcome) for a in alone] == [(a.goal, a.outcome) for a in together]
 
 
 def test_the_core_names_what_a_proof_depends_on() -> None:
@@ -180,7 +185,7 @@ def test_failures_are_not_stored(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
-@pytest.mark.skipif(not Path("/proc/self/task").exists(), reason="needs /proc")
+@pytest.mark.skipif(not Path("/proc/self/goal").exists(), reason="needs /proc")
 def test_an_interrupt_leaves_no_process() -> None:
     before = children()
 

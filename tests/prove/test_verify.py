@@ -131,12 +131,12 @@ def _with_cores_of_everything(monkeypatch: pytest.MonkeyPatch, text: str) -> Rep
         names = tuple(hypothesis.name for hypothesis in work.properties)
         return [
             replace(answer, core=names)
-            if answer.task.inductive and isinstance(answer.outcome, Proved)
+            if answer.goal.inductive and isinstance(answer.outcome, Proved)
             else answer
             for answer in solve_(work, **options)  # type: ignore[arg-type]  # as they come
         ]
 
-    monkeypatch.setattr("accordant.pipeline.claims.solve", solve)
+    monkeypatch.setattr("accordant.pipeline.induction.solve", solve)
     return report_on(text)
 
 
@@ -382,7 +382,7 @@ def test_a_phase_that_overruns_the_limit_loses_no_answered_obligation(monkeypatc
     def overrun(*_):
         raise OutOfTime
 
-    monkeypatch.setattr("accordant.pipeline.claims._Verification._derive", overrun)
+    monkeypatch.setattr("accordant.pipeline.induction.Induction._derive", overrun)
     report = report_on(
         (Path(__file__).parents[1] / "features/clocks/specs/lease.accord").read_text()
     )

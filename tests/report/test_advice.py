@@ -9,7 +9,8 @@ import pytest
 from accordant.frontend import compile_file
 from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
-from accordant.pipeline import infer, lemmas, unfinished
+from accordant.pipeline import unfinished
+from accordant.pipeline.stages import inference, of_infer
 
 from tests.command.test_next_step import RELAY, SECOND
 from tests.inference.derived.off import without_derived_lemmas as without_derived_lemmas
@@ -157,8 +158,8 @@ def test_a_lemma_that_an_execution_refutes_is_not_suggested(
 ) -> None:
     false = Declaration("idle", "invariant idle:\n    forall n: Node: not n.done\n")
     failed = Found((), False, "the search made no progress", nearly=(false, SECOND), exhausted=True)
-    monkeypatch.setattr(lemmas, "_find", lambda *arguments: failed)
-    monkeypatch.setattr(infer, "find_in_parallel", lambda *arguments: failed)
+    monkeypatch.setattr(inference, "_find", lambda *arguments: failed)
+    monkeypatch.setattr(of_infer, "find_in_parallel", lambda *arguments: failed)
     options = {"search": 0.2, "infer_time": 5} if command is accordant.verify else {}
     result = command(written(tmp_path, RELAY), jobs=1, **options)
     assert [one["name"] for one in result.data["failure"]["additions"]] == ["second"]

@@ -2,7 +2,7 @@
 
 import pytest
 from accordant.model.term import Apply, subterms
-from accordant.pipeline import upgrade_proof
+from accordant.pipeline.stages import of_upgrade
 from accordant.prove import houdini
 from accordant.prove.counterexample import CounterexampleFinder
 from accordant.prove.options import VerifyOptions
@@ -85,9 +85,9 @@ def test_a_changed_operation_gets_the_old_lemmas_before_any_search(monkeypatch):
     old = edited(TICKETS, (" and seats > 0", ""), ("seats): await", "seats) when seats > 0: await"))
     old += "invariant late: forall b: Booking, n: int: delayed(Box.book(b, n)) implies n > 0\n"
     old += "invariant waiting: forall w: Web: w.Book.awaits = Box.book implies w.Book.seats > 0\n"
-    monkeypatch.setattr(upgrade_proof._Proof, "_short_search", lambda *_: pytest.fail("a search"))
+    monkeypatch.setattr(of_upgrade._Proof, "_short_search", lambda *_: pytest.fail("a search"))
     system = composed("rolling", old, TICKETS)
-    found = upgrade_proof.attempt(system, VerifyOptions(jobs=1), 0, lambda *_: None)
+    found = of_upgrade.attempt(system, VerifyOptions(jobs=1), 0, lambda *_: None)
     assert (found.proved, found.how) == (True, "by the invariants of both versions")
 
 
@@ -101,7 +101,7 @@ def test_old_data_is_searched_before_the_slower_attempts_of_the_solver(monkeypat
     monkeypatch.delattr(CounterexampleFinder, "has_counterexample")
     new = edited(GROWN, ("fee: int = 0", "fee: int = 2"), (".seats > 0", ".fee = 0"))
     system = composed("stop", TICKETS, new)
-    found = upgrade_proof.attempt(system, VerifyOptions(jobs=1), 0, lambda *_: None)
+    found = of_upgrade.attempt(system, VerifyOptions(jobs=1), 0, lambda *_: None)
     assert found.how == "seated is violated"
     steps = [step.action for step in found.execution.trace.steps]
     assert [action.name for action in steps[1:]] == ["Box.book_of_web_runs_old", "Web.stop"]

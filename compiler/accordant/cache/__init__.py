@@ -13,7 +13,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterable, Set
 from pathlib import Path
-from typing import TypeAlias, TypeVar
+from typing import Any, TypeAlias, TypeVar
 
 from accordant.cache.keys import key_of, program_key
 from accordant.cache.store import Store, default_directory
@@ -86,6 +86,10 @@ class Cache:
         """Whether a proof is known to have been made in this run; see `RunCache`."""
         return False
 
+    def failures(self, digest: str) -> dict[Any, Any]:
+        """Return where the prover notes its failed attempts at a task; see `RunCache`."""
+        return {}
+
     def get(self, key: str, kind: type[_Value]) -> _Value | None:
         """Return the result that this program has `put` under a key, or None."""
         import msgspec
@@ -110,6 +114,7 @@ class RunCache(Cache):
     def __init__(self, lasting: Cache | None) -> None:
         self._lasting = lasting
         self._proofs: dict[str, list[tuple[frozenset[str], str]]] = {}
+        self._failures: dict[str, dict[Any, Any]] = {}
 
     def find(self, digest: str, hypotheses: Set[str], seal: Seal = _same) -> frozenset[str] | None:
         """See `Cache`."""
@@ -132,7 +137,15 @@ class RunCache(Cache):
 
     def is_new(self, digest: str) -> bool:
         """See `Cache`."""
-        return digest in self._proofs
+        return digest in self._proofs or (
+            self._lasting is not None and self._lasting.is_new(digest)
+        )
+
+    def failures(self, digest: str) -> dict[Any, Any]:
+        """Keep these for the run, so that a later stage repeats no attempt that has failed."""
+        if isinstance(self._lasting, RunCache):
+            return self._lasting.failures(digest)
+        return self._failures.setdefault(digest, {})
 
     def get(self, key: str, kind: type[_Value]) -> _Value | None:
         """See `Cache`."""

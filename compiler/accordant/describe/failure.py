@@ -13,7 +13,7 @@ from accordant.describe.graph import Node, needed_by, proof_graph, results_of
 from accordant.diagnostics import Span
 from accordant.model.system import Action, Model
 from accordant.prove.obligations import uses_sums
-from accordant.verdict import NotReached, ObligationResult, Refuted, Report, Unknown
+from accordant.verdict import TIME_RAN_OUT, NotReached, ObligationResult, Refuted, Report, Unknown
 
 _LONGER, _LEAST_SECONDS = 4, 300
 """After a timeout, the next run gets so many times the time, and at least the default."""
@@ -182,10 +182,10 @@ def _next(
         return f"{advice}, or let a run without `--quick` look for one, and for a bug:", "verify"
     if not gave_up:
         return f"{advice}, or let inference look for one:", "infer"
-    if gave_up == "time ran out" and report.model.tasks:
+    if gave_up == TIME_RAN_OUT and report.model.tasks:
         advice += ". If it is reachable, a `scenario` can lead the search for a bug there"
         return f"{advice}. {_BY_OUTLINES} Then run:", "verify", "--quick"
-    if gave_up == "time ran out":
+    if gave_up == TIME_RAN_OUT:
         advice += ". If it is reachable, a `scenario` can lead the search for a bug there"
         return f"{advice}. Or give both searches more time:", *longer
     if report.inferred.exhausted:

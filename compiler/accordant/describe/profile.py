@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 
+from msgspec.structs import replace
+
 from accordant.describe.calls import title
 from accordant.document import proofs as doc
+from accordant.stopwatch import Times
 from accordant.verdict import ObligationResult, Profile, Report
 
 _SHARE = 0.3
@@ -40,6 +43,19 @@ def profile_of(report: Report, profile: Profile) -> doc.Profile:
         ],
         advice=list(dict.fromkeys(_advice(report, profile))),
     )
+
+
+def with_stages(profile: doc.Profile | None, times: Times) -> doc.Profile:
+    """Return a profile with the times of the stages, each part after the one around it."""
+    positions = {path: position for position, path in enumerate(times.by_part)}
+
+    def place(path: tuple[str, ...]) -> list[int]:
+        return [positions[path[:length]] for length in range(1, len(path) + 1)]
+
+    paths = sorted(positions, key=place)
+    stages = [doc.StageTime([*map(str, path)], round(times.by_part[path], 3)) for path in paths]
+    profile = profile or doc.Profile(0.0, {}, {}, [], [])
+    return replace(profile, stages=stages, proofs=round(times.proofs, 3))
 
 
 def _advice(report: Report, profile: Profile) -> Iterator[str]:

@@ -382,14 +382,27 @@ class SlowObligation(Goal, frozen=True):
     title: str | None = None
 
 
+class StageTime(Record, frozen=True):
+    """The CPU seconds of a stage or a part of one. Its `path` begins with the parts around it."""
+
+    path: list[str]
+    seconds: float
+
+
 class Profile(Record, frozen=True):
-    """The seconds of solving: in all, by action and by claim."""
+    """The seconds of solving: in all, by action and by claim.
+
+    `stages` has the time of each stage that ran. `proofs` are the seconds of the attempts that
+    proved an obligation, in any stage.
+    """
 
     seconds: float
     actions: dict[str, float]
     claims: dict[str, float]
     slowest: list[SlowObligation]
     advice: list[str]
+    stages: list[StageTime] = []
+    proofs: float = 0.0
 
 
 class UpgradeStep(Step, frozen=True, kw_only=True):

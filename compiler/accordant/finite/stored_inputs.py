@@ -41,7 +41,7 @@ from accordant.model.term import (
 
 @dataclass(frozen=True, slots=True)
 class StoredInputs:
-    """An action's `guard`, restated. Each of the `options` is read as the first of its solutions."""
+    """An action's `guard`, restated. Each of the `options` is read as its first solution."""
 
     guard: Term
     options: tuple[Content, ...]

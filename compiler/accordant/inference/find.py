@@ -32,6 +32,7 @@ from accordant.inference.source import Found as Found
 from accordant.inference.source import Options as Options
 from accordant.model.system import Assertion, Model, Property
 from accordant.turns import in_turns
+from accordant.verdict import TIME_RAN_OUT
 
 _LIKELY = 1000
 """The most candidates in `Found.likely`."""
@@ -50,7 +51,7 @@ def find(
     try:
         return limited(chosen.seconds, lambda: _find(model.without_instances, chosen, progress))
     except OutOfTime:
-        return Found((), False, "time ran out")
+        return Found((), False, TIME_RAN_OUT)
 
 
 def _find(model: Model, options: Options, progress: Callable[[str], None]) -> Found:
@@ -72,7 +73,7 @@ def _find(model: Model, options: Options, progress: Callable[[str], None]) -> Fo
     settled = any(problem.settled_by for problem in problems)
     is_cut = deadline.remaining <= 0 and any(s.is_wanted and not s.is_exhausted for s in sources)
     if is_cut and not settled:
-        reason = STALLED if watch.has_stalled else "time ran out"
+        reason = STALLED if watch.has_stalled else TIME_RAN_OUT
         found = replace(found, reason=reason, stalled=watch.has_stalled)
     violated = settled or any(problem.samples.broken for problem in problems)
     return replace(found, exhausted=exhausted, violated=violated, work=meter().done - start)

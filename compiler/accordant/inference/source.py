@@ -29,7 +29,7 @@ from accordant.model.system import Model
 from accordant.model.term import Term, symbols_of
 from accordant.modelcheck.scope import Scope
 from accordant.prove.facts import prove_facts, usable
-from accordant.verdict import Counterexample, FactProved, FactResult
+from accordant.verdict import TIME_RAN_OUT, Counterexample, FactProved, FactResult
 
 LAST_SECONDS = 10.0
 """Seconds for proving what a failed search reports."""
@@ -160,7 +160,7 @@ class Source(ABC):
         self.problem, self.options, self.deadline = problem, problem.options, problem.deadline
         self.model = problem.plain
         self.schema: Schema | None = None
-        self.reason, self.work = "time ran out", 0.0
+        self.reason, self.work = TIME_RAN_OUT, 0.0
         self.has_begun = self.has_ended = self.is_exhausted = False
         self.is_allowed: Callable[[], bool] = lambda: True
         problem.sources.append(self)

@@ -24,6 +24,7 @@ from accordant.options.kinds import (
     one_of,
     unchecked,
 )
+from accordant.options.stages import Stage
 
 Mode: TypeAlias = Literal["stop", "rolling", "rollback"]
 MODES: Final[tuple[Mode, ...]] = ("stop", "rolling", "rollback")
@@ -128,8 +129,8 @@ class VerifySettings(ProofSettings):
     quick: bool = option(
         FLAG,
         "give the first answer: prove with written, derived and cached lemmas, search only "
-        "briefly, and say what was not tried; this can miss a bug, and a written proof takes as "
-        "long as it needs",
+        "briefly, and say what was not tried; this can miss a bug, and leave hard obligations "
+        "undecided",
         False,
     )
     search: float | None = option(
@@ -145,7 +146,10 @@ class VerifySettings(ProofSettings):
     counterexamples: int = option(COUNT, "show up to N different counterexamples per property", 1)
     seed: int = option(INTEGER, "the random seed", 0)
     profile: bool = option(
-        FLAG, "prove without the cache, and report where the solver spends its time", False
+        FLAG, "prove without the cache, and report the time of each stage and of the solver", False
+    )
+    skip: tuple[str, ...] = option(
+        kinds.NAMES, "leave out this stage of the proof, as `--profile` names it (repeatable)", ()
     )
     details: bool = option(
         FLAG,
@@ -168,8 +172,12 @@ class VerifySettings(ProofSettings):
     def __post_init__(self) -> None:
         if self.mode is not None and self.only:
             raise UsageError("--mode cannot be combined with --only")
-        if self.previous and (self.only or self.profile):
-            raise UsageError("--from cannot be combined with --only or --profile")
+        if self.previous and self.only:
+            raise UsageError("--from cannot be combined with --only")
+        optional = [stage.value for stage in Stage if stage is not Stage.VERDICTS]
+        for name in self.skip:
+            if name not in optional:
+                raise UsageError(f"--skip: `{name}` is not one of {', '.join(optional)}")
 
     @property
     def rechecks(self) -> bool:

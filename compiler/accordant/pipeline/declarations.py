@@ -27,6 +27,9 @@ _ONE = (
 _INFERRED = "inferred invariants"
 """What they are called in the cache."""
 
+DERIVED = "derived lemmas"
+"""The same for the lemmas that were read off the code."""
+
 _COMPILATIONS = 4
 """How often the lemmas are compiled, each time without those that had an error."""
 

@@ -2,32 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from msgspec import structs
 
 from accordant.deadline import enter_phase, time_left
 from accordant.describe.failure import lacks_fact
 from accordant.diagnostics import SpecError
-from accordant.frontend import Compiled
+from accordant.frontend import Compiled, abstracted
 from accordant.inference.declaration import Declaration, claims, text_of
 from accordant.pipeline.claims import Progress, VerifyOptions, verify
 from accordant.pipeline.declarations import claim_names, extended
 from accordant.pipeline.linearizable import Tell
+from accordant.pipeline.stages.budget import LEAST_SECONDS
 from accordant.verdict import (
+    FactProved,
+    FactResult,
     Inferred,
     ObligationResult,
+    PropertyResult,
     Proved,
     Report,
+    Result,
 )
-
-if TYPE_CHECKING:
-    pass
-
-LEAST_SECONDS = 1.0
-"""Seconds without which the search for invariants does not begin."""
 
 _FACT_SECONDS = 30.0
 """Seconds at most for finding out which quorum facts a proof lacks."""
@@ -56,6 +55,68 @@ def verify_with(
     return structs.replace(report, properties=properties, inferred=inferred)
 
 
+def verify_derived(
+    spec: Compiled,
+    lemmas: Sequence[Declaration],
+    options: VerifyOptions,
+    progress: Progress,
+    on_verdict: Tell,
+) -> Report:
+    """Verify a spec that has been compiled with some lemmas, which `on_verdict` does not get."""
+    names = tuple(lemma.name for lemma in lemmas)
+    options = replace(options, derived=frozenset(names))
+
+    def tell(result: Result) -> None:
+        if not (isinstance(result, PropertyResult) and result.property.name in names):
+            on_verdict(result)
+
+    report = verify(spec.model, options, progress, tell, abstracted(spec.protocol, spec.model))
+    texts = tuple((lemma.name, lemma.text) for lemma in lemmas)
+    inferred = Inferred(names, text=text_of(lemmas), lemmas=texts, derived=names)
+    return structs.replace(report, inferred=inferred)
+
+
+class Failed(Exception):
+    """A proof does not suffice. The `result` has a counterexample to induction, if one is known."""
+
+    def __init__(self, result: ObligationResult | None = None) -> None:
+        super().__init__()
+        self.result = result
+
+
+def fail(result: ObligationResult | None = None) -> None:
+    """End a verification; this is for `on_failure` and `on_hard` of `VerifyOptions`."""
+    raise Failed(result)
+
+
+def if_proved(
+    lemmas: Sequence[Declaration],
+    options: VerifyOptions,
+    reached: Tell,
+    attempt: Callable[[VerifyOptions, Tell], Report],
+) -> Report | None:
+    """Return the report of an attempt with lemmas that are only a guess, if it proves everything.
+
+    It ends as soon as a property, or a fact among the lemmas, is seen not to be proved.
+    """
+    guessed = claim_names(lemmas)
+
+    def watch(result: Result) -> None:
+        if isinstance(result, PropertyResult) and result.status != "proved":
+            raise Failed
+        match result:
+            case FactResult(name=name, verdict=verdict) if name in guessed:
+                if not isinstance(verdict, FactProved):
+                    raise Failed
+        reached(result)
+
+    with suppress(Failed):
+        report = attempt(replace(options, on_failure=fail), watch)
+        if all(result.status == "proved" for result in report.properties):
+            return report
+    return None
+
+
 def is_proved(report: Report) -> bool:
     """Whether all properties are proved; what else the report says is no matter of invariants."""
     return all(result.status == "proved" for result in report.properties)
@@ -64,12 +125,6 @@ def is_proved(report: Report) -> bool:
 def named(declarations: Iterable[Declaration]) -> tuple[tuple[str, str], ...]:
     """Return the name and text of each declaration."""
     return tuple((declaration.name, declaration.text) for declaration in declarations)
-
-
-def about(result: ObligationResult) -> tuple[str, str, str | None]:
-    """Return what an obligation is known by, also in a model with further lemmas."""
-    obligation = result.obligation
-    return obligation.kind, obligation.name, obligation.action.name if obligation.action else None
 
 
 def missing_facts_of(
@@ -89,6 +144,7 @@ def missing_facts_of(
     usual = [found.declaration for found in missing_facts(one.model, options.cache)]
     only = tuple({result.obligation.name: None for result in lacking})
     chosen = replace(options, only=only, search=False, instances=False, vacuity=False)
+    keys = {result.obligation.key for result in lacking}
     best: tuple[int, tuple[Declaration, ...]] = 0, ()
     for candidates in dict.fromkeys(((*usual,), (*usual, *further_facts(one.model)))):
         new = [fact for fact in candidates if fact not in lemmas]
@@ -102,7 +158,7 @@ def missing_facts_of(
         closed = [
             result
             for result in again.obligations
-            if isinstance(result.verdict, Proved) and about(result) in map(about, lacking)
+            if isinstance(result.verdict, Proved) and result.obligation.key in keys
         ]
         if len(closed) > best[0]:
             best = len(closed), tuple(f for f in new if any(f.name in r.uses for r in closed))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import os
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
@@ -11,7 +10,7 @@ from pathlib import Path
 from msgspec import structs
 
 from accordant import library
-from accordant.cache import Cache, RunCache, default_directory
+from accordant.cache import Cache, default_directory
 from accordant.deadline import Deadline, budget
 from accordant.describe.infer import inference
 from accordant.diagnostics import Source
@@ -19,24 +18,20 @@ from accordant.document.proofs import Inference
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_source, compile_within
 from accordant.inference.declaration import Declaration, text_of
-from accordant.inference.find import Found, Options
-from accordant.inference.patience import patience_for
-from accordant.inference.portfolio import find_in_parallel
+from accordant.inference.find import Found
 from accordant.interrupts import interruptible
 from accordant.options.kinds import PathLike, path_of
 from accordant.options.settings import InferSettings
 from accordant.pipeline.calls import Call, Extras, Warnings, processes
-from accordant.pipeline.claims import VerifyOptions, verify
-from accordant.pipeline.declarations import extended, keep, remembered
-from accordant.pipeline.derived import verify_with_derived
-from accordant.pipeline.derived_selection import select
+from accordant.pipeline.claims import VerifyOptions
+from accordant.pipeline.declarations import keep
 from accordant.pipeline.failing_step import with_likely_step
-from accordant.pipeline.lemmas import compiling
 from accordant.pipeline.liveness_inference import infer_proofs, with_proofs
 from accordant.pipeline.outlining.selection import outlined, with_outlines
 from accordant.pipeline.spec_file import replace_text
+from accordant.pipeline.stages.of_infer import invariants_of, without_derived
 from accordant.pipeline.unfinished import attempt_with, unfinished
-from accordant.verdict import FactProved, Report
+from accordant.verdict import Report
 
 _REPORT_SECONDS = 10.0
 """Seconds that the search leaves for verifying its result."""
@@ -56,28 +51,12 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
     call.begin(one.model.name)
     proofs = None if settings.cache is False else Cache(default_directory())
     with budget(whole_command.remaining), interruptible(give_up=None):
-        found = Found(remembered(one, proofs), True)
         end = Deadline(whole_command.remaining - min(_REPORT_SECONDS, time / 20))
         again = VerifyOptions(
             time, jobs, cache=proofs, search=False, instances=False, objects=False
         )
-        # The derived lemmas of tasks are bookkeeping, which no proof needs written.
+        found = invariants_of(one, again, settings.seed, end, call.advance)
         can_outline = bool(one.model.tasks or one.model.outlines)
-        suffice = can_outline and not found.invariants and _derived_suffice(one, again, call)
-        # The lemmas of a simplified model may not carry over.
-        for simplify in () if suffice else (True, False):
-            if not found.invariants or found.simplified:
-                name = os.path.abspath(path)
-                options = Options(
-                    end.remaining, settings.seed, jobs, proofs, name=name, simplify=simplify
-                )
-                options = dataclasses.replace(options, patience=patience_for(time))
-                found = find_in_parallel(one.model, options, jobs - 1, partial(call.advance, 0, 1))
-                found = compiling(one, found)
-            if found.complete and (why := _objection(_with(one, found, again))):
-                found = Found(found.invariants, False, why, simplified=found.simplified)
-            if found.complete or not found.simplified or end.remaining <= 0:
-                break
         restated = None
         if found.complete:
             keep(one.model, found.invariants, proofs)
@@ -85,7 +64,7 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
             call.advance(0, 1, "restating the invariants as outlines")
             restated = outlined(one, found.invariants, again, min(_OUTLINE_SECONDS, end.remaining))
             if restated is None:
-                found = _without_derived(one, found, again)
+                found = without_derived(one, found, again)
         failed = None if found.complete else _failed(one, found, again, call)
         if failed is not None:  # what the search says of its own success is no verdict
             proved = {r.property.name for r in failed.properties if r.status == "proved"}
@@ -115,42 +94,6 @@ def _failed(one: Compiled, found: Found, options: VerifyOptions, call: Call) -> 
     attempt = attempt_with(one, found, options, call.advance)
     inferred = unfinished(one, found, attempt, options, call.advance)
     return with_likely_step(structs.replace(attempt, inferred=inferred), options, call.advance)
-
-
-def _with(one: Compiled, found: Found, options: VerifyOptions) -> Report:
-    return verify(extended(one, found.invariants).model, options)
-
-
-def _derived_suffice(one: Compiled, options: VerifyOptions, call: Call) -> bool:
-    """Whether a spec is proved with no more than derived lemmas."""
-    options = dataclasses.replace(options, cache=RunCache(options.cache))
-    if not select(one, options, call.advance, None).suffice:
-        return False
-    return _objection(verify_with_derived(one, options)) is None
-
-
-def _without_derived(one: Compiled, found: Found, options: VerifyOptions) -> Found:
-    """Return a proof without the lemmas that the verifier derives, if it proves the spec so."""
-    own = tuple(declaration for declaration in found.invariants if not declaration.derived)
-    if own == found.invariants:
-        return found
-    source = Source(one.source.path, f"{one.source.text.rstrip()}\n\n{text_of(own)}")
-    written = compile_source(source, one.protocol.imports)
-    written = dataclasses.replace(written, model=written.model.with_marks)
-    if _objection(verify_with_derived(written, options)) is not None:
-        return found
-    return dataclasses.replace(found, invariants=own)
-
-
-def _objection(report: Report) -> str | None:
-    """Return why the report of the ordinary verifier is no proof; None if it is one."""
-    if any(result.status != "proved" for result in report.properties):
-        return "the inferred invariants could not be proved again"
-    faults = [
-        f"{f.name} is not proved" for f in report.facts if not isinstance(f.verdict, FactProved)
-    ]
-    faults += [f.message for f in report.findings if f.severity == "error" or f.undecided]
-    return f"{faults[0]} (run `accordant verify` for details)" if faults else None
 
 
 def _placed(one: Compiled, invariants: Sequence[Declaration]) -> str:

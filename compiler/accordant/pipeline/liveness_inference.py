@@ -18,7 +18,7 @@ from accordant.inference.declaration import Declaration, text_of
 from accordant.model.system import Axiom, Eventuality, Model, Property
 from accordant.model.term import symbols_of
 from accordant.pipeline.claims import VerifyOptions
-from accordant.pipeline.derived import verify_with_derived
+from accordant.pipeline.stages.of_spec import verify_with_derived
 from accordant.prove.facts import prove_facts, usable
 
 _CHECK_WORK = 5.0

@@ -21,10 +21,11 @@ from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, processes
 from accordant.pipeline.claims import VerifyOptions
 from accordant.pipeline.delays import with_delays
-from accordant.pipeline.lemmas import verify_with_found
 from accordant.pipeline.sizes import checked_sizes
+from accordant.pipeline.stages.of_spec import verify_with_found
 from accordant.pipeline.time_limit import FailedProofs, first_phase, out_of_time
-from accordant.verdict import EventualityResult, ObligationResult, Possible, Report, Result
+from accordant.stopwatch import timed
+from accordant.verdict import EventualityResult, ObligationResult, Possible, Report, Result, Unknown
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
@@ -79,10 +80,11 @@ def prove(
             report = verify_with_found(one, options, advance, seconds, tell, call.warn, reached)
             eventualities = tuple(map(failed.restored, report.eventualities))
             report = replace(report, eventualities=eventualities)
-            if report.status == "not inductive":
+            if report.status in ("not inductive", "unknown"):
                 from accordant.pipeline.failing_step import with_likely_step
 
-                report = with_likely_step(report, options, advance)
+                with timed("choosing a failing step"):
+                    report = with_likely_step(report, options, advance)
             if not options.only or report.rests_on:
                 report = with_delays(report, one, options.cache)
         late = report.status == "unknown" and deadline.remaining <= 0
@@ -104,6 +106,8 @@ def _not_tried(report: Report, settings: VerifySettings, can_infer: bool) -> Ite
     """Yield the work that `quick` has left out, and that could change the report."""
     is_open = any(result.status == "unknown" for result in results_of(report))
     is_open = is_open and report.status not in ("refuted", "vacuous")
+    if is_open and any(isinstance(one.verdict, Unknown) for one in report.obligations):
+        yield "the solver's long attempts"
     if is_open and can_infer:
         yield "inference"
     if is_open or (settings.counterexamples > 1 and report.executions):
@@ -138,6 +142,7 @@ def options_of(
         pool=pool,
         liveness_states=settings.liveness_states,
         quick=settings.quick,
+        skipped=frozenset(settings.skip),
     )
 
 

@@ -25,14 +25,13 @@ from accordant.modelcheck.confirm import confirm_step
 from accordant.pipeline.claims import Progress, VerifyOptions
 from accordant.pipeline.declarations import claim_names, extended
 from accordant.pipeline.extended_proof import (
-    LEAST_SECONDS,
-    about,
     is_proved,
     missing_facts_of,
     named,
     verify_with,
 )
 from accordant.pipeline.failing_step import satisfies
+from accordant.pipeline.stages.budget import LEAST_SECONDS
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.houdini import Houdini
 from accordant.verdict import (
@@ -142,7 +141,7 @@ def attempt_with(one: Compiled, found: Found, options: VerifyOptions, progress: 
         after = apply(one.model, step.action, before, step.arguments)
     confirm_step(one.model, before, step, after)
     stopped = ObligationResult(obligation, Refuted(Counterexample(before, step, after)), 0.0)
-    others = (r for r in report.obligations if about(r) != about(stopped))
+    others = (r for r in report.obligations if r.obligation.key != stopped.obligation.key)
     return structs.replace(report, obligations=(stopped, *others))
 
 
@@ -270,20 +269,26 @@ def with_some_proved(
     again = {r.property.name: r for r in attempt.properties if r.property.name in open_}
     if all(name in again and again[name].status == "proved" for name in open_):
         return report  # the attempt was not checked for vacuity, so it completes no proof
-    decided = {about(r): r for r in attempt.obligations if not isinstance(r.verdict, Unknown)}
+    decided = {
+        r.obligation.key: r for r in attempt.obligations if not isinstance(r.verdict, Unknown)
+    }
 
     def latest(old: ObligationResult) -> ObligationResult:
         if old.obligation.name not in again:
             return old
-        if about(old) in decided:
-            return decided[about(old)]
+        if old.obligation.key in decided:
+            return decided[old.obligation.key]
         if not isinstance(old.verdict, Refuted) or old.obligation.action is None:
             return old
         if _satisfies_lemmas(attempt.model, old.verdict.counterexample.before):
             return old
-        return structs.replace(old, verdict=undecided.get(about(old), Unknown("out of time")))
+        return structs.replace(
+            old, verdict=undecided.get(old.obligation.key, Unknown("out of time"))
+        )
 
-    undecided = {about(r): r.verdict for r in attempt.obligations if isinstance(r.verdict, Unknown)}
+    undecided = {
+        r.obligation.key: r.verdict for r in attempt.obligations if isinstance(r.verdict, Unknown)
+    }
     obligations = tuple(map(latest, report.obligations))
     failing = {r.obligation.name for r in obligations if not isinstance(r.verdict, Proved)}
 

@@ -24,17 +24,18 @@ from accordant.interrupts import interruptible
 from accordant.model.assumptions import of_model
 from accordant.options.settings import Mode, VerifySettings
 from accordant.pipeline.calls import Call
-from accordant.pipeline.lemmas import verify_with_found
 from accordant.pipeline.proof import (
     infer_seconds,
     options_of,
     prove,
 )
 from accordant.pipeline.sizes import checked_sizes
+from accordant.pipeline.stages.of_spec import verify_with_found
+from accordant.pipeline.stages.of_upgrade import attempt
 from accordant.pipeline.upgrade_plan import Plan
-from accordant.pipeline.upgrade_proof import attempt
 from accordant.pipeline.upgrade_verdicts import Checked
 from accordant.prove.options import VerifyOptions
+from accordant.stopwatch import timed
 from accordant.upgrade import Incompatible, check_compatible, compose
 from accordant.upgrade.deployment import limits, migrates_services, shared_services
 from accordant.verdict import Reachable, Report
@@ -88,7 +89,8 @@ def _check(checked: Checked, settings: VerifySettings, options: VerifyOptions, c
         marked = any(claim.marks for claim in one.model.linearizabilities)  # lemmas may need them
         # It may violate a claim that the new version has dropped, and its lemmas are still needed.
         alone = replace(options, objects=marked, vacuity=False, sizes=(), stops_at_bugs=False)
-        checked.old.append(verify_with_found(one, alone, call.advance, seconds))
+        with timed("old versions"):
+            checked.old.append(verify_with_found(one, alone, call.advance, seconds))
         if (execution := _forbidden(checked.old[-1], checked.new)) is not None:
             checked.unsafe = index, execution
             return
@@ -121,7 +123,8 @@ def _check(checked: Checked, settings: VerifySettings, options: VerifyOptions, c
             call.advance(done, total, f"{mode}: {text}")
 
         try:
-            composed = limited(None, partial(compose, old, new, mode, tuple(earlier(mode))))
+            with timed("composing the versions"):
+                composed = limited(None, partial(compose, old, new, mode, tuple(earlier(mode))))
         except Incompatible as error:
             if mode == (plan.mode or "stop"):
                 raise
@@ -131,7 +134,8 @@ def _check(checked: Checked, settings: VerifySettings, options: VerifyOptions, c
             checked.reasons[mode] = "unknown", "the time limit was reached; raise it with --timeout"
         else:
             checked.warnings |= dict.fromkeys(composed.warnings)
-            checked.attempts[mode] = attempt(composed, options, seconds, progress)
+            with timed(f"upgrade, {mode}"):
+                checked.attempts[mode] = attempt(composed, options, seconds, progress)
 
     if plan.mode is not None:
         check(plan.mode, seconds)

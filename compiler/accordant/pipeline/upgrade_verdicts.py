@@ -8,8 +8,8 @@ from typing import Literal, TypeAlias
 from accordant.diagnostics import Diagnostic
 from accordant.document.status import EXIT_CODES
 from accordant.options.settings import MODES, Mode
+from accordant.pipeline.stages.of_upgrade import Attempt
 from accordant.pipeline.upgrade_plan import Plan
-from accordant.pipeline.upgrade_proof import Attempt
 from accordant.verdict import Reachable, Report, Status
 
 UpgradeStatus: TypeAlias = Literal["safe to roll", "safe after a full stop"]

@@ -27,6 +27,7 @@ from accordant.pipeline.saved_executions import save_executions
 from accordant.pipeline.sizes import sized_for
 from accordant.pipeline.so_far import Stream
 from accordant.pipeline.upgrade_plan import Plan, plan_of
+from accordant.stopwatch import Times, recording, timed
 from accordant.verdict import (
     NotReached,
     Reachable,
@@ -58,26 +59,27 @@ def verify(
     # Compile all specs before any is proved, so that errors show at once.
     accounts = [Account(settings.timeout) for _ in paths]
     compiled = []
-    for path, account in zip(paths, accounts, strict=True):
-        with account.running():
+    stopwatches = [Times() for _ in paths]
+    for path, account, times in zip(paths, accounts, stopwatches, strict=True):
+        with account.running(), recording(times), timed("compiling"):
             one = compile_within(path, None)
             compiled.append(phase(f"compiling {path}", partial(demanding, one, settings.only)))
     _check_selection(settings, compiled)
     plans = []
-    for one, account in zip(compiled, accounts, strict=True):
-        with account.running():
+    for one, account, times in zip(compiled, accounts, stopwatches, strict=True):
+        with account.running(), recording(times), timed("compiling"):
             plans.append(None if settings.only else plan_of(one, settings))
 
     documents, models = [], [one.model for one in compiled]
     with worker_pool(settings.workers) as pool:
-        for one, plan, account in zip(compiled, plans, accounts, strict=True):
+        for one, plan, account, times in zip(compiled, plans, accounts, stopwatches, strict=True):
             call.begin(one.model.name, Warnings.of(() if settings.previous else one.warnings))
             if not settings.only or selected(one.model, settings.only):
                 own = sized_for(one.model, settings, models)
                 stream = Stream(one, own, call)
                 stop = partial(stream.stop, upgrade=plan is not None)
-                with account.running(), on_interrupt(stop):
-                    documents.append(_verify(one, plan, own, pool, call, keep, stream))
+                with account.running(), on_interrupt(stop), recording(times):
+                    documents.append(_verify(one, plan, own, pool, call, keep, stream, times))
     return documents
 
 
@@ -89,6 +91,7 @@ def _verify(
     call: Call,
     keep: Keep,
     stream: Stream,
+    times: Times,
 ) -> Verification:
     # Prove; for what remains open, search for counterexamples and infer invariants.
     upgrade, warnings = None, one.warnings
@@ -114,7 +117,12 @@ def _verify(
     if settings.rechecks:
         from accordant.pipeline.independent_checks import with_checks
 
-        document = with_checks(document, one, report, upgrade, settings, call)
+        with timed("rechecking"):
+            document = with_checks(document, one, report, upgrade, settings, call)
+    if settings.profile:
+        from accordant.describe.profile import with_stages
+
+        document = replace(document, profile=with_stages(document.profile, times))
 
     extras = Extras(one.source, Warnings.of(warnings), stream.details)
     stream.ended = True

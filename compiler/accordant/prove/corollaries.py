@@ -16,7 +16,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from accordant.model.history import has_histories
-from accordant.prove.obligations import Obligations, Goal, consequence
+from accordant.prove.obligations import Goal, Obligations, consequence
 from accordant.prove.solve import Answer
 from accordant.verdict import Proved
 

@@ -42,7 +42,7 @@ _HARD: Final = "proved by the other engines"
 
 Status: TypeAlias = Literal["unsat", "sat", "probably sat", "unknown"]
 """`sat`: the hypotheses do not prove it, in any encoding. `probably sat`: the same, unless the
-meaning of a sum or list matters that is in a hypothesis about other variables."""
+proof needs that a counter has a next value, or a sum or list in a hypothesis on other variables."""
 
 
 class Result(NamedTuple):
@@ -192,17 +192,11 @@ class Light:
 
     def _meaning_of_sat(self, query: _Query, hypotheses: Iterable[_Hypothesis]) -> Status:
         """Return what a model shows. The other engines know more of counters, sums and lists."""
-        if (
-            not query.is_exact
-            or self._model.counters
-            or len(self._axioms) < len(self._given_axioms)
-        ):
-            return "unknown"
         inexact = [one.formula.reads for one in hypotheses if not one.formula.is_exact]
-        if not inexact:
-            return "sat"
         is_apart = all(reads and reads.isdisjoint(query.reads) for reads in inexact)
-        return "probably sat" if is_apart else "unknown"
+        if not (query.is_exact and is_apart) or len(self._axioms) < len(self._given_axioms):
+            return "unknown"
+        return "probably sat" if inexact or self._model.counters else "sat"
 
     # --- texts --------------------------------------------------------------------------------
 

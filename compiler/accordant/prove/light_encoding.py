@@ -26,7 +26,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from hashlib import sha256
-from typing import Final, assert_never
+from typing import Any, Final, assert_never
 from urllib.parse import quote
 
 from accordant.model.forms import members
@@ -94,6 +94,8 @@ class _Uses:
 
 _Names = Mapping[Var, str]
 
+_NONE: Final[Mapping[Any, Any]] = {}
+
 
 def digest(*texts: str) -> str:
     """Return a digest of some texts."""
@@ -112,7 +114,7 @@ class LightEncoding:
         self._symbols: dict[Symbol, str] = {}
 
     def formula(
-        self, term: Term, names: _Names = {}, updates: Mapping[Symbol, Formula] = {}
+        self, term: Term, names: _Names = _NONE, updates: Mapping[Symbol, Formula] = _NONE
     ) -> Formula:
         """Write a formula whose free variables have `names`, as it is after some `updates`."""
         uses = _Uses(updates)

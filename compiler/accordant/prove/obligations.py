@@ -231,7 +231,7 @@ class Encodings(NamedTuple):
 
 
 class Generator:
-    """Gives the obligations of a `model` for some of its properties, and shares their common part."""
+    """Gives the obligations of a `model` for some of its properties, and shares the rest."""
 
     def __init__(
         self, model: Model, forms: Encodings, facts: Iterable[Axiom], *, lemmas: bool

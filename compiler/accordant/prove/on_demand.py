@@ -13,20 +13,23 @@ needed candidates finds them.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Iterator, Sequence, Set
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from enum import IntEnum
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Final, Literal, TypeAlias
 
-from accordant.cache import Cache
+from accordant.cache import RunCache
 from accordant.deadline import Deadline, meter
 from accordant.model.system import Axiom, Model
 from accordant.prove.assumed import generator_of
 from accordant.prove.cache_keys import Seals
 from accordant.prove.obligations import Goal, total_digest
+from accordant.prove.options import VerifyOptions
 from accordant.prove.solve import closure
 from accordant.prove.theory import Effort, Theory
-from accordant.verdict import Key, Obligation
+from accordant.stopwatch import note_proof
+from accordant.verdict import Obligation
 
 if TYPE_CHECKING:
     from accordant.prove.prover import Prover
@@ -68,18 +71,17 @@ class OnDemand:
         facts: Sequence[Axiom],
         candidates: Sequence[str],
         offers: Offers,
-        cache: Cache,
-        seed: int,
-        first: Container[Key] = (),
+        options: VerifyOptions,
     ) -> None:
-        """The obligations of `first` come first in each pass."""
         self._work = generator_of(model, facts, counted=True)(None)
         self._light = self._work.light
         self._candidates = {name: position for position, name in enumerate(candidates, 1)}
         self._offers = offers
-        self._cache = cache
-        self._seed = seed
-        self._first = first
+        self._cache = options.cache or RunCache(None)
+        self._seed = options.seed
+        self._first = options.first
+        self._patience = options.patience
+        self._is_quick = options.quick
         self._properties = frozenset(one.name for one in self._work.properties)
         self._goals: dict[str, list[Goal]] = {}
         for goal in self._work.goals:
@@ -96,7 +98,6 @@ class OnDemand:
         roots: Sequence[str],
         deadline: Deadline,
         progress: Callable[[str], None],
-        after_failure: float = _AFTER_FAILURE,
     ) -> set[str]:
         """Prove some claims as far as possible; return the needed candidates that are proved."""
         start = meter().done
@@ -112,8 +113,14 @@ class OnDemand:
                 if name in self.dropped:
                     continue
                 progress("selecting the derived lemmas that the proof needs")
+                if due is not Pass.LIGHT and self._patience <= 0:
+                    return self._proved(roots)
+                begun, seconds = meter().done, time.monotonic()
                 result = self._prove(goal, due, needed, end)
+                if due is not Pass.LIGHT and not isinstance(result, frozenset):
+                    self._patience -= meter().done - begun
                 if isinstance(result, frozenset):
+                    note_proof(time.monotonic() - seconds)
                     self._uses[goal] = result
                     needed.update(dict.fromkeys(sorted(result)))
                 elif end.remaining <= 0:  # the attempt was cut short, so its failure means nothing
@@ -125,7 +132,7 @@ class OnDemand:
                     if due is not Pass.LIGHT:
                         break  # the claims that used it come first
                 else:
-                    limit = limit.after_work(max(after_failure, meter().done - start))
+                    limit = limit.after_work(max(_AFTER_FAILURE, meter().done - start))
                     end = deadline if due is Pass.LIGHT else limit
                     self._uses[goal] = frozenset()
                     self.failed.append(goal.obligation)
@@ -226,7 +233,9 @@ class OnDemand:
             core = self._with_fewest(goal, given, attempt)
         if core is None:
             status, core = light.prove(goal, usable, end)
-            is_false = status == "probably sat" and goal.obligation.name in self._candidates
+            # A claim gets the benefit of the doubt, unless the run is quick.
+            is_dispensable = goal.obligation.name in self._candidates or self._is_quick
+            is_false = status == "probably sat" and is_dispensable
             if status != "unsat":
                 return "fails" if status == "sat" or is_false else "open"
             core = self._shrunk(goal, core, given, usable - written - given, attempt)
@@ -238,7 +247,8 @@ class OnDemand:
 
         def attempt(effort: Effort, candidates: Set[str]) -> frozenset[str] | None:
             without = frozenset(self._candidates.keys() - candidates)
-            finding = self._prover.prove(goal.task, effort, (), end, without)
+            failed = self._cache.failures(goal.task.digest)
+            finding = self._prover.prove(goal.task, effort, (), end, without, failed)
             if finding.status != "unsat":
                 return None
             cores[names := self._names(finding.core, given)] = finding.core
@@ -259,7 +269,7 @@ class OnDemand:
         return core
 
     def _with_fewest(self, goal: Goal, given: Set[str], attempt: _Attempt) -> frozenset[str] | None:
-        """Return a proof with the `given` candidates, and as few of the nearest others as will do."""
+        """Return a proof with the `given` candidates, and as few others as will do."""
         for offered in self._offered(goal, given):
             if (core := attempt(given | offered)) is not None:
                 return self._shrunk(goal, core, given, offered, attempt)

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 from accordant.cache import Cache
 from accordant.modelcheck import LIVENESS_STATES
-from accordant.verdict import Reachable
+from accordant.verdict import Key, Reachable
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
@@ -20,6 +20,22 @@ if TYPE_CHECKING:
 
 Progress: TypeAlias = Callable[[int, int, str], None]
 """Called with how much is done, of how much, and a description of the current work."""
+
+
+QUICK_PATIENCE: Final = 2.0
+"""In a quick run, the prover stops once its failed attempts have taken so much work."""
+
+
+@dataclass(frozen=True, slots=True)
+class Unsettled:
+    """Candidate `lemmas` that are neither proved nor dropped, since their selection was ended.
+
+    Any of them might exclude the state before a failing step. So such a step counts only if its
+    state satisfies them all, or if its obligation has `failed` with all of them assumed.
+    """
+
+    lemmas: tuple[Property, ...]
+    failed: frozenset[Key] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +59,10 @@ class VerifyOptions:
     `advisor`: who suggests hypotheses for the obligations that the first attempts leave open.
     `derived`: the names of the properties that were read off the code.
     `likely`: unproved invariants, which a counterexample to induction satisfies if it can.
-    `on_failure` is called when an obligation has turned out to be false.
+    `unsettled`: the candidate lemmas of a selection that has not ended.
+    `first`: the obligations to try first. `skipped`: the names of the stages that do not run.
+    `on_failure` is called when an obligation has turned out to be false, and `on_hard` before the
+    long attempts at one that is still open.
     `on_step` gets a counterexample to induction while the search for a proof continues, and later
     ones that satisfy more lemmas. `quick`: neither inference nor a long search follows.
     `on_early` gets verdicts ahead of their turn: known violations, proofs before any search, and
@@ -72,7 +91,11 @@ class VerifyOptions:
     advisor: Advisor | None = None
     derived: frozenset[str] = frozenset()
     likely: tuple[Property, ...] = ()
+    unsettled: Unsettled | None = None
+    first: frozenset[Key] = frozenset()
+    skipped: frozenset[str] = frozenset()
     on_failure: Callable[[ObligationResult], None] | None = None
+    on_hard: Callable[[], None] | None = None
     on_step: Callable[[Model, ObligationResult], None] | None = None
     on_early: Callable[[Result], None] = lambda result: None
     quick: bool = False
@@ -86,6 +109,11 @@ class VerifyOptions:
         """Whether a claim is known to be false."""
         led_to = (isinstance(result.verdict, Reachable) for result in self.scenarios)
         return bool(self.executions) or any(led_to)
+
+    @property
+    def patience(self) -> float:
+        """The work that the prover's failed attempts may take."""
+        return QUICK_PATIENCE if self.quick else float("inf")
 
     @property
     def before_inference(self) -> bool:

@@ -181,15 +181,16 @@ class Prover:
             if key in made and attempt.engine != "direct":
                 continue  # two selections have given the same hypotheses
             made.add(key)
-            if (known := failed.get((table, key))) is not None:
+            if (known := failed.get(memo := (table, self._seed, task.inductive, key))) is not None:
                 outcome = Outcome(known[0], why=known[1])
             else:
                 outcome = engines.run(task, hypotheses, attempt, left)
             if outcome.status == "unsat":
                 self._remember(_action(task), attempt)
                 return Finding("unsat", outcome.core, "", 0.0)
-            if not attempt.split:  # the choice of later rows depends on the steps of such a one
-                failed[table, key] = outcome.status, outcome.why
+            # One that the clock has ended may yet succeed. Later rows ask for the steps of a split.
+            if deadline.seconds_left > 0 and not attempt.split:
+                failed[memo] = outcome.status, outcome.why
             if attempt.engine != "z3" and not model_based:
                 continue  # E-matching assumes less than is known
             if outcome.status == "sat" and engines.collections:

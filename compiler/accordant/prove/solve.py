@@ -35,6 +35,7 @@ from accordant.deadline import Deadline, meter
 from accordant.prove.cache_keys import Seals
 from accordant.prove.obligations import Goal, Obligations, total_digest
 from accordant.prove.theory import Effort, Failures, Finding, Theory
+from accordant.stopwatch import note_proof
 from accordant.verdict import Key, Obligation, Proved, Unknown
 
 if TYPE_CHECKING:
@@ -70,6 +71,9 @@ POSTPONED: Final = Unknown("the solver's first attempts did not decide it")
 _BRIEF_WORK: Final = 0.15
 """The work after which no further attempt at a goal begins in the third pass."""
 
+_MOMENT: Final = "the third pass"
+"""Stands among the failed attempts at a task that this pass has not decided."""
+
 _CONTINUED: Final = ("short only", "long only")
 """The efforts that follow a failed one. The light encoding has been tried by then."""
 
@@ -77,12 +81,15 @@ _LATE: Final = Finding("late", frozenset(), "out of time", 0.0)
 
 _STATE: Final = "the solver found a state in which it fails"
 
+SUSPECTED: Final = Failed("the solver found a state in which it may fail")
+"""What is known of a goal that is probably false, and that the prover has not seen."""
+
 
 @dataclass(frozen=True, slots=True)
 class Answer:
     """The result of one goal. `core`: the names of the axioms and properties it used.
 
-    A `corollary` derives the property from these in one state.
+    A `corollary` derives the property from these in one state. `work` is what the prover spent.
     """
 
     goal: Goal
@@ -90,6 +97,7 @@ class Answer:
     core: tuple[str, ...]
     seconds: float
     corollary: bool = False
+    work: float = 0.0
 
     @property
     def obligation(self) -> Obligation:
@@ -138,6 +146,7 @@ def solve(
     patience: float = math.inf,
     first: Container[Key] = (),
     light: bool = True,
+    suspects: bool = False,
 ) -> list[Answer]:
     """Prove the goals of `work`; return an answer for each, in their order.
 
@@ -148,7 +157,7 @@ def solve(
 
     `effort`: `short` gives up early, so that a false obligation is soon left to the search for a
     counterexample; for what that search leaves open, ask again with `long` and
-    `dataclasses.replace(work, goals=…)`. `quick` gives up sooner still, where nothing is lost by it.
+    `dataclasses.replace(work, goals=…)`. `quick` gives up sooner still, where that loses nothing.
 
     These options end the work early:
 
@@ -158,9 +167,10 @@ def solve(
     - `most`: the work after which this process begins no further attempt.
 
     The goals of `first` come first in each pass. Without `light`, the second pass is left out.
+    With `suspects`, an answer may be `SUSPECTED`; that suits a caller who next looks for a state.
     """
     end = Deadline(timeout).after_work(most)
-    run = _Run(work, seed, jobs, pool, cache or RunCache(None), effort, end, patience)
+    run = _Run(work, seed, jobs, pool, cache or RunCache(None), effort, end, patience, suspects)
     goals = sorted(work.goals, key=lambda goal: goal.obligation.key not in first)
     answers: dict[Goal, Answer] = {}
     with closing(run.answers(goals, light)) as found:
@@ -168,7 +178,9 @@ def solve(
             answers[answer.goal] = answer
             if on_result is not None:
                 on_result(answer)
-            if not isinstance(answer.outcome, Proved):
+            if isinstance(answer.outcome, Proved):
+                note_proof(answer.seconds)
+            else:
                 spare -= spent
                 if fails_once:
                     run.given_up.add(answer.obligation.name)
@@ -194,6 +206,7 @@ class _Run:
         effort: Effort,
         end: Deadline,
         patience: float,
+        suspects: bool,
     ) -> None:
         self.given_up: set[str] = set()
         self._work = work
@@ -204,6 +217,7 @@ class _Run:
         self._effort: Effort = effort
         self._end = end
         self._patience = patience
+        self._suspects = suspects
         self._usable = frozenset(one.name for one in work.properties)
         self._names = {one.digest: one.name for one in (*work.properties, *work.axioms)}
         self._initial = frozenset(axiom.digest for axiom in work.axioms).union(
@@ -248,9 +262,10 @@ class _Run:
         if status == "unsat":
             self._work.light.store(goal, core, self._cache)
             return Answer(goal, Proved("solver"), tuple(sorted(core)), time.monotonic() - begun)
-        return (
-            Answer(goal, Failed(_STATE), (), time.monotonic() - begun) if status == "sat" else None
-        )
+        if status == "sat" or (status == "probably sat" and self._suspects):
+            outcome = Failed(_STATE) if status == "sat" else SUSPECTED
+            return Answer(goal, outcome, (), time.monotonic() - begun)
+        return None
 
     def _without_solver(self, goal: Goal) -> Answer | None:
         """Return the answer if the task is trivial, or the prover's proof of it is stored."""
@@ -276,15 +291,20 @@ class _Run:
 
     def _by_prover(self, goals: Sequence[Goal]) -> _Answers:
         brief = _BRIEF_WORK if len(goals) > 1 else math.inf
-        waiting = deque(_Turn(goal, brief, {}) for goal in goals)
-        postponed: dict[Goal, float] = {}
+        failed = {goal: self._cache.failures(goal.task.digest) for goal in goals}
+        # One that has had its moment in an earlier stage waits for the last pass.
+        postponed = {goal: 0.0 for goal in goals if _MOMENT in failed[goal]}
+        waiting = deque(_Turn(goal, brief, failed[goal]) for goal in goals if goal not in postponed)
+        waiting += (_Turn(goal, math.inf, failed[goal]) for goal in postponed)
         while waiting:
             with closing(self._findings(waiting)) as findings:
                 for turn, finding in findings:
                     is_brief = turn.work < math.inf
+                    turn.failed.update(finding.failed)
                     if finding.status == "late" and is_brief and self._end.remaining > 0:
                         postponed[turn.goal] = finding.seconds
-                        waiting.append(_Turn(turn.goal, math.inf, finding.failed))
+                        turn.failed[_MOMENT] = "unknown", POSTPONED.reason
+                        waiting.append(_Turn(turn.goal, math.inf, turn.failed))
                         continue
                     if finding.status != "unsat":
                         self._patience -= finding.work
@@ -301,7 +321,7 @@ class _Run:
             self._work.light.note_hard(goal, self._cache)
         elif finding.status == "sat":
             outcome = Failed(finding.reason)
-        return Answer(goal, outcome, self._named(finding.core), seconds)
+        return Answer(goal, outcome, self._named(finding.core), seconds, work=finding.work)
 
     def _taken(self, waiting: deque[_Turn]) -> Iterator[_Turn]:
         """Take the turns that are still wanted when they are due. Others may be added meanwhile."""

@@ -58,7 +58,7 @@ class Finding:
 
     `unsat`: proved, from the hypotheses with the digests `core`. `sat`: with all hypotheses
     the solver found a state. `unknown`: it gave up; `reason` in its words. `late`: the time or the
-    work ran out, after the attempts that have `failed`. `work` is that of all attempts.
+    work ran out. `work` is that of all attempts, and `failed` has them if there is no proof.
     """
 
     status: Literal["unsat", "sat", "unknown", "late"]

@@ -41,7 +41,7 @@ class Question:
         limit = deadline if self.work == math.inf else deadline.after_work(self.work)
         found = prover.prove(self.task, self.effort, self.near, limit, failed=failed)
         found = replace(found, work=meter().done - begun)
-        return replace(found, failed=failed) if found.status == "late" else found
+        return found if found.status == "unsat" else replace(found, failed=failed)
 
 
 def begin(setup: Setup) -> Callable[[Question], Finding]:

@@ -15,6 +15,6 @@ def failures(model, claim, number):
     """Return the obligations of a step that are not proved; 0 is the conclusion."""
     facts = [Axiom(fact.name, fact.formula, "fact") for fact in model.facts]
     work = work_of(reduced(model, claim), facts)
-    tasks = tuple(task for task in work.tasks if task.obligation.name == step_name(claim, number))
-    answers = solve(dataclasses.replace(work, tasks=tasks), effort="quick", first_failure=True)
+    goals = tuple(goal for goal in work.goals if goal.obligation.name == step_name(claim, number))
+    answers = solve(dataclasses.replace(work, goals=goals), effort="quick", first_failure=True)
     return [answer for answer in answers if not isinstance(answer.outcome, Proved)]

@@ -46,6 +46,6 @@ def test_a_mutant_is_not_proved(mutant):
     actions = tuple(a for a in problem.actions if a.name in (action, f"{action} ({step}, event)"))
     facts = [Axiom(fact.name, fact.formula, "fact") for fact in model.facts]
     work = work_of(replace(problem, actions=actions), facts)
-    tasks = tuple(t for t in work.tasks if t.obligation.name == step and t.obligation.action)
-    (answer,) = solve(dataclasses.replace(work, tasks=tasks), effort="quick")
+    goals = tuple(t for t in work.goals if t.obligation.name == step and t.obligation.action)
+    (answer,) = solve(dataclasses.replace(work, goals=goals), effort="quick")
     assert not isinstance(answer.outcome, Proved)

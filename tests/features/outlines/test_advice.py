@@ -6,7 +6,8 @@ import accordant
 import pytest
 from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
-from accordant.pipeline import lemmas, unfinished
+from accordant.pipeline import unfinished
+from accordant.pipeline.stages import inference
 
 from tests.compiling import compile_text
 from tests.inference.derived.off import without_derived_lemmas as without_derived_lemmas
@@ -71,7 +72,7 @@ def test_only_lemmas_without_answers_and_late_calls_are_offered():
 @pytest.mark.ci
 def test_a_failed_inference_points_to_outlines(failure, monkeypatch):
     found = Found((), False, "time ran out", nearly=BOOKKEEPING)
-    monkeypatch.setattr(lemmas, "_find", lambda *arguments: found)
+    monkeypatch.setattr(inference, "_find", lambda *arguments: found)
     failed = failure(INTERFERENCE, infer_time=5)
     assert "additions" not in failed
     assert "docs/guide/service-proofs.md" in failed["advice"]

@@ -2,12 +2,12 @@
 
 import pytest
 from accordant.inference import source
-from accordant.pipeline import derived, derived_selection
+from accordant.pipeline.stages import selection, written
 
 
 @pytest.fixture
 def without_derived_lemmas(monkeypatch):
     """Derive no candidates in this process."""
-    monkeypatch.setattr(derived_selection, "candidates", lambda *arguments: [])
-    monkeypatch.setattr(derived, "remembered", lambda *arguments: ())
+    monkeypatch.setattr(selection, "candidates", lambda *arguments: [])
+    monkeypatch.setattr(written, "remembered", lambda *arguments: ())
     monkeypatch.setattr(source, "seeds", lambda *arguments: [])

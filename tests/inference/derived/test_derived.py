@@ -6,11 +6,11 @@ import accordant
 import pytest
 from accordant.cache import Cache
 from accordant.inference.declaration import Declaration
-from accordant.pipeline import derived_selection
 from accordant.pipeline.claims import VerifyOptions
 from accordant.pipeline.declarations import keep, remembered, with_those_that_compile
-from accordant.pipeline.derived import verify_with_derived
 from accordant.pipeline.sent_outlines import of_messages
+from accordant.pipeline.stages import selection
+from accordant.pipeline.stages.of_spec import verify_with_derived
 from accordant.verdict import Refuted
 
 from tests.compiling import compile_text
@@ -66,7 +66,7 @@ def test_its_false_twin_is_not_proved(name):
 
 
 def test_a_written_proof_is_not_derived(monkeypatch):
-    monkeypatch.delattr(derived_selection, "select")
+    monkeypatch.delattr(selection, "select")
     report = derived(GUARD.replace("value := n", "value := max(n, 0)"))
     assert is_proved(report)
     assert not report.inferred.text
@@ -96,7 +96,7 @@ def test_the_proof_checker_confirms_them_and_the_next_run_finds_them(tmp_path, m
     options = {"jobs": 1, "infer": False, "cache": tmp_path / "cache"}
     assert accordant.verify(path, certificate=tmp_path / "proof", **options).status == "proved"
     assert "derived_late_db_store" in (tmp_path / "proof").read_text()
-    monkeypatch.delattr(derived_selection, "select")
+    monkeypatch.delattr(selection, "select")
     assert accordant.verify(path, check=True, **options).status == "proved"
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 from accordant.pipeline.claims import VerifyOptions
-from accordant.pipeline.derived import verify_with_derived
+from accordant.pipeline.stages.of_spec import verify_with_derived
 
 from tests.compiling import compile_text
 from tests.manual import blocks

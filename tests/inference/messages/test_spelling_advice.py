@@ -7,7 +7,7 @@ from accordant.describe.failure import failure_of
 from accordant.describe.spellings.advice import spelling_advice
 from accordant.inference.find import Found
 from accordant.pipeline.claims import VerifyOptions, verify
-from accordant.pipeline.lemmas import extended
+from accordant.pipeline.declarations import extended
 from accordant.pipeline.unfinished import unfinished
 from msgspec.structs import replace
 

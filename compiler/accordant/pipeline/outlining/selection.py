@@ -17,11 +17,11 @@ from accordant.inference.printing.spec_names import spec_words
 from accordant.model.claims import assertions_of
 from accordant.model.system import Model
 from accordant.pipeline.claims import VerifyOptions
-from accordant.pipeline.derived import verify_with_derived
-from accordant.pipeline.derived_selection import select
 from accordant.pipeline.outlining.awaits import Outline, awaits_of, inserted, without_repetitions
 from accordant.pipeline.outlining.clauses import Clause, clauses_of, declared
 from accordant.pipeline.outlining.restating import Topic, outlines_for, topic_of
+from accordant.pipeline.stages.of_spec import verify_with_derived
+from accordant.pipeline.stages.selection import select
 from accordant.prove.facts import prove_facts, usable
 from accordant.prove.on_demand import OnDemand
 from accordant.typecheck.tasks.names import numbered
@@ -148,7 +148,7 @@ class _Selection:
         assert cache is not None
         own = {c.name: c.span.line for c in every if c.span is not None and c.span.line in lines}
         facts = usable(model, prove_facts(model, cache))
-        proofs = OnDemand(model, facts, (), lambda obligation: (), cache, self._options.seed)
+        proofs = OnDemand(model, facts, (), lambda obligation: (), self._options)
         proofs.select([*own], self._deadline, lambda name: None)
         if proofs.failed or proofs.is_complete:
             return {own[one.name] for one in proofs.failed if one.name in own}
@@ -172,7 +172,7 @@ class _Selection:
             return None
         # A cached proof would use the clauses, also where a derived lemma will do.
         options = replace(self._limited(), cache=RunCache(None))
-        chosen = select(spec, options, lambda done, total, text: None, None, [*named])
+        chosen = select(spec, options, lambda done, total, text: None, [*named])
         used = {claim.name for claim in chosen.spec.model.properties}
         return [c for name, c in named.items() if name in used] if chosen.suffice else None
 

@@ -49,6 +49,7 @@ def undecided(document: Verification, omitted: Collection[str] = ()) -> Iterator
 
 def profile_lines(profile: Profile) -> Iterator[str]:
     """Yield the lines on the time that a proof took."""
+    yield from _stage_lines(profile)
     if not profile.slowest:
         yield "  time: no obligation needed the solver"
         return
@@ -73,3 +74,14 @@ def profile_lines(profile: Profile) -> Iterator[str]:
 def _wrapped(text: str, margin: int) -> list[str]:
     first, rest = " " * margin, " " * (margin + 2)
     return wrap(text, 100, initial_indent=first, subsequent_indent=rest, break_on_hyphens=False)
+
+
+def _stage_lines(profile: Profile) -> Iterator[str]:
+    """Yield the time of each stage and its parts, but for those that took next to none."""
+    total = sum(stage.seconds for stage in profile.stages if len(stage.path) == 1)
+    if total:
+        yield f"  stages: {total:.1f} s of CPU time, {profile.proofs:.1f} s for successful proofs"
+    for stage in profile.stages:
+        if stage.seconds >= total / 200:
+            name = "  " * len(stage.path) + stage.path[-1]
+            yield f"  {name:<44} {stage.seconds:6.1f} s"

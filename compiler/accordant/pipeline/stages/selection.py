@@ -9,7 +9,7 @@ from functools import partial
 
 from msgspec import structs
 
-from accordant.deadline import Deadline, OutOfTime, time_left
+from accordant.deadline import Deadline, OutOfTime
 from accordant.diagnostics import Span
 from accordant.frontend import Compiled, abstracted
 from accordant.inference.declaration import Declaration
@@ -19,18 +19,15 @@ from accordant.inference.derived.stating import declarations
 from accordant.inference.printing.spec_names import spec_words
 from accordant.model.claims import assertions_of, selects_all
 from accordant.model.system import Model, Property
-from accordant.pipeline.claims import Progress, VerifyOptions
+from accordant.model.term import FALSE
+from accordant.options.stages import Stage
 from accordant.pipeline.declarations import with_those_that_compile
 from accordant.pipeline.sent_outlines import of_messages
+from accordant.pipeline.stages.budget import Budget
 from accordant.prove.facts import prove_facts, usable
 from accordant.prove.on_demand import OnDemand
+from accordant.prove.options import Progress, Unsettled, VerifyOptions
 from accordant.verdict import Obligation
-
-_SHARE = 0.7
-"""Of the time that is left, so much may go into the selection."""
-
-_DERIVATION = 10.0
-"""The most work for reading the candidates off the code."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,6 +36,7 @@ class Selected:
 
     A lemma with a span in the model is not proved: it shows why the outline there fails.
     `cut_short`: the time limit ended the selection, so further lemmas might have sufficed.
+    `unsettled` are these lemmas, also if the selection has stopped for another reason.
     `spare` are the declarations of the `likely` candidates. `earlier` names those not derived.
     """
 
@@ -49,32 +47,36 @@ class Selected:
     cut_short: bool = False
     spare: tuple[Declaration, ...] = ()
     earlier: frozenset[str] = frozenset()
+    unsettled: Unsettled | None = None
 
 
 def select(
     one: Compiled,
     options: VerifyOptions,
     progress: Progress,
-    first: Obligation | None,
     optional: Sequence[str] = (),
     earlier: Sequence[Declaration] = (),
 ) -> Selected:
-    """Return the proved lemmas that the claims use. The claim that failed is the `first`.
+    """Return the proved lemmas that the claims use.
 
     The `optional` invariants of the spec stay in its model only where no derived lemma will do.
     The `earlier` invariants, of another version of the spec, are candidates too. The facts among
     them must be proved; they are kept if any of these invariants is.
     """
-    deadline = Deadline(_SHARE * min(options.timeout, time_left()))
+    budget = Budget(options)
+    deadline = Deadline(budget.seconds(Stage.DERIVED))
     advance = partial(progress, 0, 1)
     advance("deriving lemmas from the code")
     kept = tuple(claim for claim in one.model.properties if claim.name not in optional)
     required = structs.replace(one.model, properties=kept)
     try:
-        found = candidates(required, deadline.after_work(_DERIVATION), of_messages(one))
+        found = candidates(required, deadline.after_work(budget.derivation), of_messages(one))
     except OutOfTime:
-        return Selected(one, cut_short=deadline.remaining <= 0)
-    roots = sorted(_roots(required, options.only), key=lambda n: first is None or n != first.name)
+        if deadline.remaining > 0:  # the work ran out, which more time would not change
+            return Selected(one)
+        unknown = Property("invariant", "the lemmas that were not derived", FALSE)
+        return Selected(one, cut_short=True, unsettled=Unsettled((unknown,)))
+    roots = _roots(required, options.only)
     attempt = _Attempt(one, found, optional, earlier)
     if not attempt.lemmas:
         return Selected(one)
@@ -82,7 +84,7 @@ def select(
     failed = attempt.candidates_named(selection.dropped) if selection.failed else []
     more: list[Candidate] = []
     with suppress(OutOfTime):
-        more = further(required, deadline.after_work(_DERIVATION), failed)
+        more = further(required, deadline.after_work(budget.derivation), failed)
     if more:
         attempt = _Attempt(one, [*found, *more], optional, earlier)
         selection, needed = attempt.select(roots, options, deadline, advance)
@@ -105,14 +107,20 @@ def select(
     claims = tuple(claim for claim in whole.protocol.properties if claim.name not in unused)
     stated = tuple(fact for fact in whole.protocol.facts if fact.name not in unused)
     protocol = structs.replace(whole.protocol, properties=claims, facts=stated)
+    live = set(attempt.order) - needed - selection.dropped
+    unsettled = Unsettled(
+        tuple(claim for claim in whole.model.properties if claim.name in live),
+        frozenset(obligation.key for obligation in selection.failed),
+    )
     return Selected(
         replace(whole, protocol=protocol, model=model),
         tuple(lemma for lemma in attempt.lemmas if lemma.name in needed),
         tuple(claim for claim in whole.model.properties if claim.name in likely),
         selection.is_complete,
-        cut_short=not selection.is_complete and deadline.remaining <= 0,
+        cut_short=not selection.has_ended and deadline.remaining <= 0,
         spare=tuple(lemma for lemma in attempt.lemmas if lemma.name in likely),
         earlier=frozenset(needed & (attempt.earlier | attempt.facts)),
+        unsettled=None if selection.has_ended else unsettled,
     )
 
 
@@ -147,10 +155,9 @@ class _Attempt:
     ) -> tuple[OnDemand, set[str]]:
         """Return the selection for some claims, and the candidates that it needs."""
         cache, whole = options.cache, self.whole
-        assert cache is not None
         for model in filter(None, (abstracted(whole.protocol, whole.model), whole.model)):
             facts = usable(model, prove_facts(model, cache))
-            selection = OnDemand(model, facts, self.order, self.offers.groups, cache, options.seed)
+            selection = OnDemand(model, facts, self.order, self.offers.groups, options)
             needed = selection.select(roots, deadline, progress)
             if selection.is_complete:
                 break

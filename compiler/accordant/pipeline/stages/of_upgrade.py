@@ -1,22 +1,23 @@
-"""The proof of one mode of an upgrade, or a counterexample to it.
+"""The stages for one mode of an upgrade, which end in a proof or a counterexample.
 
-The cheap ways come first: the new version's invariants, or for a full stop those of both; a short
-search for a violation; all candidate lemmas; and inference, beside a longer search. If the old
-version has outlines or operations of its own, a rolling upgrade starts with all lemmas. The short
-search begins earlier if a proof needs the solver's slower attempts. Every proof is Houdini on all
-actions of the composed model, so no lemma and no other proof is trusted.
-Linearizability is proved by its linearization points in the same way, or else model checked.
-If the composition has payloads, all but inference is first tried with opaque ones.
+The written proof is the new version's invariants, or for a full stop those of both. If the old
+version has outlines or operations of its own, it is all lemmas. The derived lemmas are the further
+candidates that `upgrade.lemmas` makes of the versions' invariants. The first search comes earlier
+than its stage if a proof needs the solver's slower attempts.
+
+Every proof is Houdini on all actions of the composed model, so no lemma and no other proof is
+trusted. Linearizability is proved by its linearization points in the same way, or else model
+checked. If the composition has payloads, all but inference is first tried with opaque ones.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence, Set
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import pairwise, product
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from msgspec import structs
 
@@ -35,7 +36,11 @@ from accordant.modelcheck.needs import claim_needs
 from accordant.modelcheck.search import Search
 from accordant.modelcheck.shallow import first_look, usual_work
 from accordant.modelcheck.trace_transfer import by_name, taken_again
-from accordant.pipeline import lemmas as inferred
+from accordant.options.stages import Stage
+from accordant.pipeline.declarations import keep, stored
+from accordant.pipeline.stages.budget import Budget
+from accordant.pipeline.stages.inference import find_beside
+from accordant.pipeline.stages.state import ProofState, run
 from accordant.prove.facts import contradictory, prove_facts
 from accordant.prove.houdini import Filtered, Houdini
 from accordant.prove.options import Progress, VerifyOptions
@@ -62,6 +67,8 @@ _OLD_DATA = 2.0
 _OBJECT_SHARE = 4.0
 """Model checking of linearizability may take so many times the work of a search."""
 
+_NEW = "by the new version's invariants"
+_MIGRATED = "the old invariants and the migration imply the new ones"
 _BOTH = "by the invariants of both versions"
 _BRIDGE = (
     "Keep the name and type, or convert the old value in `on upgrade:` with `old(…)`.",
@@ -108,9 +115,13 @@ class _Violated(Exception):
         self.execution = execution
 
 
-class _Proof:
+class _Proof(ProofState):
     def __init__(self, composed: Composed, options: VerifyOptions, progress: Progress) -> None:
-        self._composed, self._options, self._progress = composed, options, progress
+        super().__init__(options=options, budget=Budget(options), progress=progress)
+        self._composed = composed
+        self._verdict: Attempt | None = None
+        self._starts: dict[_Lost, Filtered] = {}  # the inductive candidates
+        self._has_searched = False
         model, requests = composed.model, {step.stop for step in composed.steps}
         self._required = {p.name for p in model.properties if p.kind == "safety"}
         self._written = {p.name for p in model.properties} - self._required
@@ -159,7 +170,7 @@ class _Proof:
         if self._vacuous:
             return self.unknown(self._vacuous)
         composed = self._composed
-        claims = composed.model.linearizabilities if self._options.objects else ()
+        claims = composed.model.linearizabilities if self.options.objects else ()
         marked, found = any(claim.marks for claim in claims), None
         self._opaque = abstract_payloads(composed.whole) is not None
         while found is None:
@@ -186,10 +197,10 @@ class _Proof:
     def _model_checked(self, claim: Linearizability, rest: Attempt) -> Attempt:
         """Add a claim of linearizability to the verdict on the `rest`."""
         options, model = (
-            self._options,
+            self.options,
             exact(self._composed.model, self._stops, self._newly_reliable),
         )
-        self._progress(0, 1, f"checking linearizability of {claim.name}")
+        self.progress(0, 1, f"checking linearizability of {claim.name}")
         work = _OBJECT_SHARE * options.search_seconds
         found = linearizability.decide(
             model, claim, work, options.liveness_states, options.cache, None, dict(options.sizes)
@@ -211,54 +222,103 @@ class _Proof:
         return replace(rest, how=how, bounds=(*rest.bounds, bound))
 
     def _safety(self, seconds: float) -> Attempt | None:
-        """Try everything in turn on the safety claims; None if opaque payloads do not do."""
-        composed, options = self._composed, self._options
-        plain = [lemma for lemma in composed.lemmas if not lemma.restricted]
-        own = [lemma for lemma in plain if lemma.origin != "old"]
-        losses = self._losses(own)
-        if composed.steps[-1].mode != "stop":
-            first = self._filter(composed.lemmas if _needs_old_lemmas(composed) else own, losses[0])
-            if not first.failed:
-                old = {lemma.property.name for lemma in composed.lemmas if lemma.origin == "old"}
-                uses_old = not old.isdisjoint(first.kept)
-                return self._proved(_BOTH if uses_old else "by the new version's invariants")
-        elif any(not self._filter(plain, lost).failed for lost in losses):
-            return self._proved("the old invariants and the migration imply the new ones")
-        remembered = inferred.stored(composed.model, options.cache) if seconds >= 1 else ()
-        for known, lost in product(remembered, losses):
+        """Take the safety claims through the stages; None if opaque payloads do not do."""
+        self.budget = Budget(self.options, seconds)
+        self.is_decided = False
+        self._starts = {}
+        run(_STAGES, self)
+        if self.is_decided or self._opaque:
+            return self._verdict
+        return self.unknown("no inductive invariant and no counterexample was found")
+
+    def _conclude(self, verdict: Attempt) -> None:
+        self._verdict = verdict
+        self.is_decided = True
+
+    @cached_property
+    def _plain(self) -> list[Lemma]:
+        """The versions' invariants, as they are written."""
+        return [lemma for lemma in self._composed.lemmas if not lemma.restricted]
+
+    @cached_property
+    def _own(self) -> list[Lemma]:
+        """Those of them that are the new version's."""
+        return [lemma for lemma in self._plain if lemma.origin != "old"]
+
+    @cached_property
+    def _own_losses(self) -> list[_Lost]:
+        return self._losses(self._own)
+
+    def written_proof(self) -> None:
+        """Prove the claims with the versions' own invariants."""
+        composed, losses = self._composed, self._own_losses
+        if composed.steps[-1].mode == "stop":
+            if any(not self._filter(self._plain, lost).failed for lost in losses):
+                self._conclude(self._proved(_MIGRATED))
+            return
+        lemmas = composed.lemmas if _needs_old_lemmas(composed) else self._own
+        if not (first := self._filter(lemmas, losses[0])).failed:
+            old = {lemma.property.name for lemma in composed.lemmas if lemma.origin == "old"}
+            self._conclude(self._proved(_NEW if old.isdisjoint(first.kept) else _BOTH))
+
+    def last_lemmas(self) -> None:
+        """Prove them with the invariants that an earlier run has inferred."""
+        composed = self._composed
+        remembered = (
+            stored(composed.model, self.options.cache) if self.budget.allows_inferred else ()
+        )
+        for known, lost in product(remembered, self._own_losses):
             with suppress(SpecError):
                 if not self._filter(composed.lemmas, lost, known).failed:
-                    return self._proved(_with(known))
-        self._first_look()
-        real = self._real
-        if (found := self._short_search(real)) is not None:
-            return self.refuted(confirmed(real, found))
-        starts: dict[_Lost, Filtered] = {}
-        for lost in losses:
-            starts[lost] = self._filter(composed.lemmas, lost, finish=True)
-            if not starts[lost].failed:
-                return self._proved(_BOTH)
-        if self._opaque:
-            return None
-        self._notes += _failures("With the invariants of both versions", starts[losses[0]].failed)
-        if dropped := sorted(self._written - starts[losses[0]].kept):
-            self._notes.append(f"Not inductive, so not used: {', '.join(dropped)}.")
-        keeping = forgetting(_only(composed.model, self._required), self._stops, losses[0])
-        if len(losses) > 1 and self._short_search(keeping) is not None:
-            del starts[losses[0]]
-        return self._inferred(real, starts, min(seconds, time_left()))
+                    self._conclude(self._proved(_with(known)))
+                    return
 
-    def _first_look(self) -> None:
+    def derived_lemmas(self) -> None:
+        """Prove them with all candidates, and keep those that are inductive for inference."""
+        for lost in self._own_losses:
+            self._starts[lost] = self._filter(self._composed.lemmas, lost, finish=True)
+            if not self._starts[lost].failed:
+                self._conclude(self._proved(_BOTH))
+                return
+
+    def second_search(self) -> None:
+        """Search with all engines for a moment, once."""
+        if not self._has_searched:
+            self._has_searched = True
+            if (found := self._short_search(self._real)) is not None:
+                self._conclude(self.refuted(confirmed(self._real, found)))
+
+    def verdicts(self) -> None:
+        """Note the obligations that no lemma proves."""
+        if self._opaque or not self._starts:
+            return
+        first = self._starts[self._own_losses[0]]
+        self._notes += _failures("With the invariants of both versions", first.failed)
+        if dropped := sorted(self._written - first.kept):
+            self._notes.append(f"Not inductive, so not used: {', '.join(dropped)}.")
+
+    def inference(self) -> None:
+        """Infer further lemmas, beside the long search."""
+        if self._opaque:
+            return
+        losses, starts = self._own_losses, self._starts
+        keeping = forgetting(_only(self._composed.model, self._required), self._stops, losses[0])
+        if len(starts) > 1 and self._short_search(keeping) is not None:
+            del starts[losses[0]]
+        seconds = min(self.budget.infer_seconds, time_left())
+        self._conclude(self._inferred(self._real, starts, seconds))
+
+    def first_search(self) -> None:
         """Search on the evaluator, once. Raises `_Violated`.
 
         A claim that old data violates fails at the full stop. Few states lead there, compared with
         those that can follow, so that part is searched by itself first.
         """
-        if self._has_looked:
+        if self._has_looked or Stage.FIRST_SEARCH in self.options.skipped:
             return
         self._has_looked = True
-        self._progress(0, 1, "searching the smallest instances for a counterexample")
-        real, most = self._real, self._options.search_seconds
+        self.progress(0, 1, "searching the smallest instances for a counterexample")
+        real, most = self._real, self.options.search_seconds
         if (before := until_stop(self._composed, real)) is not None:
             work = min(_OLD_DATA * usual_work(before), most)
             for found in first_look(before, claim_needs(before), work=work).values():
@@ -270,9 +330,9 @@ class _Proof:
             raise _Violated(found)
 
     def _short_search(self, model: Model) -> Reachable | None:
-        self._progress(0, 1, "searching for a counterexample")
+        self.progress(0, 1, "searching for a counterexample")
         search = Search(model, begun=self._begun)
-        work = min(_FIRST_SEARCH, self._options.search_seconds)
+        work = min(_FIRST_SEARCH, self.options.search_seconds)
         # Meeting a new value takes many steps, but no rare ones, so random walks find it first.
         if self._row_uses and (met := next(search.walks.violations(self._row_uses, work), None)):
             return met
@@ -287,11 +347,11 @@ class _Proof:
         model = composed.model
         if composed.facts or texts:
             model = composed.extended(composed.facts, "".join(texts.values())).model
-        self._progress(0, 1, "proving facts about quorums")
+        self.progress(0, 1, "proving facts about quorums")
         if contradictory(model):
             self._vacuous = "the versions' assumptions about parameters contradict each other"
             return
-        results = prove_facts(model, self._options.cache)
+        results = prove_facts(model, self.options.cache)
         for result in results:
             if result.kind == "available" and not isinstance(result.verdict, FactProved):
                 self._vacuous = f"there may be no quorum {result.name}"
@@ -337,7 +397,7 @@ class _Proof:
         first = {p.formula: p.name for p in reversed(model.properties)}
         candidates = {*first.values(), *self._written} - required
         first_phase, others = self._phases(model, required | candidates)
-        houdini = Houdini(first_phase, candidates, self._options, self._progress, self._first_look)
+        houdini = Houdini(first_phase, candidates, self.options, self.progress, self.first_search)
         filtered = houdini.run(others, finish=finish)
         if not filtered.failed:
             self._induction = Induction(
@@ -351,7 +411,7 @@ class _Proof:
             )
             if abstract is not None and self._stops:  # vacuity does not carry over
                 first_phase, _ = self._phases(self._forgetting(real, lost), self._induction.kept)
-                houdini = Houdini(first_phase, set(), self._options, self._progress)
+                houdini = Houdini(first_phase, set(), self.options, self.progress)
         if not filtered.failed and houdini.excludes(self._stops):
             self._vacuous = "the assumptions of `on upgrade` never hold, so the proof is vacuous"
         return filtered
@@ -361,14 +421,14 @@ class _Proof:
         suspects = [obligation.name for start in starts.values() for obligation in start.failed]
         claims = [*self._required, *(c.name for a in real.actions for c in a.assertions)]
         names = [name for name in dict.fromkeys((*suspects, *sorted(claims))) if name in claims]
-        work, jobs = self._options.search_seconds, self._options.jobs
+        work, jobs = self.options.search_seconds, self.options.jobs
         with Beside(Question(real, tuple(names), work, jobs=jobs), self._begun) as search:
             for lost, start in starts.items():
                 if seconds >= 1 and not search.has_found:
                     found = self._completed(start, lost, search, seconds / len(starts))
                     if found is not None:
                         return self._proved(_with(found))
-            self._progress(0, 1, "searching for a counterexample")
+            self.progress(0, 1, "searching for a counterexample")
             while time_left() > 0 and not search.has_ended:
                 search.wait(0.2)
             for answer in search.answers.values():
@@ -387,11 +447,11 @@ class _Proof:
         one = self._extended(lemmas)
         model = _only(self._forgetting(one.model, lost), self._required | start.kept)
         one = replace(one, model=model)
-        found = inferred.find_beside(one, self._options, search, self._progress, seconds)
+        found = find_beside(one, self.options, search, self.progress, seconds)
         if found is None:
             return None
         if found.complete and not self._filter(lemmas, lost, found.invariants).failed:
-            inferred.keep(self._composed.model, found.invariants, self._options.cache)
+            keep(self._composed.model, found.invariants, self.options.cache)
             return found.invariants
         self._notes += unfinished_notes(one, replace(found, invariants=()))
         return None
@@ -399,7 +459,7 @@ class _Proof:
     def _proved(self, how: str) -> Attempt:
         model = self._composed.model
         if not self._vacuous and any(a.origin == "assumption" for a in model.axioms):
-            self._progress(0, 1, "checking for vacuity")
+            self.progress(0, 1, "checking for vacuity")
             every = Evidence(looked="nothing")
             for finding in findings(model, Search(model), every, 20.0):
                 if finding.severity == "error" or finding.undecided:
@@ -415,6 +475,17 @@ class _Proof:
             place = f"{span.source.path}:{span.line}"
             how = f"an old node meets a stored value that its version lacks ({place})"
         return Attempt(self._composed, False, how, execution)
+
+
+_STAGES: Final[Mapping[Stage, Callable[[_Proof], None]]] = {
+    Stage.WRITTEN: _Proof.written_proof,
+    Stage.LAST_RUN: _Proof.last_lemmas,
+    Stage.FIRST_SEARCH: _Proof.first_search,
+    Stage.DERIVED: _Proof.derived_lemmas,
+    Stage.SECOND_SEARCH: _Proof.second_search,
+    Stage.VERDICTS: _Proof.verdicts,
+    Stage.INFERENCE: _Proof.inference,
+}
 
 
 def _needs_old_lemmas(composed: Composed) -> bool:

@@ -1,6 +1,7 @@
 """The lemmas of the last run on a file, which the next run tries first, also after an edit.
 
-They are only hints: the edited spec is compiled with them and verified like any other.
+They are only hints: the edited spec is compiled with them and verified like any other. The
+obligations that failed are kept too. They are the likeliest to fail again, so they come first.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from accordant.frontend import Compiled
 from accordant.inference.declaration import Declaration
 from accordant.model.term import Term
 from accordant.pipeline.declarations import with_those_that_compile
+from accordant.verdict import Key, Proved, Report
 
 _NAME = re.compile(r"\w+")
 
@@ -68,6 +70,19 @@ def record(
     """Record the lemmas of a run. Those of a failed one do not replace a whole proof."""
     if cache is not None and (sufficed or not recall(one, cache).sufficed):
         cache.put(_key(one), LastRun(tuple(lemmas), _claims(one), inferred, sufficed, _names(one)))
+
+
+def record_failures(one: Compiled, cache: Cache | None, report: Report) -> None:
+    """Record the obligations that a run has not proved, if it or the one before had any."""
+    failed = [r.obligation.key for r in report.obligations if not isinstance(r.verdict, Proved)]
+    if cache is not None and (failed or failed_obligations(one, cache)):
+        cache.put(f"failures of {_key(one)}", failed)
+
+
+def failed_obligations(one: Compiled, cache: Cache | None) -> frozenset[Key]:
+    """Return the obligations that the last run on a file did not prove."""
+    found = None if cache is None else cache.get(f"failures of {_key(one)}", list[Key])
+    return frozenset(found or ())
 
 
 def earlier_formulas(one: Compiled, cache: Cache | None) -> tuple[Term, ...]:

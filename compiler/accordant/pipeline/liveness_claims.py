@@ -1,0 +1,212 @@
+"""The verdicts on `possible` and `eventually`: by their written proofs, or by model checking."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import TypeVar
+
+from msgspec import structs
+
+from accordant.deadline import Deadline, allowance, budget
+from accordant.errors import UsageError
+from accordant.model.system import Eventuality
+from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.replay import ReplayError
+from accordant.pipeline.induction import Induction, unproved_in
+from accordant.pipeline.stopped_checks import (
+    AFTER_FIRST_LOOK,
+    BY_QUICK,
+    cut_short,
+    with_usual_limits,
+)
+from accordant.pipeline.time_limit import name_of
+from accordant.prove.obligations import Obligations
+from accordant.prove.solve import Answer
+from accordant.prove.theory import Effort
+from accordant.verdict import (
+    EventualityResult,
+    FactProved,
+    LivenessProof,
+    ObligationResult,
+    PossibilityResult,
+    Possible,
+    PropertyResult,
+    Reachable,
+    Result,
+    Unknown,
+)
+
+_Checked = TypeVar("_Checked", PossibilityResult, EventualityResult)
+
+FIRST_CHECK = 10.0
+"""The most work for a scenario or a liveness claim before inference."""
+
+_FIRST_SHARE = 1 / 3
+"""Of the time that is left, so much may go into all liveness checks before inference."""
+
+_QUICK_CHECK = 0.5
+"""The work for a liveness claim in a quick run that has a failing step to show."""
+
+_LIVENESS_IF_UNSAFE = 2.0
+"""The work for all liveness claims once a property is refuted, unless the options ask for one."""
+
+_POSSIBLE_SHARE = 2.0
+"""Visiting all states takes more work than a search: so many times as much is allowed."""
+
+_TRIAL = 10.0
+"""The work of trying larger sizes before they are advised."""
+
+_HURRIED = 60.0
+"""If liveness runs out of less work or time than this, the default limits are advised first."""
+
+
+class Liveness:
+    """The liveness claims of a model whose safety `properties` have their verdicts."""
+
+    def __init__(
+        self,
+        induction: Induction,
+        properties: Sequence[PropertyResult],
+        on_verdict: Callable[[Result], None],
+    ) -> None:
+        self._induction = induction
+        self._model = induction.model
+        self._options = induction.options
+        self._progress = induction.progress
+        self._properties = properties
+        self._on_verdict = on_verdict
+        self._most = self._limits(properties)
+
+    def _limits(self, properties: Sequence[PropertyResult]) -> tuple[float, float]:
+        """Return the work and seconds for one liveness check: less if safety is not proved."""
+        most = _POSSIBLE_SHARE * self._options.search_seconds
+        statuses = {result.status for result in properties} - {"proved"}
+        count = len(self._model.possibilities) + len(self._model.eventualities)
+        if "refuted" in statuses and count and not (self._options.only or self._options.sizes):
+            return min(most, _LIVENESS_IF_UNSAFE / count), self._induction.left
+        if self._options.quick and statuses == {"unknown"}:
+            return min(most, _QUICK_CHECK), self._induction.left
+        if self._options.before_inference and statuses == {"unknown"} and count:
+            return min(most, FIRST_CHECK), self._induction.left * _FIRST_SHARE / count
+        return most, self._induction.left
+
+    def possibilities(self) -> Iterator[PossibilityResult]:
+        """Yield the verdict on what is to stay possible."""
+        from accordant.modelcheck.liveness.possible import decide
+
+        for possibility in self._model.possibilities:
+            if self._options.only and possibility.name not in self._options.only:
+                continue
+            self._progress(0, 1, f"checking that {possibility.name} stays reachable")
+            result = self._checked(partial(decide, self._model, possibility), *self._most)
+            confirmed(self._model, result.verdict)
+            confirmed(self._model, result.with_loss)
+            self._on_verdict(result)
+            yield result
+
+    def eventualities(
+        self, results: Sequence[ObligationResult], *, is_whole: bool
+    ) -> Iterator[EventualityResult]:
+        """Yield the verdicts on liveness. Its proofs may use the other claims if all are proved.
+
+        A proved claim is model checked too only if the options name an instance. One with a proof
+        is not while safety is open: that can take minutes, and safety has to be repaired first.
+        """
+        from accordant.modelcheck.liveness.eventually import decide
+
+        refuted = [one.property.name for one in self._properties if one.status == "refuted"]
+        missing = refuted or sorted(unproved_in(results))
+        safe = is_whole and not unproved_in(results)
+        is_open = any(result.status != "proved" for result in self._properties)
+        postponed = is_open and not (self._options.only or self._options.sizes)
+        wanted, proved = {*self._options.only}, set[str]()
+        for claim in reversed(self._model.eventualities):
+            wanted.update(claim.uses if claim.name in wanted else ())
+        for eventuality in self._model.eventualities:
+            if wanted and eventuality.name not in wanted:
+                continue
+            usable = safe and proved.issuperset(eventuality.uses)
+            blamed = missing or [name for name in eventuality.uses if name not in proved]
+            proof = self._liveness_proof(eventuality, usable, blamed) if eventuality.proof else None
+            result = EventualityResult(eventuality, Possible(()), proof)
+            if proof is not None and postponed:
+                reason = "not model checked while safety is unproved, unless `--only` names it"
+                waiting = Unknown(reason, ("--only", eventuality.name))
+                result = structs.replace(result, verdict=waiting)
+            elif result.status != "proved" or self._options.sizes:
+                if proof is not None and proof.fails:
+                    unfinished = Unknown("its model check has not ended")
+                    self._options.on_early(EventualityResult(eventuality, unfinished, proof))
+                self._progress(0, 1, f"checking liveness of {eventuality.name}")
+                checked = self._checked(partial(decide, self._model, eventuality), *self._most)
+                result = structs.replace(checked, proof=proof)
+                confirmed(self._model, result.verdict)
+            if result.status == "proved" and isinstance(result.verdict, Reachable):
+                raise ReplayError(f"a fair execution violates {eventuality.name}, which is proved")
+            proved.update([eventuality.name] * (result.status == "proved"))
+            self._on_verdict(result)
+            yield result
+
+    def _checked(self, decide: Callable[..., _Checked], work: float, seconds: float) -> _Checked:
+        """Model check a claim. Larger sizes are not advised if a short trial leaves it open too."""
+        from accordant.pipeline.sizes import instance_sizes
+
+        end = Deadline(seconds).after_work(work)
+
+        def check(most: float, sizes: Mapping[str, int]) -> _Checked:
+            with budget(end.seconds_left):
+                return decide(most, self._options.cache, self._options.liveness_states, sizes)
+
+        result = check(work, dict(self._options.sizes))
+        match result.verdict:
+            case Unknown(out_of_time=True) as late:
+                if self._options.quick:
+                    late = cut_short(late, name_of(result), BY_QUICK)
+                elif work < _POSSIBLE_SHARE * self._options.search_seconds:
+                    late = cut_short(late, name_of(result), AFTER_FIRST_LOOK)
+                elif min(work, seconds) < _HURRIED:
+                    late = with_usual_limits(late, name_of(result))
+                return structs.replace(result, verdict=late)
+            case Unknown(reason=reason, options=("--size", larger), out_of_time=False):
+                with suppress(UsageError):  # they are beyond what the option allows
+                    sizes = instance_sizes(larger, self._model, liveness=True)
+                    again = check(min(_TRIAL, end.work_left), sizes).verdict
+                    if not isinstance(again, Unknown) or again.out_of_time:
+                        return result
+                futile = Unknown(f"{reason}; `--size {larger}` does not decide it either")
+                return structs.replace(result, verdict=futile)
+        return result
+
+    def _liveness_proof(
+        self, claim: Eventuality, safe: bool, blamed: Sequence[str]
+    ) -> LivenessProof:
+        from accordant.pipeline.liveness_proof import Tools, prove
+
+        # The solver takes it that there is a quorum of each kind, and does not say where it did.
+        facts = (f for f in self._induction.facts if f.kind != "fact")
+        quorums = [f.name for f in facts if not isinstance(f.verdict, FactProved)]
+        if quorums or not safe:
+            first, *others = names = tuple(dict.fromkeys(quorums or blamed or ["safety"]))
+            more = f" and {len(others)} more are" if others else " is"
+            return LivenessProof(reason=f"`{first}`{more} not proved", waits_for=names)
+
+        phase = f"checking the proof of {claim.name}"
+        self._progress(0, 1, phase)
+
+        def solved(work: Obligations, effort: Effort) -> list[Answer]:
+            answers = self._induction.solve(work, effort)
+            self._progress(0, 1, phase)
+            return answers
+
+        limit = partial(allowance, self._options.search_seconds)
+        tools = Tools(solved, limit, self._options.cache, self._options.seed)
+        if (other := self._induction.abstraction) is None:
+            return prove(self._model, claim, self._induction.axioms, tools)
+        found = prove(self._model, claim, other.axioms, tools, other.model)
+        if found.obligations:
+            return found
+        return prove(
+            self._model, claim, self._induction.axioms, tools, unproved=self._induction.helpers
+        )

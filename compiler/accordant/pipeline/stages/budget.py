@@ -1,0 +1,116 @@
+"""How one proof's time and work are divided among its stages.
+
+Work steers, and time only ends. A stage is given work (see `deadline`), so that it takes the same
+path on every machine. Its share of the time limit only keeps it from leaving none to later stages.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+
+from accordant.deadline import time_left
+from accordant.inference.patience import patience_for
+from accordant.model.system import Model
+from accordant.modelcheck.shallow import usual_work
+from accordant.options.stages import Stage
+from accordant.prove.options import VerifyOptions
+
+LEAST_SECONDS: Final = 1.0
+"""Seconds without which the search for invariants does not begin."""
+
+_SHARES: Final = {Stage.FIRST_SEARCH: 1 / 3, Stage.DERIVED: 0.7, Stage.SECOND_SEARCH: 1 / 3}
+"""Of the time that is left, a stage may take so much. The others may take all of it."""
+
+_RESERVE: Final = 0.1
+"""The share of the time limit that is kept for checking what inference has found."""
+
+_FIRST_SEARCH: Final = 0.4
+"""The most work for a search before lemmas are derived. It is all that a small spec gets."""
+
+_CLAIM_SEARCH: Final = 2.0
+"""The work of the searches in the stage of the verdicts, if inference follows; for all claims."""
+
+_LARGE_SEARCH: Final = 1.5
+_QUICK_CLAIM_SEARCH: Final = 0.2
+"""A spec whose first two searches have had the former gets only the latter in a quick run."""
+
+_DERIVATION: Final = 10.0
+"""The most work for reading candidate lemmas off the code."""
+
+_SCENARIO_SHARE: Final = 0.25
+"""The share of inference's time for undecided scenarios that expect a violation."""
+
+_USUAL_ACTIONS: Final = 12
+"""With so many actions, the long search has the same patience as inference."""
+
+
+@dataclass(frozen=True, slots=True)
+class Budget:
+    """The limits of one proof. Inference may take so many `infer_seconds`."""
+
+    options: VerifyOptions
+    infer_seconds: float = 0.0
+
+    @property
+    def allows_inferred(self) -> bool:
+        """Whether inferred lemmas may be used. A quick run uses those that cost little."""
+        return self.infer_seconds >= LEAST_SECONDS
+
+    @property
+    def derivation(self) -> float:
+        """The work for reading candidate lemmas off the code."""
+        return _DERIVATION
+
+    @property
+    def patience(self) -> float:
+        """The work after which inference stops, if nothing has improved."""
+        return patience_for(self.options.timeout)
+
+    def seconds(self, stage: Stage) -> float:
+        """Return how long a stage may take from now on."""
+        return _SHARES.get(stage, 1.0) * min(self.options.timeout, time_left())
+
+    def search(self, stage: Stage, model: Model) -> float:
+        """Return the work of the first or second search; none if the options do not allow both."""
+        both = usual_work(model)
+        if both > self.options.search_seconds:
+            return 0.0
+        first = min(both, _FIRST_SEARCH)
+        return first if stage is Stage.FIRST_SEARCH else both - first
+
+    def claim_search(self, model: Model) -> float:
+        """Return the work of the search for each open claim, before inference."""
+        if self.options.quick and usual_work(model) > _LARGE_SEARCH:
+            return _QUICK_CLAIM_SEARCH
+        claims = sum(claim.kind == "safety" for claim in model.properties)
+        return max(LEAST_SECONDS, _CLAIM_SEARCH / max(1, claims))
+
+    # --- inference, and the long search beside it ---------------------------------------------
+
+    def unreserved_seconds(self) -> float:
+        """Return the seconds that are left, without those for checking inference's result."""
+        return time_left() - min(_RESERVE * self.options.timeout, time_left() / 2)
+
+    def inference_seconds(self) -> float:
+        """Return how long inference may take from now on."""
+        return 0.0 if self.options.quick else min(self.infer_seconds, self.unreserved_seconds())
+
+    @property
+    def scenario_search(self) -> float:
+        """The work for the scenarios that a first look has not decided."""
+        return min(self.options.search_seconds, self.infer_seconds * _SCENARIO_SHARE)
+
+    @property
+    def long_search(self) -> float:
+        """The most work for the search beside inference; infinite if only time ends it."""
+        options = self.options
+        work = max(options.search_seconds, self.infer_seconds if options.endless else 0)
+        return float("inf") if work >= options.timeout else work
+
+    def long_search_in_all(self, model: Model) -> float:
+        """Return the work in all after which that search ends, once inference has.
+
+        A larger spec has deeper bugs, so it gets more: from half to twice inference's patience.
+        """
+        return self.patience * min(2.0, max(0.5, len(model.actions) / _USUAL_ACTIONS))

@@ -1,0 +1,135 @@
+"""Whole proofs that cost little to guess: those of earlier runs, and the first try at inference.
+
+A guess counts only if it proves every property. One that fails leaves no trace in the report.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from functools import partial
+
+from accordant.diagnostics import SpecError
+from accordant.inference.declaration import Declaration
+from accordant.options.stages import Stage
+from accordant.pipeline.declarations import keep, stored, with_those_that_compile
+from accordant.pipeline.extended_proof import if_proved, verify_derived, verify_with
+from accordant.pipeline.linearizable import Tell
+from accordant.pipeline.stages.last_run import record
+from accordant.pipeline.stages.state import Guess, SpecState
+from accordant.prove.facts import prove_facts
+from accordant.prove.options import VerifyOptions
+from accordant.verdict import FactProved, Report
+
+
+def cached_lemmas(state: SpecState) -> None:
+    """Try the invariants of this very model, then the last run's if its claims were the same.
+
+    With other claims the written proof comes first, since it may now need no lemma. It also does
+    wherever needless lemmas could change a verdict: a liveness proof may use them, and they may
+    show that a handler never runs. A run with an empty cache would not have them.
+    """
+    if not state.uses_inferred:
+        return
+    model = state.one.model
+    try_inferred(state, next(stored(model, state.options.cache), ()))
+    has_liveness_proof = any(claim.proof for claim in model.eventualities)
+    if state.is_decided or has_liveness_proof or not state.last.has_claims_of(state.one):
+        return
+    guess = state.postponed = _with_last_lemmas(state)
+    if guess is None or not _uses_lemmas(guess.report):
+        return
+    if all(finding.kind != "dead_action" for finding in guess.report.findings):
+        _accept(state, guess)
+
+
+def last_lemmas(state: SpecState) -> None:
+    """Try the lemmas of the last run, unless the written proof has a report."""
+    if state.uses_inferred and state.report is None:
+        _accept(state, state.postponed or _with_last_lemmas(state))
+
+
+def first_inference(state: SpecState) -> None:
+    """Try the provenance lemmas of a small spec."""
+    if not (state.uses_inferred and state.needs_lemmas):
+        return
+    from accordant.inference.first_try import first_try
+    from accordant.inference.source import Options
+
+    options = Options(seed=state.options.seed, cache=state.options.cache)
+    if (found := first_try(state.one.model, options, partial(state.progress, 0, 1))) is not None:
+        try_inferred(state, found.invariants)
+
+
+def earlier_lemmas(state: SpecState) -> tuple[Declaration, ...]:
+    """Return the last run's inferred lemmas as single candidates, with its facts that hold.
+
+    Lemmas about histories are of no use alone.
+    """
+    last = state.last
+    is_wanted = state.uses_inferred and Stage.LAST_RUN not in state.options.skipped
+    if not (is_wanted and last.inferred) or any(lemma.is_auxiliary for lemma in last.lemmas):
+        return ()
+    spec, lemmas = with_those_that_compile(state.one, [*last.lemmas])
+    facts = prove_facts(spec.model, state.options.cache)
+    false = {fact.name for fact in facts if not isinstance(fact.verdict, FactProved)}
+    return tuple(lemma for lemma in lemmas if lemma.name not in false)
+
+
+def try_inferred(state: SpecState, lemmas: Sequence[Declaration]) -> None:
+    """End the proof if some inferred lemmas complete it."""
+    _accept(state, _inferred(state, lemmas))
+
+
+def _with_last_lemmas(state: SpecState) -> Guess | None:
+    last = state.last
+    # `build` does not search. Its modules count the obligations, whatever ran before.
+    is_wanted = last.sufficed and (last.inferred or state.options.search)
+    if not is_wanted or last.lemmas in state.tried:
+        return None
+    state.progress(0, 1, "trying the lemmas of the last run")
+    return _inferred(state, last.lemmas) if last.inferred else _derived(state, last.lemmas)
+
+
+def _accept(state: SpecState, guess: Guess | None) -> None:
+    """End the proof with a guess, and store its lemmas for later runs."""
+    if guess is None:
+        return
+    if guess.inferred:
+        keep(state.one.model, guess.lemmas, state.options.cache)
+    record(state.one, state.options.cache, guess.lemmas, inferred=guess.inferred)
+    state.conclude(guess.report)
+
+
+def _inferred(state: SpecState, lemmas: Sequence[Declaration]) -> Guess | None:
+    if tuple(lemmas) in state.tried:
+        return None
+    state.tried.add(tuple(lemmas))
+
+    def attempt(options: VerifyOptions, tell: Tell) -> Report:
+        return verify_with(state.one, lemmas, options, state.progress, tell)
+
+    with suppress(SpecError, ValueError):
+        if report := if_proved(lemmas, state.first_options, state.verdicts.reached, attempt):
+            return Guess(report, lemmas, inferred=True)
+    return None
+
+
+def _derived(state: SpecState, earlier: Sequence[Declaration]) -> Guess | None:
+    state.tried.add(tuple(earlier))
+    spec, lemmas = with_those_that_compile(state.one, [*earlier])
+    if not lemmas:
+        return None
+
+    def attempt(options: VerifyOptions, tell: Tell) -> Report:
+        return verify_derived(spec, lemmas, options, state.progress, tell)
+
+    report = if_proved(lemmas, state.first_options, state.verdicts.reached, attempt)
+    return None if report is None else Guess(report, lemmas, inferred=False)
+
+
+def _uses_lemmas(report: Report) -> bool:
+    """Whether the proof of one of the spec's own claims uses a lemma that was added."""
+    added = set(report.inferred.names)
+    own = (result for result in report.properties if result.property.name not in added)
+    return any(not added.isdisjoint(result.depends_on) for result in own)

@@ -1,0 +1,318 @@
+"""The last stages: missing quorum facts, and inference beside the long search for a bug."""
+
+from __future__ import annotations
+
+import math
+import os
+from collections.abc import Mapping, Sequence, Set
+from dataclasses import replace
+from functools import partial
+from itertools import count
+from typing import TYPE_CHECKING
+
+from msgspec import structs
+
+from accordant.deadline import Deadline, allowance, budget, time_left
+from accordant.describe.infer import exhausted_note
+from accordant.diagnostics import SpecError
+from accordant.frontend import Compiled
+from accordant.inference.declaration import Declaration
+from accordant.inference.patience import STALLED, patience_for
+from accordant.modelcheck.background import Beside, Question
+from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.needs import counterexample_sizes
+from accordant.pipeline.claims import FIRST_CHECK, Progress, VerifyOptions, verify
+from accordant.pipeline.declarations import extended, keep
+from accordant.pipeline.extended_proof import is_proved, missing_facts_of, named, verify_with
+from accordant.pipeline.stages.budget import LEAST_SECONDS
+from accordant.pipeline.stages.last_run import earlier_formulas, record
+from accordant.pipeline.stages.state import SpecState
+from accordant.pipeline.unfinished import beside_derived, with_derived, with_some_proved
+from accordant.verdict import TIME_RAN_OUT, Inferred, NotReached, Reachable, Report
+
+if TYPE_CHECKING:
+    from accordant.inference.find import Found
+
+_SEED_STEP = 100_000
+"""The distance between the seeds of attempts; those of the portfolio's workers lie between."""
+
+_RETRIES = 2
+"""Inference that has run out of candidates gets so many further seeds."""
+
+_RETRY_PATIENCE = 0.25
+"""No further seed is tried once the attempts so far have spent this share of the patience."""
+
+_NOTICEABLE = 20.0
+"""Seconds of further waiting from which it is worth saying that inference has ended."""
+
+
+def quorum_facts(state: SpecState) -> None:
+    """Try the facts that failing steps lack. Unless they end the proof, the report names them."""
+    one, options, report = state.one, state.options, _report(state)
+    facts = missing_facts_of(one, (), report, options)
+    unsearched = replace(options, search=False)
+    is_wanted = bool(facts) and state.uses_inferred
+    if is_wanted and is_proved(verify_with(one, facts, unsearched, state.progress)):
+        _try(state, facts, options)
+    if not state.is_decided:
+        _note(state, Inferred(facts=named(facts)))
+
+
+def inference(state: SpecState) -> None:
+    """Infer invariants, and search for a bug meanwhile. The first to succeed ends the other."""
+    options, report = state.options, _report(state)
+    unproved = [result for result in report.properties if result.status == "unknown"]
+    is_open = bool(unproved) and report.status not in ("refuted", "vacuous")
+    if not (is_open and state.uses_inferred) or options.quick:
+        return
+    end = Deadline(seconds := state.budget.inference_seconds())
+    if seconds < LEAST_SECONDS:
+        _note(state, Inferred(facts=report.inferred.facts, reason=TIME_RAN_OUT))
+        return
+    names = tuple(result.property.name for result in unproved if result.execution is not None)
+    hints = counterexample_sizes(state.one.model, report.obligations)
+    work = state.budget.long_search
+    question = Question(
+        state.one.model, names, work, hints, options.endless, options.seed, options.jobs
+    )
+    # The search has a moment longer than inference, for its last answers.
+    until = Deadline(min(time_left(), state.budget.unreserved_seconds() + LEAST_SECONDS))
+    open_ = {result.property.name for result in unproved}
+    with Beside(question, options.begun) as search:
+        if any(result.status == "unknown" for result in report.scenarios):
+            with budget(seconds / 2):
+                work = state.budget.scenario_search
+                state.report = _with_scenarios_again(report, search, state.progress, work)
+            seconds = end.remaining
+        found = _infer(state, search, seconds, open_)
+        if found is not None and not state.is_decided:
+            found = _keep_what_is_proved(state, found)
+            if not state.is_decided:
+                _finish_search(state, search, found, until, open_)
+        if not state.is_decided:
+            state.report = _with_answers(_report(state), search.answers)
+
+
+def liveness(state: SpecState) -> None:
+    """Give the time that is left to the liveness claims that a first look has not decided."""
+    report = _report(state)
+    late = tuple(r.possibility.name for r in report.possibilities if r.status == "unknown")
+    late += tuple(r.eventuality.name for r in report.eventualities if r.status == "unknown")
+    was_hurried = state.first_options.before_inference and not state.options.quick
+    if not (late and was_hurried) or report.status == "refuted" or time_left() < 2 * LEAST_SECONDS:
+        return
+    chosen = replace(state.options, only=late, timeout=time_left() - LEAST_SECONDS, vacuity=False)
+    again = verify(report.model, chosen, state.progress)
+    possible = {result.possibility: result for result in again.possibilities}
+    due = {result.eventuality: result for result in again.eventualities}
+    state.report = structs.replace(
+        report,
+        possibilities=tuple(possible.get(r.possibility, r) for r in report.possibilities),
+        eventualities=tuple(due.get(r.eventuality, r) for r in report.eventualities),
+    )
+
+
+def _report(state: SpecState) -> Report:
+    assert state.report is not None  # these stages come after that of the verdicts
+    return state.report
+
+
+def _note(state: SpecState, inferred: Inferred) -> None:
+    """Put what is known of lemmas that do not suffice into the report."""
+    inferred = beside_derived(inferred, state.derived)
+    state.report = structs.replace(_report(state), inferred=inferred)
+
+
+def _try(state: SpecState, invariants: Sequence[Declaration], options: VerifyOptions) -> None:
+    """End the proof if some invariants complete it, and store them for later runs."""
+    one = state.one
+    report = verify_with(one, invariants, options, state.progress, state.verdicts.reached)
+    if is_proved(report):
+        keep(one.model, invariants, options.cache)
+        record(one, options.cache, invariants, inferred=True)
+        state.conclude(report)
+
+
+def _infer(state: SpecState, search: Beside, seconds: float, open_: Set[str]) -> Found | None:
+    """Return the best lemmas for some open claims; None if the search has found a bug."""
+    one, end = state.one, Deadline(seconds)
+    found = None
+    # The lemmas of a simplified model may not carry over.
+    for simplify in () if _report(state).status == "refuted" else (True, False):
+        left = seconds if simplify else end.remaining
+        found = _attempts(one, state.options, search, state.progress, left, open_, simplify)
+        if found is None:
+            break
+        found = compiling(one, found)
+        if found.complete or open_ <= {*found.proved}:
+            _try(state, found.invariants, state.first_options)
+        if state.is_decided or not found.simplified or end.remaining < LEAST_SECONDS:
+            break
+    return found
+
+
+def _keep_what_is_proved(state: SpecState, found: Found) -> Found:
+    """Report the claims that an incomplete result proves. With derived lemmas, that may be all."""
+    one, options, progress = state.one, state.options, state.progress
+    record(one, options.cache, found.invariants, inferred=True, sufficed=False)
+    report = structs.replace(_report(state), inferred=state.derived)
+    found = with_derived(one, found, report, options, progress)
+    state.report = report = with_some_proved(one, found, report, options, progress)
+    _note(state, report.inferred)
+    if found.invariants and report.inferred.attempt and is_proved(report.inferred.attempt):
+        _try(state, found.invariants, state.first_options)
+    return found
+
+
+def _finish_search(
+    state: SpecState, search: Beside, found: Found, until: Deadline, open_: Set[str]
+) -> None:
+    """Let the search for a bug continue alone, after inference has given up."""
+    more = math.inf
+    if state.options.endless and not found.violated:
+        more = state.budget.long_search_in_all(state.one.model) - search.work
+    left = min(state.budget.long_search, more, until.remaining)
+    if found.exhausted and not search.has_ended and left > _NOTICEABLE:
+        state.announce(exhausted_note(open_ - {*found.proved}, left))
+    state.progress(0, 1, "searching for a counterexample to the unproved properties")
+    search.wait(until.remaining, max(0.0, more))
+    if found.exhausted and not search.has_ended and until.remaining > 0:
+        known = _report(state).inferred
+        known = structs.replace(known, reason=f"{known.reason}; {STALLED}", stalled=True)
+        state.report = structs.replace(_report(state), inferred=known)
+
+
+def compiling(one: Compiled, found: Found) -> Found:
+    """Return a result, or a failure if the spec does not compile with its declarations."""
+    try:
+        if found.invariants:
+            extended(one, found.invariants)
+    except (SpecError, ValueError):
+        reason = "the spec cannot state the lemmas that were found"
+        return replace(found, invariants=(), complete=False, reason=reason, proved=(), nearly=())
+    return found
+
+
+def _with_scenarios_again(
+    report: Report, search: Beside, progress: Progress, work: float
+) -> Report:
+    """Give more work to undecided scenarios that expect the violation of an open claim."""
+    from accordant.modelcheck.scenarios.search import decide, is_late
+
+    deadline, results = allowance(work), list(report.scenarios)
+    open_ = {result.property.name for result in report.properties if result.status == "unknown"}
+    late = [i for i, r in enumerate(results) if r.scenario.expectation in open_ and is_late(r)]
+    for done, i in enumerate(late):
+        scenario, share = results[i].scenario, deadline.work_left / (len(late) - done)
+        if share <= FIRST_CHECK:
+            continue
+        progress(0, 1, f"checking scenario {scenario.name}")
+        results[i] = (
+            search.unless_found(partial(decide, report.model, scenario, share)) or results[i]
+        )
+        if isinstance(verdict := results[i].verdict, Reachable):
+            report = _with_answers(report, {verdict.name: verdict})
+            break
+    return structs.replace(report, scenarios=tuple(results))
+
+
+def _with_answers(report: Report, answers: Mapping[str, Reachable | NotReached]) -> Report:
+    """Return a report with what a longer search for executions has found of what is not proved."""
+    properties = tuple(
+        structs.replace(
+            result,
+            status="refuted" if isinstance(answer, Reachable) else result.status,
+            execution=confirmed(report.model, answer),
+        )
+        if result.status == "unknown" and answer is not None
+        else result
+        for result in report.properties
+        for answer in (answers.get(result.property.name),)
+    )
+    return structs.replace(report, properties=properties)
+
+
+def _attempts(
+    one: Compiled,
+    options: VerifyOptions,
+    search: Beside,
+    progress: Progress,
+    seconds: float,
+    wanted: Set[str],
+    simplify: bool,
+) -> Found | None:
+    """Infer with one seed after another while `search` runs; return the best result.
+
+    Which lemmas come first is a matter of luck, and some lead nowhere. The attempts share one
+    patience, so only a short one is repeated. See also `find_beside`.
+    """
+    deadline = Deadline(seconds)
+    best = find_beside(one, options, search, progress, seconds, simplify)
+    first = max(LEAST_SECONDS, seconds - deadline.remaining)
+    work = 0.0 if best is None else best.work
+    for retries in count():
+        if best is None or best.complete or wanted <= {*best.proved}:
+            break
+        if (
+            search.has_ended
+            or best.stalled
+            or work > _RETRY_PATIENCE * patience_for(options.timeout)
+            or deadline.remaining < first
+            or (best.exhausted and retries >= _RETRIES)
+        ):
+            break
+        # The cache would make it start from the lemmas that have led nowhere.
+        options = replace(options, seed=options.seed + _SEED_STEP, cache=None)
+        found = find_beside(one, options, search, progress, deadline.remaining, simplify)
+        if found is None or found.complete or len(found.proved) > len(best.proved):
+            best = found
+        work += 0.0 if found is None else found.work
+    return best
+
+
+class _Refuted(Exception):
+    """An execution that breaks a claim was found meanwhile, so no invariant is needed."""
+
+
+def find_beside(
+    one: Compiled,
+    options: VerifyOptions,
+    search: Beside,
+    progress: Progress,
+    seconds: float,
+    simplify: bool = False,
+) -> Found | None:
+    """Infer invariants; return None as soon as `search` has a counterexample."""
+    checked = _until_found(search, progress)  # for where inference cannot be interrupted
+    try:
+        return search.unless_found(lambda: _find(one, options, checked, seconds, simplify))
+    except _Refuted:
+        return None
+
+
+def _until_found(search: Beside, progress: Progress) -> Progress:
+    """Return a progress that ends the work it is about when the search has found something."""
+
+    def checked(done: int, total: int, text: str) -> None:
+        progress(done, total, text)
+        if search.has_found:
+            raise _Refuted
+
+    return checked
+
+
+def _find(
+    one: Compiled, options: VerifyOptions, progress: Progress, seconds: float, simplify: bool
+) -> Found:
+    from accordant.inference.find import Options
+    from accordant.inference.portfolio import find_in_parallel
+
+    name = os.path.abspath(one.source.path)
+    chosen = Options(
+        seconds, options.seed, options.jobs, options.cache, name=name, simplify=simplify
+    )
+    earlier = earlier_formulas(one, options.cache)
+    chosen = replace(chosen, earlier=earlier, patience=patience_for(options.timeout))
+    # One processor looks for executions; if there is no other, the portfolio waits for it.
+    others, busy = (1, options.search_seconds) if options.jobs == 2 else (options.jobs - 2, 0.0)
+    return find_in_parallel(one.model, chosen, others, lambda text: progress(0, 1, text), busy)

@@ -1,0 +1,118 @@
+"""The stages of `infer`, which ends with invariants and searches for no bug."""
+
+from __future__ import annotations
+
+import dataclasses
+import os
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Final
+
+from accordant.cache import RunCache
+from accordant.deadline import Deadline
+from accordant.diagnostics import Source
+from accordant.frontend import Compiled, compile_source
+from accordant.inference.declaration import text_of
+from accordant.inference.find import Found, Options
+from accordant.inference.portfolio import find_in_parallel
+from accordant.options.stages import Stage
+from accordant.pipeline.claims import verify
+from accordant.pipeline.declarations import extended, remembered
+from accordant.pipeline.stages.budget import Budget
+from accordant.pipeline.stages.inference import compiling
+from accordant.pipeline.stages.of_spec import verify_with_derived
+from accordant.pipeline.stages.selection import select
+from accordant.pipeline.stages.state import ProofState, run
+from accordant.prove.options import Progress, VerifyOptions
+from accordant.verdict import FactProved, Report
+
+
+@dataclass(kw_only=True)
+class _State(ProofState):
+    """The search for the invariants of `one` spec, with a `seed` and until an `end`."""
+
+    one: Compiled
+    seed: int
+    end: Deadline
+    found: Found = field(default_factory=lambda: Found((), False))
+
+
+def invariants_of(
+    one: Compiled, options: VerifyOptions, seed: int, end: Deadline, progress: Progress
+) -> Found:
+    """Return invariants for a spec. They are `complete` only if the verifier has accepted them."""
+    budget = Budget(options, end.remaining)
+    state = _State(options=options, budget=budget, progress=progress, one=one, seed=seed, end=end)
+    run(_STAGES, state)
+    return state.found
+
+
+def _cached_lemmas(state: _State) -> None:
+    if invariants := remembered(state.one, state.options.cache):
+        _check(state, Found(invariants, True))
+        state.is_decided = True
+
+
+def _derived_lemmas(state: _State) -> None:
+    """End without invariants if the derived lemmas suffice: those of tasks are bookkeeping."""
+    one = state.one
+    options = dataclasses.replace(state.options, cache=RunCache(state.options.cache))
+    if (one.model.tasks or one.model.outlines) and select(one, options, state.progress).suffice:
+        state.is_decided = _objection(verify_with_derived(one, options)) is None
+        state.found = Found((), state.is_decided)
+
+
+def _inference(state: _State) -> None:
+    one, jobs = state.one, state.options.jobs
+    # The lemmas of a simplified model may not carry over.
+    for simplify in (True, False):
+        name = os.path.abspath(one.source.path)
+        options = Options(
+            state.end.remaining, state.seed, jobs, state.options.cache, name=name, simplify=simplify
+        )
+        options = dataclasses.replace(options, patience=state.budget.patience)
+        found = find_in_parallel(one.model, options, jobs - 1, partial(state.progress, 0, 1))
+        _check(state, compiling(one, found))
+        if state.found.complete or not state.found.simplified or state.end.remaining <= 0:
+            return
+
+
+_STAGES: Final[Mapping[Stage, Callable[[_State], None]]] = {
+    Stage.CACHED: _cached_lemmas,
+    Stage.DERIVED: _derived_lemmas,
+    Stage.INFERENCE: _inference,
+}
+
+
+def _check(state: _State, found: Found) -> None:
+    """Take a result. What it says of its own success counts only if the verifier agrees."""
+    if found.complete:
+        report = verify(extended(state.one, found.invariants).model, state.options)
+        if why := _objection(report):
+            found = Found(found.invariants, False, why, simplified=found.simplified)
+    state.found = found
+
+
+def without_derived(one: Compiled, found: Found, options: VerifyOptions) -> Found:
+    """Return a proof without the lemmas that the verifier derives, if it proves the spec so."""
+    own = tuple(declaration for declaration in found.invariants if not declaration.derived)
+    if own == found.invariants:
+        return found
+    source = Source(one.source.path, f"{one.source.text.rstrip()}\n\n{text_of(own)}")
+    written = compile_source(source, one.protocol.imports)
+    written = dataclasses.replace(written, model=written.model.with_marks)
+    if _objection(verify_with_derived(written, options)) is not None:
+        return found
+    return dataclasses.replace(found, invariants=own)
+
+
+def _objection(report: Report) -> str | None:
+    """Return why the report of the ordinary verifier is no proof; None if it is one."""
+    if any(result.status != "proved" for result in report.properties):
+        return "the inferred invariants could not be proved again"
+    faults = [
+        f"{f.name} is not proved" for f in report.facts if not isinstance(f.verdict, FactProved)
+    ]
+    faults += [f.message for f in report.findings if f.severity == "error" or f.undecided]
+    return f"{faults[0]} (run `accordant verify` for details)" if faults else None

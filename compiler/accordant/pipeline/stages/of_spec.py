@@ -1,0 +1,141 @@
+"""The stages of `verify` for one spec.
+
+Derived and inferred lemmas are declarations of the language. The spec is compiled with them and
+verified like any other, so no stage that finds them is trusted.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from typing import Final
+
+from msgspec import structs
+
+from accordant.cache import RunCache
+from accordant.describe.infer import postponed_notes
+from accordant.frontend import Compiled
+from accordant.model.claims import selects_all
+from accordant.model.system import Model
+from accordant.options.stages import Stage
+from accordant.pipeline.linearizable import Tell, with_objects
+from accordant.pipeline.stages import guesses, inference, last_run, searches, written
+from accordant.pipeline.stages.budget import Budget
+from accordant.pipeline.stages.state import SpecState, Verdicts, run
+from accordant.pipeline.time_limit import report_in_time
+from accordant.pipeline.unfinished import beside_derived
+from accordant.prove.options import Progress, VerifyOptions
+from accordant.verdict import Inferred, Obligation, Report
+
+STAGES: Final[Mapping[Stage, Callable[[SpecState], None]]] = {
+    Stage.CACHED: guesses.cached_lemmas,
+    Stage.WRITTEN: written.written_proof,
+    Stage.LAST_RUN: guesses.last_lemmas,
+    Stage.FIRST_SEARCH: searches.first_search,
+    Stage.DERIVED: written.derived_lemmas,
+    Stage.SECOND_SEARCH: searches.second_search,
+    Stage.FIRST_INFERENCE: guesses.first_inference,
+    Stage.VERDICTS: written.verdicts,
+    Stage.QUORUM_FACTS: inference.quorum_facts,
+    Stage.INFERENCE: inference.inference,
+    Stage.LIVENESS: inference.liveness,
+}
+
+
+def verify_with_found(
+    one: Compiled,
+    options: VerifyOptions,
+    progress: Progress,
+    seconds: float,
+    on_verdict: Tell = lambda result: None,
+    announce: Callable[[str], None] = lambda text: None,
+    reached: Tell = lambda result: None,
+) -> Report:
+    """Verify a spec through all stages. Inference may take so many `seconds`.
+
+    `announce` is called when inference has ended, and the search beside it continues. `reached`
+    gets the verdicts that are held back from `on_verdict`, since inference may add to them.
+    """
+    if one.model.linearizabilities and options.objects:
+
+        def rest(model: Model, inner: VerifyOptions, progress: Progress, tell: Tell) -> Report:
+            without_objects = replace(one, model=model)
+            return verify_with_found(
+                without_objects, inner, progress, seconds, tell, announce, reached
+            )
+
+        return with_objects(one.model, options, progress, on_verdict, rest)
+    start = time.monotonic()
+    options = replace(options, advisor=_advice)
+
+    def work(progress: Progress, tell: Tell) -> Report:
+        state = first_state(one, options, progress, seconds, tell, reached)
+        state.announce = announce
+        return _final_report(state)
+
+    report = report_in_time(one.model, options.timeout, options.only, progress, on_verdict, work)
+    return structs.replace(report, seconds=time.monotonic() - start)
+
+
+def verify_with_derived(
+    one: Compiled,
+    options: VerifyOptions,
+    progress: Progress = lambda done, total, text: None,
+    on_verdict: Tell = lambda result: None,
+) -> Report:
+    """Verify a spec with no lemmas but those derived ones that its proof needs."""
+    options = replace(options, skipped=options.skipped | {Stage.QUORUM_FACTS})
+    return _final_report(first_state(one, options, progress, 0.0, on_verdict))
+
+
+def first_state(
+    one: Compiled,
+    options: VerifyOptions,
+    progress: Progress = lambda done, total, text: None,
+    infer_seconds: float = 0.0,
+    on_verdict: Tell = lambda result: None,
+    reached: Tell = lambda result: None,
+) -> SpecState:
+    """Return the state before the first stage. All stages share their proofs through its cache."""
+    model = one.model
+    has_safety = any(claim.kind == "safety" for claim in model.properties)
+    is_claimed = has_safety or any(action.assertions for action in model.actions)
+    is_whole = is_claimed and selects_all(model, options.only)
+    budget = Budget(options, infer_seconds if is_whole else 0.0)
+    last = last_run.recall(one, options.cache)
+    first = last_run.failed_obligations(one, options.cache)
+    options = replace(options, cache=RunCache(options.cache), first=first)
+    if not is_whole:
+        options = replace(options, skipped=options.skipped | {Stage.QUORUM_FACTS})
+    return SpecState(
+        options=options,
+        budget=budget,
+        progress=progress,
+        one=one,
+        uses_inferred=budget.allows_inferred,
+        verdicts=Verdicts(on_verdict, reached, waits=budget.allows_inferred),
+        last=last,
+    )
+
+
+def _final_report(state: SpecState) -> Report:
+    run(STAGES, state)
+    report = state.report
+    assert report is not None  # the stage of the verdicts cannot be skipped
+    last_run.record_failures(state.one, state.options.cache, report)
+    if not state.is_decided and report.status == "refuted":
+        # What inference has to say about the other claims would only distract from the bug.
+        notes = postponed_notes(report) if state.uses_inferred else ()
+        inferred = beside_derived(Inferred(notes=notes), state.derived)
+        report = structs.replace(report, inferred=inferred)
+    state.verdicts.finish(report)
+    return report
+
+
+def _advice(
+    model: Model, obligations: Sequence[Obligation], seconds: float
+) -> Mapping[Obligation, set[str]]:
+    from accordant.inference.advisor import needs
+
+    return needs(model, obligations, seconds)

@@ -1,0 +1,135 @@
+"""The state of a proof, and the one loop that takes it through the stages.
+
+A stage is a function that changes the state. It does nothing if it does not apply, and it never
+calls another stage. So each one can be timed, tested and skipped alone. Skipping one can only leave
+a claim undecided: whatever a stage finds is a hint, and every verdict comes from `claims.verify` or
+from `Houdini` on the whole model.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
+
+from accordant.frontend import Compiled
+from accordant.inference.declaration import Declaration
+from accordant.options.stages import Stage
+from accordant.pipeline.extended_proof import is_proved
+from accordant.pipeline.linearizable import Tell
+from accordant.pipeline.stages.budget import Budget
+from accordant.prove.options import Progress, VerifyOptions
+from accordant.stopwatch import timed
+from accordant.verdict import FactResult, Inferred, ObligationResult, PropertyResult, Report, Result
+
+if TYPE_CHECKING:
+    from accordant.pipeline.stages.last_run import LastRun
+    from accordant.pipeline.stages.selection import Selected
+
+
+@dataclass(kw_only=True)
+class ProofState:
+    """What all proofs have. The searches add what they find to the `options`."""
+
+    options: VerifyOptions
+    budget: Budget
+    progress: Progress
+    is_decided: bool = False
+
+
+_State = TypeVar("_State", bound=ProofState)
+
+
+def run(stages: Mapping[Stage, Callable[[_State], None]], state: _State) -> None:
+    """Run the stages that are not skipped in their order, until the proof is decided."""
+    for stage in Stage:
+        if stage in stages and stage not in state.options.skipped and not state.is_decided:
+            with timed(stage):
+                stages[stage](state)
+
+
+class Verdicts:
+    """Passes on the verdicts of one spec, of which several stages may each give their own.
+
+    With `waits`, it holds them back from the first one that inferred invariants may still change.
+    Until the end, only `reached` gets those.
+    """
+
+    def __init__(self, on_verdict: Tell, reached: Tell, *, waits: bool) -> None:
+        self.reached = reached
+        self._on_verdict = on_verdict
+        self._waits = waits
+        self._is_waiting = False
+        self._reported: dict[object, Result] = {}
+
+    def __call__(self, result: Result) -> None:
+        """Pass on a verdict, or hold it back."""
+        # With inferred invariants more is said of a safety property that is proved already.
+        self._is_waiting |= self._waits and isinstance(result, PropertyResult)
+        if self._is_waiting:
+            self.reached(result)
+        else:
+            self._pass_on(result)
+
+    def finish(self, report: Report) -> None:
+        """Pass on the verdicts of the final report that were held back."""
+        for result in report.results if self._waits else ():
+            self._pass_on(result)
+
+    def _pass_on(self, result: Result) -> None:
+        """Skip what was passed on before: a fact, by a stage that was then abandoned."""
+        key = (result.kind, result.name) if isinstance(result, FactResult) else id(result)
+        if key not in self._reported:
+            self._reported[key] = result  # it is kept, so that no other object gets its id
+            self._on_verdict(result)
+
+
+class Guess(NamedTuple):
+    """A `report` in which all is proved with some `lemmas`, which are `inferred` or all derived."""
+
+    report: Report
+    lemmas: Sequence[Declaration]
+    inferred: bool
+
+
+@dataclass(kw_only=True)
+class SpecState(ProofState):
+    """The proof of `one` spec.
+
+    `uses_inferred`: whether inferred lemmas count. `last` is the record of the run before. `tried`
+    has the sets of lemmas that were guessed in vain. `failure` is the first counterexample to
+    induction of the written proof. `report` is the best one so far. `announce` is told when
+    inference has ended, and the long search continues.
+    """
+
+    one: Compiled
+    uses_inferred: bool
+    verdicts: Verdicts
+    last: LastRun
+    announce: Callable[[str], None] = lambda text: None
+    tried: set[tuple[Declaration, ...]] = field(default_factory=lambda: {()})
+    postponed: Guess | None = None
+    """A proof with the last run's lemmas, which waits until the written one has been tried."""
+    failure: ObligationResult | None = None
+    selected: Selected | None = None
+    derived: Inferred = field(default_factory=Inferred)
+    """What the stage of the verdicts has to say about derived lemmas."""
+    report: Report | None = None
+
+    @property
+    def first_options(self) -> VerifyOptions:
+        """The options for the stages before inference, whose searches are short if it follows."""
+        if not self.uses_inferred:
+            return self.options
+        return replace(self.options, claim_search_seconds=self.budget.claim_search(self.one.model))
+
+    @property
+    def needs_lemmas(self) -> bool:
+        """Whether there is no report yet, no known bug, and no selection that suffices."""
+        suffices = self.selected is not None and self.selected.suffice
+        return self.report is None and not self.options.has_violation and not suffices
+
+    def conclude(self, report: Report) -> None:
+        """Take a report on the whole spec. If it proves every property, no stage follows."""
+        self.report = report
+        self.is_decided = is_proved(report)

@@ -1,0 +1,97 @@
+"""The stages that need no inference: the written proof, derived lemmas, and the verdicts."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from msgspec import structs
+
+from accordant.frontend import Compiled
+from accordant.inference.declaration import Declaration
+from accordant.model.claims import selects_all
+from accordant.options.stages import Stage
+from accordant.pipeline.declarations import DERIVED, compiled_with, keep, remembered
+from accordant.pipeline.extended_proof import Failed, fail, verify_derived
+from accordant.pipeline.stages import guesses, last_run
+from accordant.pipeline.stages.state import SpecState
+from accordant.prove.options import VerifyOptions
+from accordant.verdict import Report
+
+
+def written_proof(state: SpecState) -> None:
+    """Verify the spec as it is, and give up as soon as an obligation fails or turns out hard.
+
+    The lemmas that were derived for this very model count as written. Without these an outline is
+    not tried, since it is written for them.
+    """
+    one, options = state.one, state.first_options
+    lemmas: Sequence[Declaration] = ()
+    if selects_all(one.model, options.only) and Stage.CACHED not in options.skipped:
+        lemmas = remembered(one, options.cache, DERIVED)
+    if one.model.outlines and not lemmas:
+        return
+    spec = compiled_with(one, lemmas)
+    watching = replace(options, on_failure=fail, on_hard=None if lemmas else fail)
+    try:
+        report = _verified(state, spec, lemmas, watching)
+    except Failed as failure:
+        state.failure = failure.result
+        if options.on_step is not None and failure.result is not None:
+            options.on_step(spec.model, failure.result)
+    else:
+        _conclude(state, report, lemmas, is_inferred=False)
+
+
+def derived_lemmas(state: SpecState) -> None:
+    """Select among the derived lemmas, and among the inferred ones of the last run."""
+    if not state.needs_lemmas:
+        return
+    from accordant.pipeline.stages import selection
+
+    options = state.first_options
+    if state.failure is not None:
+        options = replace(options, first=options.first | {state.failure.obligation.key})
+    earlier = guesses.earlier_lemmas(state)
+    chosen = selection.select(state.one, options, state.progress, earlier=earlier)
+    state.selected = chosen
+    if chosen.suffice and chosen.earlier:
+        guesses.try_inferred(state, chosen.lemmas)
+
+
+def verdicts(state: SpecState) -> None:
+    """Verify the spec with the selected lemmas. One with a known bug gets none."""
+    if state.report is not None:
+        return
+    chosen, options = state.selected, state.first_options
+    if chosen is None or options.has_violation:
+        _conclude(state, _verified(state, state.one, (), options), (), is_inferred=False)
+        return
+    options = replace(options, likely=chosen.likely, unsettled=chosen.unsettled)
+    report = _verified(state, chosen.spec, chosen.lemmas, options)
+    known = structs.replace(
+        report.inferred,
+        derived=tuple(name for name in report.inferred.names if name not in chosen.earlier),
+        likely=chosen.likely,
+        spare=tuple((lemma.name, lemma.text) for lemma in chosen.spare),
+        cut_short=chosen.cut_short,
+    )
+    report = structs.replace(report, inferred=known)
+    _conclude(state, report, chosen.lemmas, is_inferred=bool(chosen.earlier))
+    if state.is_decided and not options.only and not chosen.earlier:
+        keep(state.one.model, chosen.lemmas, options.cache, DERIVED)
+
+
+def _verified(
+    state: SpecState, spec: Compiled, lemmas: Sequence[Declaration], options: VerifyOptions
+) -> Report:
+    return verify_derived(spec, lemmas, options, state.progress, state.verdicts)
+
+
+def _conclude(
+    state: SpecState, report: Report, lemmas: Sequence[Declaration], *, is_inferred: bool
+) -> None:
+    state.conclude(report)
+    state.derived = report.inferred
+    if state.is_decided and state.uses_inferred:
+        last_run.record(state.one, state.options.cache, lemmas, inferred=is_inferred)

@@ -1,0 +1,68 @@
+"""Where the processor's time goes in one run, for `verify --profile`.
+
+Code names what it does with `timed`. Nothing is measured unless a caller is `recording`, and no
+verdict depends on these times.
+"""
+
+from __future__ import annotations
+
+import resource
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from typing import Final
+
+
+@dataclass(slots=True)
+class Times:
+    """CPU seconds `by_part`, where a part is named by the parts around it and its own name.
+
+    A part's time includes that of those inside it. `proofs` went into attempts that succeeded.
+    """
+
+    by_part: dict[tuple[str, ...], float] = field(default_factory=dict)
+    proofs: float = 0.0
+
+
+_TIMES: Final[ContextVar[Times | None]] = ContextVar("times", default=None)
+_PART: Final[ContextVar[tuple[str, ...]]] = ContextVar("part", default=())
+
+
+def cpu_seconds() -> float:
+    """Return the CPU time of this process and of its children that have ended."""
+    usages = map(resource.getrusage, (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
+    return sum(usage.ru_utime + usage.ru_stime for usage in usages)
+
+
+@contextmanager
+def recording(times: Times) -> Iterator[None]:
+    """Add the parts of the body to some times."""
+    token = _TIMES.set(times)
+    try:
+        yield
+    finally:
+        _TIMES.reset(token)
+
+
+@contextmanager
+def timed(name: str) -> Iterator[None]:
+    """Add the body's time to the part with a name."""
+    if (times := _TIMES.get()) is None:
+        yield
+        return
+    part = (*_PART.get(), name)
+    times.by_part.setdefault(part, 0.0)
+    token = _PART.set(part)
+    begun = cpu_seconds()
+    try:
+        yield
+    finally:
+        times.by_part[part] += cpu_seconds() - begun
+        _PART.reset(token)
+
+
+def note_proof(seconds: float) -> None:
+    """Count the time of an attempt that has proved an obligation."""
+    if (times := _TIMES.get()) is not None:
+        times.proofs += seconds
