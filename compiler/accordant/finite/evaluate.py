@@ -20,7 +20,7 @@ from accordant.finite.integers import OTHER, is_keyed, lookup, sources
 from accordant.finite.probes import is_key_probe
 from accordant.finite.ranges import Range, first_value
 from accordant.finite.structure import Row, Structure, Value
-from accordant.model.forms import numbered, rename
+from accordant.model.forms import numbered, rename, replace
 from accordant.model.term import (
     BOOL,
     INT,
@@ -47,6 +47,7 @@ from accordant.model.term import (
     Var,
     calculate,
     free_variables,
+    subterms,
     symbols_of,
 )
 
@@ -223,7 +224,35 @@ def _decided(formula: Term, structure: Structure, known: Mapping[Var, Value]) ->
         }
         rows = structure.relations[formula.symbol]
         return None if any(all(r[i] == given[i] for i in given) for r in rows) else False
-    return None
+    return _decided_by_defaults(formula, structure, known)
+
+
+def _decided_by_defaults(
+    atom: Term, structure: Structure, known: Mapping[Var, Value]
+) -> bool | None:
+    """Return the value of an atom whose unknown variables are only in keys that have no entry.
+
+    If `count` has no entry whose key begins with 7, then `count(7, y, z) >= 0` is about the default
+    for all `y` and `z`. Without this, a key of eight integers has too many values to try.
+    """
+    if any(isinstance(part, Quantified | Sum | Join) for part in subterms(atom)):
+        return None
+    names: dict[Term, Term] = {}
+    values = dict(known)
+    for read in subterms(atom):
+        if isinstance(read, Apply) and is_keyed(read.symbol):
+            given = {
+                i: known[a] for i, a in enumerate(read.arguments) if type(a) is Var and a in known
+            }
+            entries = structure.functions[read.symbol].items()
+            found = {v for row, v in entries if all(row[i] in (given[i], OTHER) for i in given)}
+            if len(found) == 1:
+                names[read] = name = Var(f"the read {len(values)}", read.sort)
+                values[name] = found.pop()
+    atom = replace(atom, names)
+    return (
+        bool(evaluate(atom, structure, values)) if free_variables(atom) <= values.keys() else None
+    )
 
 
 def _is_guarded(structure: Structure, sort: Sort) -> bool:

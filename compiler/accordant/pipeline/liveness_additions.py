@@ -25,6 +25,7 @@ from accordant.model.liveness_rule import EVENT, reduced, step_name
 from accordant.model.system import Action, Axiom, CallSite, Eventuality, Model, Requested
 from accordant.model.term import FALSE, TRUE, Sum, Term, subterms
 from accordant.prove.on_demand import OnDemand
+from accordant.prove.options import VerifyOptions
 from accordant.verdict import Obligation
 
 _DERIVATION = 10.0
@@ -118,7 +119,8 @@ class Search:
         lemmas = dict(zip(names, self._lemmas, strict=True))
         offers = [{name for name in names if lemmas[name].kind is kind} for kind in _KINDS]
         problem = reduced(self._model, longer.claim)
-        proofs = OnDemand(problem, self._facts, names, lambda _: offers, self._cache, self._seed)
+        options = VerifyOptions(cache=self._cache, seed=self._seed)
+        proofs = OnDemand(problem, self._facts, names, lambda _: offers, options)
         roots: list[str] = []
         needed: Set[str] = set()
         for group in _groups(longer):

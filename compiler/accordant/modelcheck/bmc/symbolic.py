@@ -17,7 +17,7 @@ from functools import cache, partial, reduce
 from itertools import combinations, product
 from typing import Any, Self, TypeAlias
 
-from accordant.deadline import Deadline
+from accordant.deadline import Deadline, spend
 from accordant.finite.bounds import contributes
 from accordant.finite.integers import OTHER, canonical
 from accordant.finite.ranges import with_ranges
@@ -34,10 +34,12 @@ from accordant.model.term import (
     Apply,
     Arithmetic,
     AtMost,
+    Implies,
     Ite,
     Join,
     Number,
     Operation,
+    Quantified,
     Sort,
     Sum,
     Symbol,
@@ -61,6 +63,9 @@ from accordant.modelcheck.bmc.symbolic_domains import Domains, changes
 from accordant.modelcheck.scope import Scope
 
 _Keys: TypeAlias = Callable[[int], Sequence[Node]]
+
+_COMPARISON = 3e-6
+"""The work of comparing a column of a row with that of a key."""
 
 
 def _both(one: _Keys, other: _Keys, column: int) -> list[Node]:
@@ -136,13 +141,28 @@ class SymbolicGrounder(CellGrounder):
             else:
                 shapes.append(uniqueness(symbol))
         paddings = (invariant.formula for invariant in padding_invariants(self.model))
-        shapes += [
-            formula for formula in paddings if any(map(self.is_computed, symbols_of(formula)))
-        ]
+        for formula in paddings:
+            match formula:
+                case Quantified(
+                    variables=formals, body=Implies(left=Apply() as row, right=blank)
+                ) if row.arguments == formals and row.symbol in empty and row.symbol not in finite:
+                    self.circuit.require(state._of_each_row(row.symbol, formals, blank))
+                case _ if any(map(self.is_computed, symbols_of(formula))):
+                    shapes.append(formula)
         if self.model.clocks is not None:
             shapes += (formula for _, formula in self.model.clocks.invariants())
         self.circuit.require([state.closed(formula)] for formula in shapes)
         return state
+
+    def _of_each_row(
+        self, symbol: Symbol, formals: Sequence[Var], formula: Term
+    ) -> Iterator[list[Literal]]:
+        """Yield clauses that all rows satisfy a formula; see `_one_row_per_key`."""
+        for row, cell in self._stored[symbol].items():
+            self.check_time()
+            for formal, place in zip(formals, row, strict=True):
+                self.bind(formal, place)
+            yield [-plain(cell), plain(self.value(formula))]
 
     def _one_row_per_key(self, symbol: Symbol) -> Iterator[list[Literal]]:
         """Yield clauses for the `uniqueness` of a relation in which only free cells can be true.
@@ -222,6 +242,9 @@ class SymbolicGrounder(CellGrounder):
         def compute(row: PlaceRow) -> Cell:
             if row in stored:
                 return stored[row]
+            spend(
+                _COMPARISON * len(keys) * len(columns)
+            )  # most make no new gate, which would count
             cell = default(row)
             for key in keys:
                 here = matches(key, (row[column] for column in columns))

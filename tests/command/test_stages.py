@@ -1,0 +1,160 @@
+"""Each stage of a proof by itself: its budget, its time in the profile, and leaving it out."""
+
+from dataclasses import replace
+
+import accordant
+import pytest
+from accordant.deadline import budget, meter
+from accordant.frontend import compile_file
+from accordant.options.stages import Stage
+from accordant.pipeline.stages import budget as budgets
+from accordant.pipeline.stages import inference
+from accordant.pipeline.stages.of_spec import STAGES, first_state
+from accordant.prove import on_demand
+from accordant.prove.options import VerifyOptions
+from accordant.stopwatch import cpu_seconds
+
+from tests.compiling import ROOT
+
+ELECTION = ROOT / "benchmarks/edits/election.accord"
+WIDE = ROOT / "tests/specs/wide"
+
+POSITIVE = """protocol Positive
+request Add(n: int)
+service Store:
+    total: int
+    operation add(n: int): total += n
+role Front:
+    async on request Add(n) when n > 0: await Store.add(n)
+safety never_negative: Store.total >= 0
+"""
+"""It needs the derived lemmas that the argument of a call is positive."""
+
+OVERRUN = 5
+"""How many times its counted work a stage may take, on a machine that is as fast as usual."""
+
+
+def verify(tmp_path, text, **options):
+    (path := tmp_path / "spec.accord").write_text(text)
+    return accordant.verify(path, jobs=1, cache=False, **options)
+
+
+def stages_of(result):
+    return [one["path"][0] for one in result.data["profile"]["stages"] if len(one["path"]) == 1]
+
+
+def test_a_spec_has_a_function_for_every_stage():
+    assert list(STAGES) == list(Stage)
+
+
+def test_the_profile_has_the_stages_that_ran_in_their_order(tmp_path):
+    result = verify(tmp_path, POSITIVE, profile=True)
+    assert result.status == "proved"
+    until_verdicts = list(Stage)[: list(Stage).index(Stage.VERDICTS) + 1]
+    assert stages_of(result) == ["compiling", *until_verdicts]
+    assert ["verdicts", "vacuity"] in [one["path"] for one in result.data["profile"]["stages"]]
+    assert result.data["profile"]["proofs"] > 0
+    assert "derived-lemmas" in result.text
+
+
+def test_a_skipped_stage_does_not_run(tmp_path):
+    result = verify(tmp_path, POSITIVE, profile=True, skip="derived-lemmas", quick=True, search=0.1)
+    assert result.status == "not inductive"
+    assert "derived-lemmas" not in stages_of(result)
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("stage", [stage for stage in Stage if stage is not Stage.VERDICTS])
+def test_a_bug_is_found_without_any_one_stage(tmp_path, stage):
+    assert verify(tmp_path, POSITIVE.replace("n > 0", "n > -2"), skip=stage).status == "refuted"
+
+
+@pytest.mark.parametrize("name", ["verdicts", "guessing"])
+def test_only_an_optional_stage_can_be_skipped(tmp_path, name):
+    with pytest.raises(accordant.UsageError, match="first-search"):
+        verify(tmp_path, POSITIVE, skip=name)
+
+
+def obligations(result, status):
+    return [one for one in result.data["obligations"] if one["status"] == status]
+
+
+@pytest.mark.parametrize("attempts", [0, 1, 3, 6])
+def test_a_selection_that_is_cut_short_shows_no_state(tmp_path, monkeypatch, attempts):
+    select, prove = on_demand.OnDemand.select, on_demand.OnDemand._prove
+    made = []
+
+    def until_late(selection, goal, due, needed, end):
+        if len(made) == attempts:
+            for deadline in deadlines:
+                deadline._end = 0.0
+        made.append(goal)
+        return prove(selection, goal, due, needed, end)
+
+    def noting(selection, roots, deadline, progress):
+        deadlines.append(deadline)
+        return select(selection, roots, deadline, progress)
+
+    deadlines = []
+    monkeypatch.setattr(on_demand.OnDemand, "_prove", until_late)
+    monkeypatch.setattr(on_demand.OnDemand, "select", noting)
+    result = verify(tmp_path, POSITIVE, quick=True, search=0.1)
+    assert (result.status, result.exit_code) == ("unknown", 3)
+    assert result.data["failure"]["cut_short"]
+    assert not obligations(result, "refuted")
+
+
+def test_a_derivation_that_is_cut_short_shows_no_state(tmp_path, monkeypatch):
+    monkeypatch.setitem(budgets._SHARES, Stage.DERIVED, 0.0)
+    result = verify(tmp_path, POSITIVE, quick=True, search=0.1)
+    assert result.status == "unknown"
+    assert not obligations(result, "refuted")
+
+
+@pytest.mark.ci
+def test_inference_that_is_cut_short_is_unknown(monkeypatch):
+    monkeypatch.setattr(budgets.Budget, "unreserved_seconds", lambda self: 0.5)
+    skipped = ["derived-lemmas", "first-inference"]
+    result = accordant.verify(ELECTION, jobs=1, cache=False, skip=skipped, search=0.1)
+    assert (result.status, result.exit_code) == ("unknown", 3)
+
+
+def seconds_per_unit():
+    """Return how long this machine takes now for what is about one unit of work."""
+    begun = cpu_seconds()
+    for _ in range(20):
+        len({(number % 977, str(number)) for number in range(30_000)})
+    return max(1.0, 5 * (cpu_seconds() - begun))
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name", ["rows", "keys", "tasks"])
+def test_no_stage_overruns_its_budget(monkeypatch, name):
+    """The claim is true and lacks a lemma, so every stage has its work to do.
+
+    A loop that does not count its work shows as CPU time beside little work. Time that grows only
+    with the size of the spec, such as for compiling it with lemmas, is measured by one compilation.
+    """
+    for module in (budgets, inference):
+        monkeypatch.setattr(module, "patience_for", lambda seconds: 1.0)
+    monkeypatch.setattr("accordant.pipeline.induction.Induction.after_failure", 1.0)
+    begun = cpu_seconds()
+    one = compile_file(WIDE / f"{name}.accord")
+    compiling = cpu_seconds() - begun
+    options = VerifyOptions(search_seconds=2.0, counterexample_seconds=1.0)
+    state = first_state(one, options, infer_seconds=600)
+    state.budget = replace(state.budget, infer_seconds=600)
+    most = {
+        Stage.FIRST_SEARCH: state.budget.search(Stage.FIRST_SEARCH, one.model),
+        Stage.SECOND_SEARCH: state.budget.search(Stage.SECOND_SEARCH, one.model),
+    }
+    for stage, run in STAGES.items():
+        work, begun = meter().done, cpu_seconds()
+        with budget(600):
+            if not state.is_decided:
+                run(state)
+        work, seconds = meter().done - work, cpu_seconds() - begun
+        print(stage, round(work, 1), round(seconds, 1))
+        assert work <= 2 * most.get(stage, 10.0) + 0.5, stage
+        assert seconds <= OVERRUN * (seconds_per_unit() * (work + 0.2) + compiling), stage
+    assert state.report.status in ("proved", "not inductive", "unknown")

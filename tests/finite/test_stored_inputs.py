@@ -1,0 +1,73 @@
+"""Guards read the arguments and answers of calls from the state, and lose no step by that."""
+
+from random import Random
+
+import pytest
+from accordant.finite import stepping
+from accordant.finite.compiled import known_sizes
+from accordant.finite.indexes import Indexes
+from accordant.finite.stored_inputs import StoredInputs
+from accordant.finite.successors import machine
+from accordant.modelcheck.initial_states import starts
+from accordant.modelcheck.random_walks import Walker
+from accordant.modelcheck.scope import carriers
+from accordant.modelcheck.search import Search
+
+from tests.compiling import compile_spec, model_of
+
+NARROW = """
+protocol Narrow
+opaque Id
+enum Colour: Red, Blue
+record Row(a: Colour, b: bool, c: Id)
+request Put(r: option Row)
+request Get
+output Got(r: option Row, s: (option Row, option Colour))
+service Db:
+    row: option Row
+    operation put(r: option Row): row := r
+    operation get(): option Row = row
+    operation pair(): (option Row, option Colour) = (row, some Blue)
+role Api single:
+    async on request Put(r): await Db.put(r)
+    async on request Get:
+        let r = await Db.get()
+        let s = await Db.pair()
+        output Got(r, s)
+safety any: forall r: option Row, s: (option Row, option Colour): output Got(r, s) implies true
+"""
+
+
+def test_the_same_states_follow_as_when_all_inputs_are_tried(monkeypatch):
+    model = model_of(NARROW)
+    run, sizes = machine(model), known_sizes(model)
+    reading = {a.name: stepping.Guard(a, (), Indexes(), sizes) for a in model.actions}
+    monkeypatch.setattr(stepping, "stored_inputs", lambda a, known: StoredInputs(a.guard, ()))
+    monkeypatch.setattr(stepping, "_MANY_OPTIONS", 100)
+    trying = {a.name: stepping.Guard(a, (), Indexes(), sizes) for a in model.actions}
+    monkeypatch.undo()
+
+    def after(guards, action, state):
+        rows = guards[action.name](state, ())
+        return {run.updates(action)(state, row).fingerprint() for row in rows}
+
+    start = next(starts(model, carriers(model, Search(model).scopes[-1]), {}))
+    walker, enabled = Walker(model, Random(0)), set()
+    for _ in range(12):
+        for _, _, state in walker.swarm(start):
+            for action in model.actions:
+                assert after(reading, action, state) == after(trying, action, state), action.name
+                if after(reading, action, state):
+                    enabled.add(action.name)
+    assert enabled == {action.name for action in model.actions}
+
+
+@pytest.mark.parametrize("name", ["rows", "keys"])
+def test_walks_take_the_answers_of_wide_calls(name):
+    model = compile_spec(f"tests/specs/wide/{name}.accord").model
+    answers = {a.name for a in model.actions if "_after_" in a.name}
+    wanted = frozenset(
+        answer for answer in answers if "every_row" not in answer and "put" not in answer
+    )
+    assert len(wanted) >= 2
+    assert Search(model).walks.actions(wanted, 3.0) == wanted
