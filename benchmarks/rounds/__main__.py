@@ -1,0 +1,117 @@
+"""What one round of work on a spec of real size costs, in multiples of `accordant check`.
+
+    python -m benchmarks.rounds [NAME ...]
+
+Each spec of `rounds.toml` is verified with an empty cache, and again after a small edit. The first
+useful answer is the first failing step that a terminal would show, or else the verdict. A third run
+with `--profile` gives the share of the time that successful proofs take. Times are CPU time with
+`--jobs 1`. An unfinished proof is verified with `--quick`, as its author would.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import shutil
+import tomllib
+from dataclasses import dataclass
+from pathlib import Path
+from statistics import median
+from tempfile import TemporaryDirectory
+
+from benchmarks.edits.__main__ import Edit, Workspace
+
+_FOLDER = Path(__file__).parent
+_CHECKS = 3
+
+_VERIFY = """
+import json, sys
+import accordant
+from accordant.stopwatch import cpu_seconds
+
+first = []
+
+def watch(event):
+    if not first and event.provisional is not None and "Provisional" in event.provisional():
+        first.append(cpu_seconds())
+
+result = accordant.verify(sys.argv[2], jobs=1, progress=watch, **json.loads(sys.argv[1]))
+verdict = cpu_seconds()
+first = verdict if result.ok or not first else first[0]
+print(json.dumps([result.status, first, verdict, result.data["profile"]]))
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class Case:
+    """A spec, its `status`, and an edit of `old` to `new` that keeps that status.
+
+    It is verified as an upgrade if it has a `previous` version.
+    """
+
+    name: str
+    status: str
+    old: str
+    new: str
+    quick: bool = False
+    previous: str = ""
+    mode: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Run:
+    """The CPU seconds until the `first` useful answer and the `verdict`. `proofs` is a share."""
+
+    first: float
+    verdict: float
+    proofs: float
+
+
+def _run(space: Workspace, case: Case, *, profile: bool = False) -> Run:
+    options: dict[str, object] = {"quick": case.quick, "profile": profile, "timeout": 3600}
+    if case.previous:
+        options |= {"previous": str(_FOLDER / f"{case.previous}.accord"), "mode": case.mode}
+    _, output = space.run("-c", _VERIFY, json.dumps(options))
+    if not output.startswith("["):
+        raise SystemExit(output)
+    status, first, verdict, times = json.loads(output)
+    if status != case.status:
+        raise SystemExit(f"{case.name}: expected `{case.status}`, but got `{status}`")
+    if times is None:
+        return Run(first, verdict, 0.0)
+    total = sum(stage["seconds"] for stage in times["stages"] if len(stage["path"]) == 1)
+    return Run(first, verdict, times["proofs"] / total)
+
+
+def _row(case: Case) -> str:
+    with TemporaryDirectory() as folder:
+        space = Workspace(Path(folder))
+        shutil.copy(_FOLDER / f"{case.name}.accord", space.spec)
+        lines = len(space.spec.read_text("utf-8").splitlines())
+        unit = median(space.run("-m", "accordant", "check")[0] for _ in range(_CHECKS))
+        cold = _run(space, case)
+        profiled = _run(space, case, profile=True)
+        space.apply(Edit("", case.old, case.new, case.status))
+        edited = _run(space, case)
+    seconds = (cold.first, cold.verdict, edited.first, edited.verdict)
+    ratios = " ".join(f"{one / unit:8.1f}" for one in seconds)
+    return f"{case.name:20} {lines:5} {unit:7.2f} {ratios} {profiled.proofs:7.0%}  {case.status}"
+
+
+def main() -> None:
+    """Print one row for each spec."""
+    script = tomllib.loads((_FOLDER / "rounds.toml").read_text("utf-8"))
+    cases = {name: Case(name, **fields) for name, fields in script.items()}
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("names", nargs="*", metavar="NAME", help=", ".join(cases))
+    names = parser.parse_args().names or [*cases]
+    if unknown := sorted(set(names) - cases.keys()):
+        parser.error(f"there is no spec `{unknown[0]}`")
+    print(f"{'':34} {'cold':>17} {'after an edit':>17}")
+    print(f"{'spec':20} {'lines':>5} {'check/s':>7}{'    first  verdict' * 2} {'proofs':>7}")
+    for name in names:
+        print(_row(cases[name]), flush=True)
+
+
+if __name__ == "__main__":
+    main()
