@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Hashable, Iterable, Iterator
 from dataclasses import dataclass, field
+from itertools import count
 from typing import assert_never
 
 from accordant.emit.expressions import Expressions
+from accordant.emit.extents import Extents
 from accordant.emit.names import Scope
 from accordant.emit.simplify import Statements, locals_in, walk
 from accordant.typecheck import checked
@@ -36,26 +38,39 @@ class Frame:
     `used` are the numbers of the bindings that code reads.
     """
 
-    def __init__(self, expressions: Expressions, scope: Scope, used: set[int]) -> None:
+    def __init__(
+        self, expressions: Expressions, scope: Scope, used: set[int], extents: Extents
+    ) -> None:
         self.expressions = expressions
         self.names = expressions.names
         self.scope = scope
         self.used = used
         self.lines = Lines()
         self._temporaries = 0
+        self._extents = extents
+        self._holders: dict[Hashable, list[checked.Binding]] = {}
 
     def bind(self, binding: checked.Binding, form: object = "plain") -> str:
         """Return the local variable of a binding.
 
-        Branches may bind one name each for itself; they share a variable if its type is the
-        same too, which `form` says as far as the language's types don't.
+        Bindings of one name share a variable only if their `Extents` are disjoint. For Python's
+        type checkers they also need the same type, which `form` refines.
         """
         known = self.expressions.locals.get(binding.number)
         if known is not None and known.isidentifier():
             return known
-        name = self.scope.give((binding.name, binding.type, form), binding.name)
+        variables = ((binding.name, binding.type, form, number) for number in count())
+        variable = next(one for one in variables if self._can_hold(one, binding))
+        self._holders.setdefault(variable, []).append(binding)
+        name = self.scope.give(variable, binding.name)
         self.expressions.locals[binding.number] = name
         return name
+
+    def _can_hold(self, variable: Hashable, binding: checked.Binding) -> bool:
+        return all(
+            other.number == binding.number or self._extents.are_disjoint(other, binding)
+            for other in self._holders.get(variable, ())
+        )
 
     def name_elements(self, nodes: Iterable[checked.Expression]) -> None:
         """Name what the quantifiers and generators among `nodes` bind."""

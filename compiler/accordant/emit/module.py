@@ -20,6 +20,7 @@ from accordant.emit.handlers import rendered
 from accordant.emit.identity import spec_hash
 from accordant.emit.limits import within_limits
 from accordant.emit.lint import compares_again, unconventional
+from accordant.emit.names import RARE_BUILTINS
 from accordant.emit.opaque import HELPER as OPAQUE_HELPER
 from accordant.emit.opaque import check_opaques
 from accordant.emit.outlines import without_proof_outline
@@ -95,17 +96,27 @@ def emit(
     `assumed`, the earlier versions that the module `upgrades` from, and the statement on its
     translation `validation`.
     """
-    return ModuleWriter(
-        protocol,
-        spec_path,
-        proved,
-        model_checked,
-        upgrades,
-        validation,
-        undecided,
-        budgets,
-        assumed,
-    ).write()
+
+    def text(builtins: frozenset[str]) -> str:
+        return ModuleWriter(
+            protocol,
+            spec_path,
+            proved,
+            model_checked,
+            upgrades,
+            validation,
+            undecided,
+            budgets,
+            assumed,
+            builtins,
+        ).write()
+
+    # Only the finished text says which builtins the helpers and the migrations use. A function such
+    # as `hash` yields its name at first, and gets it back if nothing else needs it.
+    cautious = text(RARE_BUILTINS)
+    words = set(_WORD.findall(cautious))
+    unused = RARE_BUILTINS - words
+    return text(RARE_BUILTINS & words) if any(f"{n}_" in words for n in unused) else cautious
 
 
 class ModuleWriter:
@@ -122,6 +133,7 @@ class ModuleWriter:
         undecided: tuple[str, ...] = (),
         budgets: Mapping[str, str] = {},
         assumed: Sequence[str] = (),
+        builtins: frozenset[str] = RARE_BUILTINS,
     ) -> None:
         self.assumed = assumed
         self.budgets = budgets
@@ -133,7 +145,7 @@ class ModuleWriter:
         self.spec_path = spec_path
         self.proved = proved
         self.model_checked = model_checked
-        self.names = build_names(protocol)
+        self.names = build_names(protocol, builtins)
         self.place = PurePosixPath(spec_path).name
         self.docs = dict(protocol.docs)
         keyed = (keys for role in protocol.roles for keys in answer_keys(role).values())

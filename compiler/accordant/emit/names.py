@@ -29,6 +29,9 @@ BUILTINS = _words(
 """What the generated code uses or would be misread without; listed, since `dir(builtins)`
 differs between versions of Python."""
 
+RARE_BUILTINS = _words("bytes hash iter locals next range sum IndexError")
+"""What only some modules use. In the others, a function of the spec can keep such a name."""
+
 IMPORTED = _words(
     "annotations enum Hashable Iterable Mapping dataclass ClassVar Final NamedTuple Never"
     " TypeAlias cast"

@@ -6,6 +6,7 @@ from accordant.emit import names as python_names
 from accordant.emit import types
 from accordant.emit.copies import without_copies
 from accordant.emit.effects import durability
+from accordant.emit.extents import Extents
 from accordant.emit.frame import Frame, Lines
 from accordant.emit.handlers import HandlerWriter, rendered
 from accordant.emit.names import Scope
@@ -43,7 +44,7 @@ def _function(writer: HandlerWriter, function: checked.Function) -> list[str]:
     value = without_copies(function.body)
     nodes = list(walk(value))
     used = {node.binding.number for node in nodes if isinstance(node, checked.Local)}
-    frame = Frame(expressions, Scope(("self", "cluster"), names.globals), used)
+    frame = Frame(expressions, Scope(("self", "cluster"), names.globals), used, Extents(value, ()))
     parameters = _parameters(frame, function)
     if function.role is None:
         expressions.cluster, name = "cluster", names.function(function)

@@ -171,8 +171,8 @@ def hidden(protocol: checked.Protocol) -> dict[tuple[str, ...], str]:
     return found
 
 
-def build_names(protocol: checked.Protocol) -> Names:
-    """Name everything that `protocol` declares."""
+def build_names(protocol: checked.Protocol, builtins: frozenset[str] = frozenset()) -> Names:
+    """Name everything that `protocol` declares. No function hides one of the given `builtins`."""
     # In a class, the names of its methods hide those of the module.
     methods = (handler.name for role in protocol.roles for handler in role.handlers)
     module = Scope(names.BUILTINS, names.IMPORTED, names.PRELUDE, names.NODE, names.FRAME, methods)
@@ -210,7 +210,8 @@ def build_names(protocol: checked.Protocol) -> Names:
     identities = _identities(protocol, module)
     routines = {role.type.name: called(role) for role in protocol.roles}
     for function in (f for functions, _ in routines.values() for f in functions if f.role is None):
-        module.give(("function", function.name), function.name)
+        name = names.identifier(function.name)
+        module.give(("function", function.name), f"{name}_" if name in builtins else name)
     cluster = Scope(names.FIELD, identities.values())
     for role in protocol.roles:
         cluster.give(("role", role.type.name), snake_case(role.type.name))

@@ -12,6 +12,7 @@ from accordant.emit import types
 from accordant.emit.conditions import Conditions
 from accordant.emit.effects import Durability, Place, fits_literal, is_effect, with_stable_keys
 from accordant.emit.expressions import Code, Expressions
+from accordant.emit.extents import Extents
 from accordant.emit.frame import Lines
 from accordant.emit.lists import holds_lists
 from accordant.emit.names import Scope
@@ -58,7 +59,7 @@ class Body(Conditions):
         if guard is not None:
             everything += walk(guard)
         used = {node.binding.number for node in everything if isinstance(node, checked.Local)}
-        super().__init__(expressions, scope, used)
+        super().__init__(expressions, scope, used, Extents(guard, statements))
         self.durability = durability
         self.guard = guard
         self.statements = statements
