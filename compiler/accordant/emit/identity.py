@@ -112,6 +112,8 @@ def _program(handler: checked.Handler) -> checked.Handler:
     """Return a handler with only its code, and with expanded operators as their expansions."""
 
     def rule(node: object) -> object:
+        if isinstance(node, checked.Logical) and node.guarded:
+            return node.right
         return node.value if isinstance(node, checked.Call) and not node.function else node
 
     guard, body = rewritten((handler.guard, handler.body), rule)

@@ -585,13 +585,17 @@ def _each(node: tree.For, scope: Scope) -> Effect:
     def skip_ahead(frame: Frame) -> None:
         """Run the passes that do not await: all of a set, and the leading ones of a list."""
         assert frame.activation is not None
-        assert skips is not None
         items = frame.names[left]
-        skipped = [item for item in items if match_(item, frame.names) and skips(frame)]
+
+        def is_skipped(item: Value) -> bool:
+            assert skips is not None
+            return bool(match_(item, frame.names) and skips(frame))
+
         if domain.type.kind == "list":
-            skipped = list(takewhile(skipped.__contains__, items))
+            skipped = list(takewhile(is_skipped, items))
             frame.names[left] = items[len(skipped) :]
         else:
+            skipped = list(filter(is_skipped, items))
             frame.names[left] = items.difference(skipped)
         outer, this = frame.activation.loops, object()
         for number, item in enumerate(skipped):

@@ -513,13 +513,18 @@ class Not(Placed, frozen=True):
 
 
 class Logical(Placed, frozen=True):
-    """`and`, `or`, `implies`, `iff`."""
+    """`and`, `or`, `implies`, `iff`.
+
+    In a `guarded` implication the checker has added the premise, only to keep the conclusion from
+    being evaluated where it is undefined. The version of a spec counts only the conclusion.
+    """
 
     operator: Literal["and", "or", "implies", "iff"]
     left: Expression
     right: Expression
     span: Span
     type: BoolType = BOOL
+    guarded: bool = False
 
 
 class Compare(Placed, frozen=True):

@@ -104,6 +104,8 @@ def _resolved(loop: checked.For, scope: Scope, diagnostics: Diagnostics) -> loop
         if not _has_conflicts(rest):
             break
     check_loops(rest, diagnostics)
+    # `rest` lacks each `if` without effects, whose condition may still have an `ask`.
+    _forbid(loop.body, diagnostics)
     if diagnostics.has_errors or not summed:
         return (named,)
     return loop_sums.extracted(named, summed, scope)

@@ -12,6 +12,7 @@ from accordant.diagnostics import Span
 from accordant.typecheck import checked, loop_sums, terms, walk
 from accordant.typecheck.bindings import Scope
 from accordant.typecheck.checked import Expression, Statement
+from accordant.typecheck.in_range import indexes_in_range
 from accordant.typecheck.loop_sums import Block
 from accordant.typecheck.skips import Skip
 from accordant.typecheck.tasks import control
@@ -98,17 +99,19 @@ class Cursor:
         """Return what finds the skipped elements, the loop over them, and what moves past them."""
         state, span = self._state, self.span
 
-        def is_skipped(element: Expression, position: Expression | None = None) -> Expression:
+        def at(
+            test: Expression, element: Expression, position: Expression | None = None
+        ) -> Expression:
             names: dict[int, Expression] = {}
             loop_sums.bind(pattern, element, names)
             if index is not None and position is not None:
                 loop_sums.bind(index, position, names)
-            return walk.substituted(skip.condition, names)
+            return walk.substituted(test, names)
 
         if isinstance(self.domain, checked.Interval):
             each, end = self._local("element", self.type), self._local("reached", self.type)
             rest = checked.Interval(state, self._stop, span, SetType(self.type))
-            first = self._least(each, rest, terms.negated(is_skipped(each)))
+            first = self._least(each, rest, at(_ends_skipping(skip), each))
             skipped = checked.Interval(state, end, span, rest.type)
             loop = checked.For(pattern, skipped, skip.body, span)
             return self._let(end, first), loop, (self._let(state, end),)
@@ -116,7 +119,7 @@ class Cursor:
             each = self._local("element", self.type)
             elements = self._local("skipped", state.type)
             type_, ranges = SetType(self.type), (checked.Range(each.binding, None, state),)
-            chosen = checked.SetOf(type_, ranges, is_skipped(each), each, span)
+            chosen = checked.SetOf(type_, ranges, at(skip.condition, each), each, span)
             left = checked.Changed(type_, state, "difference", elements, span)
             loop = checked.For(pattern, elements, skip.body, span)
             return self._let(elements, chosen), loop, (self._let(state, left),)
@@ -124,7 +127,7 @@ class Cursor:
         element = checked.Element(self.type, state, offset, span)
         position = None if self._position is None else self._plus(self._position, offset)
         offsets = checked.Interval(self._number(0), checked.Length(state, span), span)
-        first = self._least(offset, offsets, terms.negated(is_skipped(element, position)))
+        first = self._least(offset, offsets, at(_ends_skipping(skip), element, position))
         prefix = checked.Slice(state.type, state, None, count, span)
         loop = checked.For(pattern, prefix, skip.body, span)
         moves = [self._let(state, checked.Slice(state.type, state, count, None, span))]
@@ -150,3 +153,25 @@ class Cursor:
         found = checked.SetOf(interval.type, ranges, condition, each, self.span)
         unnamed = checked.Range(self._local("element", each.type).binding, None, None)
         return checked.Best(each.type, "min", found, unnamed, None, interval.stop, self.span)
+
+
+def _ends_skipping(skip: Skip) -> Expression:
+    """Return the test for the first element of a list or range that needs a pass of its own.
+
+    The test is evaluated for all remaining elements, also those that the loop never reaches:
+
+        for i in range(2):
+            if xs[i] != 0: continue
+            await sleep(1)
+            break
+
+    With `xs = [0]`, it must not fail at `xs[1]`. So an element at which the test is undefined is
+    not skipped. If the loop does reach it, its own pass evaluates the test, and fails there.
+
+    A set needs no such care. Its order is open, so any element may be the next one.
+    """
+    stays = terms.negated(skip.condition)
+    is_defined = indexes_in_range(skip.condition)
+    if terms.is_true(is_defined):
+        return stays
+    return checked.Logical("implies", is_defined, stays, stays.span, guarded=True)

@@ -10,7 +10,7 @@ from msgspec import structs
 
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
-from accordant.typecheck import checked, formulas, integers, lists, settings, terms, walk
+from accordant.typecheck import checked, formulas, integers, lists, settings, terms, undefined, walk
 from accordant.typecheck.declarations import is_service, kind_of
 from accordant.typecheck.error_type import ERROR, broken
 from accordant.typecheck.loops import resolve_loops
@@ -60,6 +60,16 @@ def _reads(tests: Iterable[checked.Expression]) -> Iterator[tuple[checked.Variab
     for part in (part for test in tests for part in walk.everything(test)):
         if isinstance(part, checked.Read):
             yield part.variable, part.span
+
+
+def _names_an_element(skip: Skip) -> bool:
+    """Whether a pass has a `let` like `let x = xs[i]`, whose index must be proved in range.
+
+    A parallel loop cannot compute `min` or `max`, so passes with those do not count.
+    """
+    values = [one.value for one in walk.all_statements(skip.body) if isinstance(one, checked.Let)]
+    has_extreme = any(isinstance(part, checked.Best) for part in checked.walk(skip.body))
+    return any(map(undefined.is_possible, values)) and not has_extreme
 
 
 @dataclass(frozen=True, slots=True)
@@ -338,4 +348,4 @@ class Sequential(Statements):
             advice = f"passes that do not await run in parallel: {help_}"
             self.code.error(conflict.code, conflict.message, conflict.span, advice, conflict.labels)
         is_idle = all(isinstance(one, checked.If | checked.Let) for one in inner)
-        return () if is_idle else (passes,)
+        return () if is_idle and not _names_an_element(skip) else (passes,)
