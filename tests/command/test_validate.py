@@ -41,7 +41,8 @@ def header(path=MODULE):
 
 
 def findings(path, spec, *previous):
-    checks = unread_parts.compare(read_module(path), compile_file(spec), previous, 60)
+    module, one = read_module(path), compile_file(spec)
+    checks = unread_parts.compare(module, one, unread_parts.upgrades_of(module, one, previous, 60))
     return [(check.line, check.reason) for check in checks if check.status != "validated"]
 
 
@@ -285,7 +286,7 @@ def answering(monkeypatch, answer):
     """Replace the validator, and return the list of the texts that it is given."""
     sources = []
 
-    def validate(source, protocol, model, *, seconds=None, progress=None):
+    def validate(source, protocol, model, *, upgrades=(), seconds=None, progress=None):
         sources.append(source)
         return Validation(answer(source, seconds))
 

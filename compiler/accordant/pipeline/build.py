@@ -257,7 +257,7 @@ def _validated(
     """
     text = phase(_EMITTING, lambda: _text(one, target, proof, stated + wording.statement(())))
     try:
-        found = validated(text, one, time_left(), settings.cache is not False, call)
+        found = validated(text, one, time_left(), settings.cache is not False, call, proof.upgrades)
     except Exception as error:  # a bug in the validator must not withhold a proved module
         if error is call.raised or os.environ.get("ACCORDANT_DEBUG"):
             raise

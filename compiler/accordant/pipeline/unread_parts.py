@@ -1,8 +1,8 @@
 """The parts of a module that the validator does not read, compared with the emitter's output.
 
 The validator reads the methods of the roles, the constructors of values, and the functions that
-these call. Everything else must have the syntax tree that `build` gives it: imports, tables, the
-fields of classes, `Cluster`, the upgrade code, and every function that one of these mentions.
+these call, also in the upgrade code. Everything else must have the syntax tree that `build` gives
+it: imports, tables, the fields of classes, `Cluster`, and each function that one of these mentions.
 So must the indexes of a service and the methods that search them, since the validator sees only
 their scans. Comments, docstrings, formatting and the order of definitions do not count.
 
@@ -53,14 +53,13 @@ _Finding = tuple[int | None, str]
 
 
 def compare(
-    module: ModuleSource, one: Compiled, previous: Sequence[Path], timeout: float
+    module: ModuleSource, one: Compiled, upgrades: Sequence[Previous] | None
 ) -> list[Check]:
     """Return an `unsupported` check for each unread part that differs, or one that passes.
 
-    `previous` are the versions that the module upgrades from, if its spec does not name them.
+    `upgrades` is the result of `upgrades_of`.
     """
     header = ast.get_docstring(module.tree) or ""
-    upgrades = _upgrades(module, header, one, previous, timeout)
     text = emit(
         one.protocol, spec_path=module.spec, proved=_proved(module, header), upgrades=upgrades or ()
     )
@@ -87,13 +86,15 @@ def _proved(module: ModuleSource, header: str) -> bool:
     return isinstance(value, ast.Constant) and value.value is True
 
 
-def _upgrades(
-    module: ModuleSource, header: str, one: Compiled, previous: Sequence[Path], timeout: float
+def upgrades_of(
+    module: ModuleSource, one: Compiled, previous: Sequence[Path], timeout: float
 ) -> tuple[Previous, ...] | None:
     """Return the entries that `UPGRADES` should have; None if the earlier spec is not at hand.
 
-    The verdicts in them are those of the header.
+    `previous` are the versions that the module upgrades from, if its spec does not name them.
+    The verdicts in the entries are those of the header.
     """
+    header = ast.get_docstring(module.tree) or ""
     specs = tuple(
         Path(spec_of(read_module(path), None, timeout, "--from").source.path)
         if path.suffix == ".py"
@@ -123,6 +124,7 @@ def _differences(text: str, emitted: str, *, upgrades_known: bool) -> Iterator[_
     roles = _mentioned([assigned(reference, "ROLES") or ast.Pass()])
     tree = _normalized(text)
     mentioned = _mentioned([tree])
+    _drop_validated_upgrade_code(tree, reference)
     actual, expected = _definitions(tree, roles), _definitions(reference, roles)
     for name in roles & actual.keys():
         role = expected[name]
@@ -146,6 +148,20 @@ def _differences(text: str, emitted: str, *, upgrades_known: bool) -> Iterator[_
         is_optional = name in _MAY_BE_MISSING or name.rstrip("_") in _MAY_BE_MISSING
         if name in unread and name not in actual and not (unused or is_optional):
             yield None, f"`{name}` is missing, {_UNCOVERED}"
+
+
+def _drop_validated_upgrade_code(tree: ast.Module, reference: ast.Module) -> None:
+    """Remove the methods that the validator reads from the upgrade code of both modules."""
+    roles = {
+        node.name: _mentioned([assigned(ast.Module(node.body, []), "ROLES") or ast.Pass()])
+        for node in reference.body
+        if isinstance(node, ast.FunctionDef) and _UPGRADE_CODE.fullmatch(node.name)
+    }
+    for node in (*tree.body, *reference.body):
+        if isinstance(node, ast.FunctionDef) and node.name in roles:
+            for class_ in (part for part in node.body if isinstance(part, ast.ClassDef)):
+                own = roles[node.name]
+                class_.body = [part for part in class_.body if not _is_read(part, class_.name, own)]
 
 
 def _normalized(text: str) -> ast.Module:

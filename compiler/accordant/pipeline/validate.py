@@ -14,9 +14,11 @@ from accordant.frontend import Compiled
 from accordant.options.settings import ValidateSettings
 from accordant.pipeline.calls import Call, Extras, Warnings
 from accordant.pipeline.module_source import ModuleSource, NotGenerated, read_module, spec_of
-from accordant.pipeline.unread_parts import compare
+from accordant.pipeline.unread_parts import compare, upgrades_of
 from accordant.pipeline.validator_run import Validated, validated
 from accordant.validation.result import Check
+
+_COMPARING = "comparing the module with a new one"
 
 
 def validate(paths: Sequence[Path], settings: ValidateSettings, call: Call) -> list[Validation]:
@@ -50,11 +52,13 @@ def _validated(
 ) -> Validated:
     """Return the verdicts on the code, and on the parts that the validator does not read."""
     try:
-        comparing = partial(compare, module, one, settings.previous, settings.timeout)
-        unread = phase("comparing the module with a new one", comparing)
+        reading = partial(upgrades_of, module, one, settings.previous, settings.timeout)
+        upgrades = phase(_COMPARING, reading)
+        unread = phase(_COMPARING, partial(compare, module, one, upgrades))
     except OutOfTime as error:
         return Validated((Check("", "all parts", "undecided", str(error)),), out_of_time=True)
-    found = validated(module.text, one, time_left(), settings.cache is not False, call)
+    cached = settings.cache is not False
+    found = validated(module.text, one, time_left(), cached, call, upgrades or ())
     return Validated((*found.checks, *unread), found.out_of_time)
 
 

@@ -2,17 +2,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from msgspec import structs
 
 from accordant.cache import Cache, default_directory, key_of
 from accordant.deadline import Deadline, OutOfTime, limited
+from accordant.emit.identity import spec_hash
+from accordant.emit.upgrades import Previous
 from accordant.frontend import Compiled
 from accordant.interrupts import interruptible
 from accordant.pipeline.calls import Call
+from accordant.typecheck import checked
 from accordant.validation.result import Check, Status, Validation
+
+if TYPE_CHECKING:
+    from accordant.validation.upgrade_code import UpgradeCode
 
 _ROUNDING: Final = 0.05
 """The solver's timer counts whole milliseconds on another clock, so it may fire a little early."""
@@ -36,22 +43,49 @@ class Validated:
         return replace(self, checks=tuple(checks))
 
 
-def validated(source: str, one: Compiled, seconds: float, cached: bool, call: Call) -> Validated:
-    """Validate the text of a module against a spec's model."""
+def validated(
+    source: str,
+    one: Compiled,
+    seconds: float,
+    cached: bool,
+    call: Call,
+    upgrades: Sequence[Previous] = (),
+) -> Validated:
+    """Validate the text of a module against a spec's model, with its code for `upgrades`."""
     if not cached:
-        return _run(source, one, seconds, call)
-    # The model is a function of the checked protocol, and `Cache` adds Accordant's own sources.
-    program = structs.replace(one.protocol, source=None, imports=())
-    cache, key = Cache(default_directory()), key_of("validation", source, program)
+        return _run(source, one, upgrades, seconds, call)
+    # A model is a function of its checked protocol, and `Cache` adds Accordant's own sources.
+    protocols = [one.protocol]
+    for previous in upgrades:
+        protocols += filter(None, (previous.protocol, previous.migration))
+    cache = Cache(default_directory())
+    key = key_of("validation", source, *map(_program, protocols))
     found = cache.get(key, Validated)
     if found is None:
-        found = _run(source, one, seconds, call)
+        found = _run(source, one, upgrades, seconds, call)
         if not found.out_of_time:
             cache.put(key, found)
     return found
 
 
-def _run(source: str, one: Compiled, seconds: float, call: Call) -> Validated:
+def _program(protocol: checked.Protocol) -> checked.Protocol:
+    return structs.replace(protocol, source=None, imports=())
+
+
+def upgrade_code(upgrades: Sequence[Previous]) -> Iterator[UpgradeCode]:
+    """Yield the code that a module runs at its `upgrades`."""
+    from accordant.validation.upgrade_code import UpgradeCode
+
+    for previous in upgrades:
+        version = spec_hash(previous.protocol)
+        yield UpgradeCode(version, "old", previous.protocol)
+        if previous.migration is not None:
+            yield UpgradeCode(version, "migration", previous.migration)
+
+
+def _run(
+    source: str, one: Compiled, upgrades: Sequence[Previous], seconds: float, call: Call
+) -> Validated:
     from accordant.prove.allocator import keep_memory
     from accordant.validation.validator import validate
 
@@ -64,7 +98,10 @@ def _run(source: str, one: Compiled, seconds: float, call: Call) -> Validated:
         call.advance(len(done), None, f"validating {check.title}")
 
     def work() -> Validation:
-        return validate(source, one.protocol, one.model, seconds=seconds, progress=progress)
+        code = tuple(upgrade_code(upgrades))
+        return validate(
+            source, one.protocol, one.model, upgrades=code, seconds=seconds, progress=progress
+        )
 
     try:
         with interruptible(give_up=None):

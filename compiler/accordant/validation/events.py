@@ -30,6 +30,7 @@ _FIELDS: Final = {
     "Disarm": ("timer",),
     "Ask": ("question",),
 }
+DRIVER_CLASSES: Final = tuple(_FIELDS)
 WRAPPERS: Final = {
     "deliver": "Delivered",
     "request": "Requested",

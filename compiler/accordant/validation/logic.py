@@ -409,7 +409,7 @@ def total(variables: Sequence[Term], condition: Term, summand: Term = ONE) -> Te
     if summand.op == "ite" and summand.args[1] is ZERO:
         return total(variables, both(condition, negate(summand.args[0])), summand.args[2])
     outside, inside = _partition(variables, condition)
-    cases, parts = _cases(variables, inside), []
+    cases, parts = _cases(variables, inside) or _short_range(variables, inside), []
     for number, case in enumerate(cases):
         new = all_of(negate(equal(case[0], value)) for _, value in cases[:number])
         rest, instance = _at(variables, case, both(inside, new), summand)
@@ -512,6 +512,28 @@ def _cases(variables: Sequence[Term], formula: Term) -> list[tuple[Term, Term]]:
         values = alternatives(variable, formula)
         if values is not None and len(values) <= _SPLIT:
             return [(variable, value) for value in values]
+    return []
+
+
+def _short_range(variables: Sequence[Term], formula: Term) -> list[tuple[Term, Term]]:
+    """Return the values of a variable for which a formula demands, say, `0 <= i < 2`.
+
+    The model sums over the positions of a list literal in this way. Code adds up its elements.
+    """
+    parts = conjuncts(formula)
+    true = [part.args for part in parts if part.op == "<="]
+    false = [part.args[0].args for part in parts if part.op == "not" and part.args[0].op == "<="]
+    for variable in variables:
+        starts, stops = (
+            [
+                bound.data
+                for bound, other in comparisons
+                if other is variable and bound.op == "literal"
+            ]
+            for comparisons in (true, false)
+        )
+        if starts and stops and min(stops) - max(starts) <= _SPLIT:
+            return [(variable, literal(value)) for value in range(max(starts), min(stops))]
     return []
 
 

@@ -15,9 +15,10 @@ import warnings
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from types import ModuleType
+from types import CodeType, ModuleType
 from typing import Final
 
+from accordant.lower.protocol import lower
 from accordant.model.system import Model
 from accordant.typecheck import checked
 from accordant.validation import algebra, logic
@@ -35,9 +36,10 @@ from accordant.validation.result import Check, Difference, Validation
 from accordant.validation.schema import Schema, Undecidable
 from accordant.validation.semantics import Semantics
 from accordant.validation.solver import Effort, Query
-from accordant.validation.source import Source, Unsupported
-from accordant.validation.types import UnionType
+from accordant.validation.source import Class, Source, Unsupported
+from accordant.validation.types import Type, UnionType
 from accordant.validation.typings import Typings
+from accordant.validation.upgrade_code import UpgradeCode, as_module
 from accordant.validation.witness import SIZES, Input, small_inputs
 from accordant.validation.world import World, unknown
 
@@ -53,10 +55,11 @@ def validate(
     protocol: checked.Protocol,
     model: Model,
     *,
+    upgrades: Sequence[UpgradeCode] = (),
     seconds: float | None = None,
     progress: Callable[[Check], None] | None = None,
 ) -> Validation:
-    """Validate the text of a module against the model of its spec.
+    """Validate the text of a module against the model of its spec, and its code for `upgrades`.
 
     After `seconds`, the remaining parts are undecided. Without that limit the result depends on
     the arguments alone. `progress` gets each verdict as it is reached.
@@ -67,7 +70,8 @@ def validate(
         algebra.HANDLES.clear()
         sys.setrecursionlimit(max(limit, _STACK))
         try:
-            for check in _checked("", "module", partial(_module, source, protocol, model, clock)):
+            run = partial(_module, source, protocol, model, upgrades, clock)
+            for check in _checked("", "module", run):
                 known = checks.get(check.title, check)
                 worse = Validation((known, check)).status != known.status
                 checks[check.title] = check if worse else known
@@ -104,27 +108,62 @@ def _checked(role: str, name: str, run: Callable[[], Iterator[Check]]) -> Iterat
         yield Check(role, name, "undecided", f"{INTERNAL}: {error!r}")
 
 
-def _module(text: str, protocol: checked.Protocol, model: Model, clock: _Clock) -> Iterator[Check]:
+def _module(
+    text: str,
+    protocol: checked.Protocol,
+    model: Model,
+    upgrades: Sequence[UpgradeCode],
+    clock: _Clock,
+) -> Iterator[Check]:
     try:
         with warnings.catch_warnings(action="ignore"):
             tree = ast.parse(text)
-            code = compile(tree, "<module under validation>", "exec", dont_inherit=True)
+        code = _compiled(tree)
     except (SyntaxError, ValueError, MemoryError) as error:
         line = getattr(error, "lineno", None)
         yield Check("", "module", "unsupported", f"it is not valid Python: {error}", line)
         return
     source = Source(tree)
     schema = Schema(source, protocol, model)
+    module = _imported(source, code)
+    for role in protocol.roles:
+        yield from _checked(role.type.name, "dispatch", partial(_role, schema, role, module, clock))
+    for upgrade in upgrades:
+        for check in _checked("", "module", partial(_upgrade_code, source, upgrade, clock)):
+            yield replace(check, name=f"{check.name} ({upgrade.title})")
+
+
+def _upgrade_code(outer: Source, upgrade: UpgradeCode, clock: _Clock) -> Iterator[Check]:
+    clock.left()
+    tree = as_module(outer, upgrade)
+    source = Source(tree)
+    schema = Schema(source, upgrade.protocol, lower(upgrade.protocol))
+    module = _imported(source, _compiled(tree))
+
+    def checks(role: checked.Role) -> Iterator[Check]:
+        validator = _Role(schema, role, module, clock)
+        return validator.old_version() if upgrade.key == "old" else validator.migrations()
+
+    for role in upgrade.protocol.roles:
+        if upgrade.key == "old" or role.handlers:  # the runtime creates no node of the others
+            yield from _checked(role.type.name, "dispatch", partial(checks, role))
+
+
+def _compiled(tree: ast.Module) -> CodeType:
+    with warnings.catch_warnings(action="ignore"):
+        return compile(tree, "<module under validation>", "exec", dont_inherit=True)
+
+
+def _imported(source: Source, code: CodeType) -> ModuleType:
     interpreter = Interpreter(source)
     for call in source.calls:
         interpreter.line = call.lineno
         interpreter.attempt(TRUE, partial(interpreter.constant, call))
     for fault in interpreter.faults[:1]:
-        yield Check("", "module", "unsupported", f"at its import, {fault.reason}", fault.line)
-        return
-    module = load(code, source)
-    for role in protocol.roles:
-        yield from _checked(role.type.name, "dispatch", partial(_role, schema, role, module, clock))
+        error = Unsupported(f"at its import, {fault.reason}")
+        error.line = fault.line
+        raise error
+    return load(code, source)
 
 
 def _role(schema: Schema, role: checked.Role, module: ModuleType, clock: _Clock) -> Iterator[Check]:
@@ -180,16 +219,39 @@ class _Role:
 
     def checks(self) -> Iterator[Check]:
         """Yield the verdicts."""
+        yield from self._constructors()
+        for event in self._vocabulary.events():
+            yield from self._handlers(event)
+
+    def _constructors(self) -> Iterator[Check]:
+        """Yield the verdicts on the constructors of the role and of values."""
         for name, stored in ("initial state", False), ("recovery", True):
             yield from _checked(self._name, name, partial(self._constructor, name, stored))
         yield from _checked(self._name, "dispatch", self._records)
+
+    def old_version(self) -> Iterator[Check]:
+        """Yield the verdicts on a role without handlers, and on the constructors of its events."""
+        yield from self._constructors()
+        known = self._vocabulary
+        for types in known.messages, known.requests, known.outputs, known.timers:
+            for type_ in types.values():
+                if type_.class_ is not None and "__post_init__" in type_.class_.methods:
+                    yield self._keeps(type_, type_.class_)
+
+    def migrations(self) -> Iterator[Check]:
+        """Yield the verdicts on a role of a migration, which takes only requests."""
+        yield from self._constructors()
         for event in self._vocabulary.events():
-            names = [action.handler for action in event.actions if not action.raises]
-            for check in _checked(self._name, "", partial(self._event, event)):
-                yield from (
-                    replace(check, name=n)
-                    for n in ([check.name] if check.name else names or ["dispatch"])
-                )
+            if event.method == "request":
+                yield from self._handlers(event, direct=True)
+
+    def _handlers(self, event: Event, direct: bool = False) -> Iterator[Check]:
+        names = [action.handler for action in event.actions if not action.raises]
+        for check in _checked(self._name, "", partial(self._event, event, direct)):
+            yield from (
+                replace(check, name=n)
+                for n in ([check.name] if check.name else names or ["dispatch"])
+            )
 
     def _constructor(self, name: str, recovers: bool) -> Iterator[Check]:
         stored, present = Stored(()), dict[str, Term]()
@@ -208,10 +270,13 @@ class _Role:
             whole = class_.type
             for type_ in whole.cases if isinstance(whole, UnionType) else (whole,):
                 if "__post_init__" in class_.methods and getattr(type_, "class_", None) is class_:
-                    value, valid = unknown(type_)
-                    goals = partial(self._obligations.kept, self._node.rebuilt(value), value)
-                    premise, line = both(self._facts, valid), class_.methods["__post_init__"].lineno
-                    yield self._decide(_Claim("dispatch", premise, [goals], lambda _: None, line))
+                    yield self._keeps(type_, class_)
+
+    def _keeps(self, type_: Type, class_: Class) -> Check:
+        value, valid = unknown(type_)
+        goals = partial(self._obligations.kept, self._node.rebuilt(value), value)
+        premise, line = both(self._facts, valid), class_.methods["__post_init__"].lineno
+        return self._decide(_Claim("dispatch", premise, [goals], lambda _: None, line))
 
     def _line(self, *methods: str) -> int | None:
         found = (self._node.class_.methods.get(name) for name in methods)

@@ -16,7 +16,7 @@ TRUSTED: Final = (
     "CPython",
     "Z3",
     "the driver",
-    "the module's library routines, tables, cluster checks and upgrade code",
+    "the module's library routines, tables and cluster checks",
 )
 """What a validated module still relies on."""
 
