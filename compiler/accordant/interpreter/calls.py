@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from accordant.interpreter import events, task_formulas, time_bounds
 from accordant.interpreter.binders import bind, elements, generated, inside, is_builtin, quantified
-from accordant.interpreter.conversion import Unconvertible, convert, counterpart
+from accordant.interpreter.conversion import Unconvertible, convert, counterpart, image
 from accordant.interpreter.patterns import matcher
 from accordant.interpreter.scope import (
     Code,
@@ -20,7 +20,7 @@ from accordant.interpreter.scope import (
     packed,
     undecided,
 )
-from accordant.interpreter.spec import named
+from accordant.interpreter.spec import named, walk
 from accordant.interpreter.state import SHARED, Frame, State
 from accordant.interpreter.unknowns import Collection, attempt, settle
 from accordant.interpreter.values import (
@@ -180,8 +180,10 @@ def _old(node: tree.Expression, scope: Scope, expected: Type) -> Code:
     else:
         role = scope.other.roles[scope.role.name.text] if scope.role else None
         code = replace(scope, spec=scope.other, role=role, other=None).value(node)
-        if any(counterpart(type_, scope.other) != type_ for type_ in scope.names.values()):
-            return undecided("`old` in the scope of a name whose type changes", code.type)
+        mentioned = {name.text for name in walk(node, tree.Name)}
+        types = (type_ for name, type_ in scope.names.items() if name in mentioned)
+        if any(counterpart(type_, scope.other) != type_ for type_ in types):
+            return undecided("`old` reads a local whose type changes", code.type)
 
     def run(frame: Frame) -> Value:
         if frame.state.previous is None:
@@ -190,7 +192,7 @@ def _old(node: tree.Expression, scope: Scope, expected: Type) -> Code:
 
     if scope.other is None:
         return Code(code.type, run, code.binds)
-    type_ = counterpart(code.type, scope.spec)
+    type_ = image(code.type, scope.other, scope.spec)
 
     def converted(frame: Frame) -> Value:
         try:

@@ -27,6 +27,48 @@ def counterpart(type_: Type, spec: Spec) -> Type:
     return replace(type_, parts=tuple(counterpart(part, spec) for part in type_.parts))
 
 
+def image(type_: Type, source: Spec, target: Spec) -> Type:
+    """Return the type that the values of a type of `source` have in the code of `target`.
+
+    A declared type becomes the one of its name if that has only gained cases, or fields with
+    defaults. Otherwise it keeps its own fields, so `old(order).price` can be read although the new
+    `Order` has no price.
+    """
+    own = replace(
+        type_, parts=tuple(_part_image(part, type_, source, target) for part in type_.parts)
+    )
+    before, after = (spec.declared.get(type_.name) for spec in (source, target))
+    if after is None or type(before) is not type(after):
+        return own
+    later = target.named(type_.name)
+    return later if _extends(later, own, target) else own
+
+
+def _part_image(part: Type, whole: Type, source: Spec, target: Spec) -> Type:
+    if whole.kind != "union":
+        return image(part, source, target)
+    # A case is no declared type, even if one has its name.
+    return replace(part, parts=tuple(image(field, source, target) for field in part.parts))
+
+
+def _extends(later: Type, type_: Type, spec: Spec, union: str = "") -> bool:
+    if type_.kind == "union":
+        cases = {case.name: case for case in later.parts}
+        return all(
+            case.name in cases and _extends(cases[case.name], case, spec, later.name)
+            for case in type_.parts
+        )
+    if type_.kind != "tuple":
+        return later == type_
+    before, after = (set(zip(one.labels, one.parts, strict=True)) for one in (type_, later))
+    try:
+        for label, part in after - before:
+            _default(spec, later.name, union, label, part)
+    except Unconvertible:
+        return False
+    return before <= after
+
+
 def convert(value: Value, source: Type, target: Type, spec: Spec, union: str = "") -> Value:
     """Return a value in the terms of `spec`. Fields that it lacks get their defaults."""
     if source == target:

@@ -6,15 +6,21 @@ variable holds an `Undecided`, so that no claim is refuted by it.
 
 A service has no version. A call runs and lands in its caller's, which keeps it while it is
 abandoned. A variable with a value that the old version cannot represent exactly is undecided there.
+The exception is a service with `on upgrade`. After a full stop it upgrades like a node that pauses.
+Old calls reach it only before the stop, and new ones only after its upgrade.
+
+Of a longer chain, only the last upgrade is run. A node may first start in any version, so these
+are executions of the chain too, in the instances that all versions allow.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import combinations
 from typing import NamedTuple
 
-from accordant.interpreter.conversion import Unconvertible, convert, converts
+from accordant.interpreter.conversion import Unconvertible, convert, converts, image
 from accordant.interpreter.machine import Claim, Machine, Step
 from accordant.interpreter.proposals import Proposer, constant_type
 from accordant.interpreter.scope import Run, Scope
@@ -51,22 +57,19 @@ class Mixed(NamedTuple):
 class Upgrade(Machine):
     """The executions of one mode: `stop`, `rolling` or `rollback`. States are the new version's."""
 
-    def __init__(self, old: Spec, new: Spec, mode: str) -> None:
+    def __init__(self, old: Spec, new: Spec, mode: str, earlier: Sequence[Spec] = ()) -> None:
+        """`earlier` are the versions before `old`, oldest first."""
         super().__init__(new)
-        self.old, self.new, self.mode, self.specs = Machine(old), Machine(new), mode, [old, new]
-        if set(old.roles) != set(new.roles) or (old.drift is None) != (new.drift is None):
-            raise Undecided("the versions differ in their roles or in having clocks")
+        self.old, self.new, self.mode = Machine(old), Machine(new), mode
+        self.specs = [*earlier, old, new]
+        self._pair = old, new
+        self._earlier = [Machine(spec) for spec in earlier]
+        for before, after in combinations(self.specs, 2):
+            _require_same_instances(before, after)
+        if earlier:
+            _require_same_start(earlier, old)
         if old.late or old.within or new.late or new.within:
             raise Undecided("a version has a bound on timers or messages")
-        for role in (None, *new.roles):
-            for variable in _variables(new, role):
-                other = named(_variables(old, role), variable.name.text)
-                if other and "const" in (variable.kind, other.kind):
-                    before = (other.kind, constant_type(old, other))
-                    if before != (variable.kind, constant_type(new, variable)):
-                        raise Undecided(f"the constant `{variable.name.text}` changes its type")
-        if any(one.role and new.roles[one.role].service for one in new.tree.migrations):
-            raise Undecided("a service has a migration")
         if _claims_speak_of_abandoned_calls(new):
             raise Undecided("`delayed` may speak of the calls of both versions")
         self._migrations: dict[tuple[str, str | None], Run] = {}
@@ -78,6 +81,9 @@ class Upgrade(Machine):
                 scope = Scope(target, role_, formula=role_ is None, other=source)
                 self._migrations[one.kind, one.role] = block(one.body, scope)
                 self._assigned[one.kind, one.role] = scope.uses
+        services = [name for name, role in new.roles.items() if role.service]
+        self._migrating = [name for name in services if ("upgrade", name) in self._migrations]
+        self._shared = [name for name in services if name not in self._migrating]
 
     def claims(self) -> Iterator[Claim]:
         """Yield the new version's safety claims. With a full stop they hold from then on.
@@ -99,8 +105,9 @@ class Upgrade(Machine):
                 yield replace(claim, holds=holds)
 
     def unmet_assumption(self, instance: Instance) -> str | None:
-        """Return an assumption of either version that an instance does not meet."""
-        return self.old.unmet_assumption(instance) or self.new.unmet_assumption(instance)
+        """Return an assumption of any version that an instance does not meet."""
+        unmet = (one.unmet_assumption(instance) for one in (*self._earlier, self.old, self.new))
+        return next(filter(None, unmet), None)
 
     def initial(self, instance: Instance) -> State:
         """Return the initial state. Some nodes may start in the new version, after any stop."""
@@ -117,7 +124,8 @@ class Upgrade(Machine):
         return state
 
     def _nodes(self, instance: Instance) -> list[int]:
-        roles = (name for name, role in self.spec.roles.items() if not role.service)
+        """Return the nodes and services that have a version."""
+        roles = (name for name in self.spec.roles if name not in self._shared)
         return [node for role in roles for node in instance.elements[role]]
 
     def _taker(self, state: State, step: Step) -> tuple[Machine, State]:
@@ -194,6 +202,8 @@ class Upgrade(Machine):
             durable = self.spec.order(step.name) or self.old.spec.is_reliable(step.name)
             if not durable and all(e.step < stop for e in sent if e.row == row):
                 raise Impossible("the message was lost in the stop")
+        if step.kind in ("runs", "lands"):
+            self._require_service_version(state, step, machine.spec)
         source = machine.take(view, step, choose)
         other, target = (self.old, older) if machine is self.new else (self.new, state)
         target = target.successor()
@@ -203,25 +213,38 @@ class Upgrade(Machine):
             self._forget_ghosts(step, older, after)
         self._share_ghosts(machine, source, other, target)
         _share_events(machine.spec, source, other.spec, target)
-        _share_services(machine, source, other, target)
+        _share_services(self._shared, machine, source, other, target)
         if step.kind in ("runs", "lands"):
             self._forget_differences(step, machine.spec, older, after)
         if step.kind != "lands":
             self._show(after, step.node)
         return after
 
+    def _called(self, state: State, step: Step, spec: Spec) -> tuple[str, str]:
+        """Return the service and the operation of a call that runs or lands."""
+        role = self.role_of(state.instance, step.node).name.text
+        if site := spec.sites[role].get(step.name):
+            return site.service, site.operation.name.text if site.operation else ""
+        return role, step.name
+
+    def _require_service_version(self, state: State, step: Step, spec: Spec) -> None:
+        service, _ = self._called(state, step, spec)
+        if service not in self._migrating:
+            return
+        if step.old and state.mixed.stop is not None:
+            raise Impossible("the service refuses the calls of the old version")
+        if not step.old and state.instance.elements[service][0] not in state.mixed.upgraded:
+            raise Impossible("the service is not migrated yet")
+
     def _forget_differences(self, step: Step, spec: Spec, older: State, state: State) -> None:
         """Two versions of an operation can differ in ghosts, and in the `keys` of a bucket."""
-        role = self.role_of(state.instance, step.node).name.text
-        service, name = role, step.name
-        if site := spec.sites[role].get(step.name):
-            service, name = site.service, site.operation.name.text if site.operation else ""
+        service, name = self._called(state, step, spec)
         both = [machine.tasks.operations.get((service, name)) for machine in (self.old, self.new)]
         texts = [[one.span.text for one in walk(code, tree.Assign)] for code in both]
         if None in both or texts[0] == texts[1]:
             return
         (node,) = state.instance.elements[service]
-        for own, view in zip(self.specs, (older, state), strict=True):
+        for own, view in zip(self._pair, (older, state), strict=True):
             for holder, role_ in ((SHARED, None), (node, service)):
                 for one in _variables(own, role_):
                     is_bucket = role_ and own.roles[role_].library
@@ -234,12 +257,12 @@ class Upgrade(Machine):
         assert step.handler is not None
         role = self.role_of(state.instance, step.node).name.text
         handlers = self.new.handlers.get((role, step.kind, step.name), [])
-        before, now = ([p.span.text for p in s.roles[role].procedures] for s in self.specs)
+        before, now = ([p.span.text for p in s.roles[role].procedures] for s in self._pair)
         if before == now and step.handler.span.text in [one.span.text for one in handlers]:
             return
         uses = set[str]().union(*(self.new.uses[id(one)] for one in handlers))
         uses |= self.old.uses[id(step.handler)] if handlers else set()
-        for spec, view in zip(self.specs, (older, state), strict=True):
+        for spec, view in zip(self._pair, (older, state), strict=True):
             for holder, name in ((SHARED, None), (step.node, role)):
                 for variable in _variables(spec, name):
                     if variable.kind == "ghost" and f"assigns {variable.name.text}" in uses:
@@ -280,7 +303,7 @@ class Upgrade(Machine):
 
     def _stored(self, state: State, node: int, role: tree.RoleDeclaration) -> dict[str, Value]:
         """Return the values of an old node that the new version has under the same name."""
-        (old, new), values = self.specs, state.mixed.older.variables[node]
+        (old, new), values = self._pair, state.mixed.older.variables[node]
         stored = {PHASE: values[PHASE]}
         if named(role.states, values[STATE]) or not role.states:
             stored[STATE] = values[STATE]
@@ -293,7 +316,7 @@ class Upgrade(Machine):
         """Return a state in which a variable that keeps its name and type is not migrated yet."""
         if state.mixed.older is None:
             raise Undecided("the old version reads a history")
-        (old, new), view = self.specs, replace(state, variables=dict(state.variables))
+        (old, new), view = self._pair, replace(state, variables=dict(state.variables))
         for node in set(self._nodes(state.instance)) - state.mixed.upgraded:
             state.instance.meter.spend(1)
             role = self.role_of(state.instance, node)
@@ -321,7 +344,9 @@ class Upgrade(Machine):
                 if variable.kind == "ghost" and isinstance(target.variables[node][name], Undecided):
                     result[name] = _UNKNOWN
             elif pauses or "volatile" not in (own.kind, variable.kind):
-                result[name] = _carried(values[name], own, mine.spec, variable, other.spec)
+                assigned = f"assigns {name}" in self._assigned.get((kind, role.name.text), ())
+                if not assigned or self._is_kept(source, node, own, result[name], kind):
+                    result[name] = _carried(values[name], own, mine.spec, variable, other.spec)
         if before.states and (pauses or (before.durable_state and role.durable_state)):
             result[STATE] = values[STATE] if named(role.states, values[STATE]) else _NO_VALUE
         for timer in role.timers if pauses else ():
@@ -340,6 +365,25 @@ class Upgrade(Machine):
         _run(migration, work, node)
         return work.variables[node]
 
+    def _is_kept(
+        self, source: State, node: int, own: tree.VariableDeclaration, initial: Value, kind: str
+    ) -> bool:
+        """Whether a variable that a migration assigns may begin with its value, and not `initial`.
+
+        It does not if its type has changed, or the initial value of its entries. In an upgrade, a
+        type that has only grown is unchanged.
+        """
+        mine, other = (self.old, self.new) if kind == "upgrade" else (self.new, self.old)
+        role, name = mine.role_of(source.instance, node), own.name.text
+        variable = named(_variables(other.spec, role.name.text), name)
+        before, after = mine.spec.type(own.type), other.spec.type(variable.type)
+        if after != (image(before, mine.spec, other.spec) if kind == "upgrade" else before):
+            return False
+        if after.kind != "map" or isinstance(initial, Undecided):
+            return True
+        first = mine.initial_values(role, node, source)[name]
+        return isinstance(first, Undecided) or convert(first, before, after, other.spec) == initial
+
     def _change(self, state: State, node: int, kind: str, choose: Choose) -> None:
         older, upgraded, stop = state.mixed
         if (node in upgraded) != (kind == "rollback") or (self.mode == "stop" and stop is None):
@@ -350,7 +394,7 @@ class Upgrade(Machine):
         pairs = [(self.old, older), (self.new, state)]
         (mine, source), (other, target) = pairs if kind == "upgrade" else pairs[::-1]
         mine.tasks.end_all(source, role.name.text, node, choose)
-        _share_services(mine, source, other, target)
+        _share_services(self._shared, mine, source, other, target)
         values = self._migrated(state, node, kind)
         if kind == "rollback":  # that the old version can represent what it keeps is a claim
             assigned = self._assigned.get((kind, role.name.text))
@@ -374,10 +418,12 @@ class Upgrade(Machine):
         self._show(state, node)
 
     def _stop(self, state: State) -> None:
-        (older, upgraded, stop), (old, new) = state.mixed, self.specs
+        (older, upgraded, stop), (old, new) = state.mixed, self._pair
         if stop is not None or self.mode != "stop":
             raise Impossible("there is no further stop")
         state.mixed = Mixed(older, upgraded, state.number)
+        for service in self._migrating:  # calls have changed only the old version's variables
+            self._show(state, state.instance.elements[service][0])
         for kind, name in list(state.events):
             if kind == "sent" and not old.order(name) and old.named(name) != new.named(name):
                 state.events["unclear", name] = ()
@@ -385,6 +431,30 @@ class Upgrade(Machine):
             previous, state.previous = state.previous, older
             _run(migration, state, SHARED)
             state.previous = previous
+
+
+def _require_same_instances(old: Spec, new: Spec) -> None:
+    """Raise `Undecided` unless one instance can serve both versions."""
+    if set(old.roles) != set(new.roles) or (old.drift is None) != (new.drift is None):
+        raise Undecided("the versions differ in their roles or in having clocks")
+    for role in (None, *new.roles):
+        for variable in _variables(new, role):
+            other = named(_variables(old, role), variable.name.text)
+            if other and "const" in (variable.kind, other.kind):
+                before = (other.kind, constant_type(old, other))
+                if before != (variable.kind, constant_type(new, variable)):
+                    raise Undecided(f"the constant `{variable.name.text}` changes its type")
+
+
+def _require_same_start(earlier: Sequence[Spec], old: Spec) -> None:
+    """Raise `Undecided` if the `earlier` versions may affect a cluster that starts in `old`."""
+    migrations = (one for spec in (*earlier[1:], old) for one in spec.tree.migrations)
+    if any(one.role is None for one in migrations):
+        raise Undecided("an earlier upgrade has a migration at the top level")
+    for ghost in (one for one in _variables(old, None) if one.kind == "ghost"):
+        declared = (named(_variables(spec, None), ghost.name.text) for spec in (*earlier, old))
+        if len({one.initial and one.initial.span.text for one in declared if one}) > 1:
+            raise Undecided(f"the ghost `{ghost.name.text}` has changed its initial value")
 
 
 def _run(migration: Run, state: State, holder: Holder) -> None:
@@ -432,12 +502,14 @@ def _of_task(spec: Spec, role: str, timer: str) -> bool:
     return timer in spec.sites[role] or any(one.timer == timer for one in spec.tasks[role].values())
 
 
-def _share_services(mine: Machine, source: State, other: Machine, target: State) -> None:
-    """Copy what both versions have of the services' variables, and the used values."""
+def _share_services(
+    services: Sequence[str], mine: Machine, source: State, other: Machine, target: State
+) -> None:
+    """Copy what both versions have of some services' variables, and the used values."""
     abandoned = {f"{service}.{name}" for service, name in mine.tasks.operations}
     for name in (mine.tasks.initial().keys() & other.tasks.initial().keys()) - abandoned:
         target.put(SHARED, name, source.variables[SHARED][name])
-    for name in (name for name, role in mine.spec.roles.items() if role.service):
+    for name in services:
         (node,) = source.instance.elements[name]
         for own in _variables(mine.spec, name):
             variable = named(_variables(other.spec, name), own.name.text)

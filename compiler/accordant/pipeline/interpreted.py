@@ -104,9 +104,10 @@ def interpret_upgrade(checked: Checked, *, work: int | None = None, seed: int = 
         if not checked.proves(mode) and not (attempt and attempt.execution):
             continue
         try:
-            if len(plan.old) > 1:
-                raise Undecided("there are more than two versions")
-            machine = Upgrade(spec_of(plan.old[0]), spec_of(plan.new), mode)
+            *earlier, last = map(spec_of, plan.old)
+            if earlier and attempt and attempt.execution:
+                raise Undecided("the counterexample has more than two versions")
+            machine = Upgrade(last, spec_of(plan.new), mode, earlier)
         except (Undecided, RecursionError) as error:
             result += Interpreted(undecided=((mode, str(error)),))
             continue
