@@ -31,7 +31,7 @@ Upgrade from version 0eaddcf6: proved to roll. Rollback: not proved.
 Proof checked: yes. The proof checker has confirmed 358 of 358 obligations with cvc5.
 Validated: yes. Z3 has shown that every step of this code is a step of the spec's model.
 Trusted: the spec's translation to the model; the validator's semantics of Python; CPython; Z3; the
-driver; the module's library routines, tables, cluster checks and upgrade code.
+driver; the module's library routines, tables and cluster checks.
 """
 
 # Earlier versions are defined inside functions.

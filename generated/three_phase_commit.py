@@ -39,7 +39,7 @@ Upgrade from version e72bdc6f: proved to roll. Rollback: not proved.
 Proof checked: yes. The proof checker has confirmed 770 of 770 obligations with cvc5.
 Validated: yes. Z3 has shown that every step of this code is a step of the spec's model.
 Trusted: the spec's translation to the model; the validator's semantics of Python; CPython; Z3; the
-driver; the module's library routines, tables, cluster checks and upgrade code.
+driver; the module's library routines, tables and cluster checks.
 """
 
 # Earlier versions are defined inside functions.

@@ -28,7 +28,7 @@ Upgrade from version 1e71bf79: proved to roll. Rollback: not proved.
 Proof checked: yes. The proof checker has confirmed 530 of 530 obligations with cvc5.
 Validated: yes. Z3 has shown that every step of this code is a step of the spec's model.
 Trusted: the spec's translation to the model; the validator's semantics of Python; CPython; Z3; the
-driver; the module's library routines, tables, cluster checks and upgrade code.
+driver; the module's library routines, tables and cluster checks.
 """  # noqa: E501
 
 # Earlier versions are defined inside functions.
