@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from accordant.diagnostics import Span
 from accordant.emit.effects import given_up
 from accordant.typecheck import checked
-from accordant.upgrade.extension import events_of, field_default
 from accordant.upgrade.pairing import Pairing, Place
 from accordant.upgrade.renaming import owner_of
 from accordant.upgrade.result import Incompatible, incompatible
@@ -19,8 +18,6 @@ def conflicts(last: checked.Protocol, pairing: Pairing) -> Iterator[Incompatible
     yield from _senders(last, pairing.new, pairing.stop)
     if not pairing.stop:
         yield from _senders(pairing.new, last, False)
-    if last is not pairing.old:
-        yield from _defaults(last, pairing)
     if not pairing.stop:
         yield from _assumptions(pairing)
 
@@ -92,31 +89,6 @@ def _senders(
                 )
                 help_ = "give the message another name where its sender has changed"
                 yield incompatible(message, handler.span, help_, other.span)
-
-
-def _defaults(last: checked.Protocol, pairing: Pairing) -> Iterator[Incompatible]:
-    """In a chain, an added field must have one default, whichever version fills it in."""
-    new = pairing.new
-    for default in (*last.defaults, *new.defaults):
-        if default.owner:
-            values = [
-                field_default(
-                    p, default.owner, default.name, default.value.type, default.value.span
-                )
-                for p in (last, new)
-                if _has_field(p, default.owner, default.name)
-            ]
-            if len(values) == 2 and pairing.from_old.of(values[0]) != values[1]:
-                message = f"the default of `{default.name}` changes within the chain of versions"
-                yield incompatible(message, default.value.span, "verify one upgrade at a time")
-
-
-def _has_field(protocol: checked.Protocol, owner: str, name: str) -> bool:
-    p = protocol
-    fields = {one.name: [f.name for f in one.fields] for one in events_of(p)}
-    fields |= {record.name: list(dict(record.fields)) for record in p.records}
-    fields |= {f"{u}.{case}": list(dict(case.fields)) for u in p.unions for case in u.cases}
-    return name in fields.get(owner, ())
 
 
 def _assumptions(pairing: Pairing) -> Iterator[Incompatible]:

@@ -14,7 +14,7 @@ from typing import assert_never
 from msgspec.structs import replace
 
 from accordant.diagnostics import Span
-from accordant.typecheck import checked, terms, types
+from accordant.typecheck import checked, terms, types, walk
 from accordant.typecheck.checked import Expression
 from accordant.typecheck.types import Type
 from accordant.upgrade.result import incompatible
@@ -46,15 +46,30 @@ def field_default(
 
 
 class Extension:
-    """Maps old types to composed ones. `taken` has the top-level names in use, and gains some."""
+    """Maps old types to composed ones. `taken` has the top-level names in use, and gains some.
+
+    `old` may be a composition, whose newest version is `last`. `parameters` has the composed names
+    of the parameters that `last` has dropped, where the new version uses their names again.
+    """
 
     def __init__(
-        self, old: checked.Protocol, new: checked.Protocol, taken: set[str], numbers: count[int]
+        self,
+        old: checked.Protocol,
+        last: checked.Protocol,
+        new: checked.Protocol,
+        taken: set[str],
+        numbers: count[int],
     ) -> None:
         self._old, self._new, self._taken, self._numbers = old, new, taken, numbers
         self._declared = set(named_types(old))
         self._later = {str(type_): type_ for type_ in named_types(new)}
         self._names = top_level_names(new)
+        kept = {parameter.name for parameter in last.parameters}
+        self.parameters = {
+            parameter.name: self.old_name(parameter.name)
+            for parameter in old.parameters
+            if parameter.name not in kept and parameter.name in self._names
+        }
         self.images: dict[Type, Type] = {}
         for type_ in named_types(old):
             self.image(type_)
@@ -65,6 +80,14 @@ class Extension:
             name = terms.fresh(f"{name}_old", self._taken)
             self._taken.add(name)
         return name
+
+    def parameter(self, node: object) -> object:
+        """Return the declaration or a use of an old parameter with its composed name."""
+        match node:
+            case checked.ProtocolParameter() | checked.IntName(kind="parameter"):
+                return replace(node, name=self.parameters.get(node.name, node.name))
+            case _:
+                return node
 
     def binding(self, name: str, type_: Type, span: Span) -> checked.Binding:
         """Return a new binding."""
@@ -135,7 +158,7 @@ class Extension:
             case types.QuorumType(), types.QuorumType():
                 (before,) = (q.threshold for q in self._old.quorums if q.type == old)
                 (after,) = (q.threshold for q in self._new.quorums if q.type == later)
-                return later == old and before == after
+                return later == old and walk.mapped(before, self.parameter) == after
             case _:
                 return later == inner
 

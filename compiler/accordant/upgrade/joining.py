@@ -124,7 +124,7 @@ class Joining:
         self._roles = self._news | {n: r for n, r in self._olds.items() if n not in self._news}
         self._flags = {name: self._flag(role) for name, role in self._roles.items()}
         self._renamed: dict[Key, str] = {}
-        self._row_uses = set(old.row_uses)
+        self._row_uses: set[Span] = set()
 
     # --- variables ---
 
@@ -150,6 +150,12 @@ class Joining:
 
     def _upgraded(self, node: Expression) -> Expression:
         return checked.Read(node, self._flags[str(node.type)], node.span)
+
+    def _past_earlier(self, node: Expression) -> list[Expression]:
+        """Return the conditions that a node has taken the earlier upgrades of a chain."""
+        flag = self._flags[str(node.type)]
+        latest = self._old.steps[-1:]
+        return [checked.Read(node, replace(flag, name=step.flag), node.span) for step in latest]
 
     def _variables(self, role: checked.Role) -> Iterator[checked.Variable]:
         name = role.type.name
@@ -213,7 +219,7 @@ class Joining:
             quorum.type: quorum for quorum in (*pairing.from_old.of(old.quorums), *new.quorums)
         }
         parameters = {parameter.name: parameter for parameter in new.parameters}
-        for before in old.parameters:
+        for before in pairing.from_old.of(old.parameters):
             after = parameters.setdefault(before.name, before)
             if before.assumption not in (None, after.assumption):
                 both = terms.all_of((after.assumption, before.assumption), after.span)
@@ -264,6 +270,8 @@ class Joining:
         pairing, step, old, new = self.pairing, self.step, self._old.protocol, self._new.protocol
         for conflict in (*conflicts(self._old.last.protocol, pairing), *pairing.conflicts):
             raise conflict
+        for conflict in service_changes.derived_keys(pairing, self.programs):
+            raise conflict
         for service, migration in self._migrations.items():
             if not pairing.stop:
                 message = f"the migration of the service {service} needs a full stop"
@@ -273,6 +281,7 @@ class Joining:
         own = {name: self._handlers(role, views) for name, role in self._roles.items()}
         requests = list(self._changes(own, views))
         skeleton = self.skeleton(own)
+        byzantine = (*pairing.from_old.of(old.byzantine), *new.byzantine)
         protocol = replace(
             skeleton,
             messages=pairing.messages,
@@ -282,7 +291,7 @@ class Joining:
             ghosts=(*skeleton.ghosts, *([self._stopped(step)] if step.stopped else [])),
             facts=_distinct(new.facts, pairing.from_old.of(old.facts)),
             assumptions=_distinct(new.assumptions, pairing.from_old.of(old.assumptions)),
-            byzantine=tuple({one.role: one for one in (*old.byzantine, *new.byzantine)}.values()),
+            byzantine=tuple({one.role: one for one in byzantine}.values()),
             network=new.network,
             clocks=new.clocks or old.clocks,
             objects=tuple(
@@ -382,6 +391,7 @@ class Joining:
         )
         olds = [pairing.from_old.handler(role.type, handler) for handler in before]
         if role.service:
+            olds = [service_reads.without_assertions(one, self._old.row_uses) for one in olds]
             olds = [keeping_added_fields(handler, pairing.extension) for handler in olds]
         news = viewed(
             tuple(pairing.from_new.handler(role.type, h) for h in after), views, self._numbers
@@ -397,8 +407,10 @@ class Joining:
             plain = tuple(olds)
             olds = [
                 one
-                if services.caller(sites, one) is None  # nobody waits for a late call
-                else service_reads.asserting(one, grown, pairing.extension)
+                if (node := services.caller(sites, one)) is None  # nobody waits for a late call
+                else service_reads.asserting(
+                    one, grown, pairing.extension, self._past_earlier(node)
+                )
                 for one in plain
             ]
             self._row_uses |= service_reads.added_assertions(plain, tuple(olds))
@@ -444,10 +456,7 @@ class Joining:
                 span, flag = found.span, self._flags[text]
                 node = checked.SelfNode(role.type, span)
                 tests = [terms.negated(self._upgraded(node)) if forward else self._upgraded(node)]
-                tests += (
-                    checked.Read(node, replace(flag, name=s.flag), span)
-                    for s in self._old.steps[-1:]
-                )
+                tests += self._past_earlier(node)
                 switch = checked.Assign(flag, (), "set", checked.BoolValue(forward, span), span)
                 when: Literal["up", "restart"] = (
                     "up" if durability(self.pairing.new, role).whole else "restart"

@@ -1,4 +1,14 @@
-"""Which declarations of two versions are one in their composition, and which stay apart."""
+"""Which declarations of two versions are one in their composition, and which stay apart.
+
+A node or a service compares its version only with the one before it. So in a chain, a name connects
+two declarations only if every version between them has it. Suppose that v1 has `parameter cap`, v2
+drops it, and v3 declares it again. Nothing records the first value, so v3 may run with a lower one,
+and the composition has both `cap_old` and `cap`. The same holds for constants, variables, timers,
+messages, the calls of services, and the fields of messages, requests and outputs.
+
+Types, questions and the spec's requests and outputs may skip a version. They carry no state from
+one version to the next, apart from histories, which only formulas read.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +22,7 @@ from msgspec.structs import replace
 from accordant.diagnostics import Code, Diagnostics
 from accordant.emit.effects import durability
 from accordant.typecheck import checked, terms, types
-from accordant.upgrade.extension import Extension, field_default, top_level_names
+from accordant.upgrade.extension import Extension, events_of, field_default, top_level_names
 from accordant.upgrade.renaming import Translation, owner_of
 from accordant.upgrade.result import Incompatible, incompatible
 
@@ -97,7 +107,7 @@ class Pairing:
         self.old, self.last, self.new, self.stop = old, last, new, stop
         self.taken = {*taken, *top_level_names(old), *top_level_names(new)}
         self.taken.update(name for p in (old, new) for _, name in variables_of(p))
-        self.extension = Extension(old, new, self.taken, numbers)
+        self.extension = Extension(old, last, new, self.taken, numbers)
         self.from_old = Translation(self.extension, crossing=not stop, numbers=numbers)
         self.from_new = Translation(numbers=numbers)
         self.pairs: dict[Place, Pair] = {}
@@ -107,7 +117,8 @@ class Pairing:
         self.notes: list[str] = []
         self.conflicts: list[Incompatible] = []
         self.diagnostics = Diagnostics()
-        self._apart = set(self._changed_calls())
+        self._last_events = {one.name: one for one in events_of(last)}
+        self._apart = {*self._changed_calls(), *self._dropped_events()}
         self.messages = self._events(old.messages, new.messages)
         self.requests = self._events(old.requests, new.requests)
         self.outputs = self._events(old.outputs, new.outputs)
@@ -133,6 +144,25 @@ class Pairing:
                 self.from_old.of(olds[name]) != news[name] for name in filter(None, requests)
             ):
                 yield from (site.call, *requests)
+
+    def _dropped_events(self) -> Iterator[str]:
+        """Yield the messages and the events of calls that only versions before the last have."""
+        names: list[str | None] = [message.name for message in self.old.messages]
+        for site in self.old.calls:
+            names += site.call, site.runs, site.answered, site.unknown, site.delayed
+            names += site.returns, site.lands
+        return (name for name in names if name is not None and name not in self._last_events)
+
+    def _returning_fields(self, old: _Event, new: _Event) -> dict[str, str]:
+        """Return other names for the old fields that the last version lacks and the new one has."""
+        last = self._last_events.get(old.name, old)
+        returning = {one.name for one in new.fields} - {one.name for one in last.fields}
+        taken = {one.name for one in (*old.fields, *new.fields)}
+        return {
+            one.name: terms.fresh(f"{one.name}_old", taken)
+            for one in old.fields
+            if one.name in returning
+        }
 
     def _events(self, olds: Sequence[_Event], news: Sequence[_Event]) -> tuple[_Event, ...]:
         found = {one.name: one for one in news}
@@ -163,9 +193,13 @@ class Pairing:
 
     def _merged(self, before: _Event, old: _Event, new: _Event) -> _Event | None:
         """Return the signature that has the fields of both; None if they stay apart."""
+        renamed = self._returning_fields(old, new)
+        own_fields = (replace(one, name=renamed.get(one.name, one.name)) for one in old.fields)
+        old = replace(old, fields=tuple(own_fields))
         if self.stop and _is_lossy(old):
             if (
-                before.fields != new.fields
+                renamed
+                or before.fields != new.fields
                 or _order(old) != _order(new)
                 or not _same_ways(old, new)
             ):
@@ -181,6 +215,7 @@ class Pairing:
                     f"a stored `{old.name}` that is not yet consumed can't be converted"
                 )
             return None
+        self.from_old.fields |= {(new.name, name): other for name, other in renamed.items()}
         ours, theirs = ({f.name: f for f in one.fields} for one in (old, new))
         crosses = isinstance(old, checked.Message) and not self.stop
         fields = list(new.fields)
@@ -197,7 +232,7 @@ class Pairing:
                         "discard the message if it has an added member or case"
                     )
                 continue
-            default = field_default(self.old, old.name, one.name, written.type, one.span)
+            default = field_default(self.old, old.name, written.name, written.type, one.span)
             if default is None:
                 one = replace(one, type=types.OptionType(one.type))
                 default = terms.default_of(one.type, one.span)
@@ -263,6 +298,7 @@ class Pairing:
             found = {place: _untimed(timer) for place, timer in found.items()}
         for (role_name, name), timer in found.items():
             self.from_new.signatures[checked.Timer, role_name, name] = timer
+        lasts = {(owner_of(t), t.name) for role in self.last.roles for t in role.timers}
         for role in self.old.roles:
             for before in role.timers:
                 old, new = self.from_old.of(before), found.get((role.type.name, before.name))
@@ -271,7 +307,9 @@ class Pairing:
                     old = replace(old, tuned=(first, last))
                 old = _untimed(old) if timed and self.old.clocks is None else old
                 alike = new and (before.fields, old.delay[0]) == (new.fields, new.delay[0])
-                if new and (old.fields != new.fields or (timed and not alike)):
+                if new and (role.type.name, before.name) not in lasts:
+                    old = replace(old, name=self.claim_name(f"{old.name}_old"))
+                elif new and (old.fields != new.fields or (timed and not alike)):
                     if timed and durability(self.old, role).whole and not _of_task(self.new, new):
                         message = f"the timer `{new.name}` has changed, and runs on in an upgrade"
                         help_ = "give the new timer another name"

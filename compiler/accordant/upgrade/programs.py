@@ -96,6 +96,8 @@ class Programs:
                 return (old.variables if source is old else self._pairing.variables)[place]
             if isinstance(part, checked.InState) and part.state.startswith(OTHER):
                 return source.in_state(replace(part, state=part.state.removeprefix(OTHER)))
+            if isinstance(part, checked.IntName) and part.name.startswith(OTHER):
+                return replace(part, name=part.name.removeprefix(OTHER))
             return part
 
         if direction == "upgrade":

@@ -21,7 +21,7 @@ Signature: TypeAlias = (
 )
 
 OTHER: Final = "other "
-"""Marks the variables and states that a migration reads in `old(…)`."""
+"""Marks the variables, states and parameters that a migration reads in `old(…)`."""
 
 UNIQUE: Final = 10**9
 """Bindings with this number or more were made for a composition, and are never renumbered."""
@@ -39,7 +39,8 @@ class Translation:
 
     `extension` is None for the new version, whose types are those of the composition. `states` has
     the roles whose state is a variable. `absent` are the values of the fields that the version
-    lacks, by the composed name of the signature. `crossing`: it receives the other's messages.
+    lacks, by the composed name of the signature, and `fields` the composed names of its own, where
+    they differ. `crossing`: it receives the other's messages.
     """
 
     extension: Extension | None = None
@@ -47,6 +48,7 @@ class Translation:
     signatures: dict[tuple[type, str, str], Signature] = field(default_factory=dict)
     states: dict[str, checked.Variable] = field(default_factory=dict)
     absent: dict[tuple[str, str], Expression] = field(default_factory=dict)
+    fields: dict[tuple[str, str], str] = field(default_factory=dict)
     lost: set[str] = field(default_factory=set)  # objects and claims that the composition lacks
     crossing: bool = True
     numbers: Iterator[int] = field(default_factory=lambda: iter(()))
@@ -123,7 +125,7 @@ class Translation:
             case checked.Operation() if node.claim in self.lost:
                 raise _lost(node.span)
             case checked.Sent() | checked.Operation():
-                given = _by_name(old.subject, node.subject, node.arguments)
+                given = self._by_name(old.subject, node.subject, node.arguments)
                 return replace(
                     node, arguments=tuple(given.get(f.name) for f in node.subject.fields)
                 )
@@ -133,8 +135,28 @@ class Translation:
     def _made(
         self, old: Signature, new: Signature, arguments: Sequence[Expression]
     ) -> tuple[Expression, ...]:
-        given = _by_name(old, new, arguments)
+        given = self._by_name(old, new, arguments)
         return tuple(given.get(f.name) or self.absent[new.name, f.name] for f in new.fields)
+
+    def _field_name(self, signature: Signature, own: checked.Field) -> str:
+        """Return the name that a field of this version has in a composed signature."""
+        return self.fields.get((signature.name, own.name), own.name)
+
+    def _by_name(
+        self, old: Signature, new: Signature, arguments: Sequence[Expression | None]
+    ) -> dict[str, Expression]:
+        """Return the given arguments by field; `some` of them where that has become an option."""
+        wanted = {one.name: one.type for one in new.fields}
+        found = {}
+        for one, argument in zip(old.fields, arguments, strict=True):
+            if argument is not None:
+                name = self._field_name(new, one)
+                optional = types.OptionType(argument.type)
+                wraps = wanted[name] == optional
+                found[name] = (
+                    checked.SomeValue(optional, argument, argument.span) if wraps else argument
+                )
+        return found
 
     def _old(self, old: Any, node: Any, extension: Extension) -> Any:
         """Finish a node of the old version, where types may have grown."""
@@ -143,6 +165,8 @@ class Translation:
                 if node.number not in self._renumbered:
                     self._renumbered[node.number] = next(self.numbers)
                 return replace(node, number=self._renumbered[node.number])
+            case checked.ProtocolParameter() | checked.IntName():
+                return extension.parameter(node)
             case checked.Function() | checked.Procedure():
                 return replace(node, name=f"{node.name}_old")
             case checked.RecordValue():
@@ -211,7 +235,7 @@ class Translation:
         if old is not None and new is not None:
             assert not isinstance(found.event, checked.StartEvent | checked.RecoverEvent)
             own = dict(zip(old.fields, found.event.patterns, strict=True))
-            named = {one.name: (one.type, pattern) for one, pattern in own.items()}
+            named = {self._field_name(new, f): (f.type, pattern) for f, pattern in own.items()}
             patterns = tuple(
                 self._received(new, one, named.get(one.name), tests, given) for one in new.fields
             )
@@ -274,21 +298,6 @@ def signature_of(event: checked.Event) -> checked.Message | checked.Request | ch
             return event.timer
         case _:
             return None
-
-
-def _by_name(
-    old: Signature, new: Signature, arguments: Sequence[Expression | None]
-) -> dict[str, Expression]:
-    """Return the given arguments by field; `some` of them where the field has become an option."""
-    wanted, found = {one.name: one.type for one in new.fields}, {}
-    for one, argument in zip(old.fields, arguments, strict=True):
-        if argument is not None:
-            optional = types.OptionType(argument.type)
-            wraps = wanted[one.name] == optional
-            found[one.name] = (
-                checked.SomeValue(optional, argument, argument.span) if wraps else argument
-            )
-    return found
 
 
 def _case(union: types.Type, case: types.RecordType) -> types.RecordType:

@@ -72,6 +72,38 @@ def unmigrated_state(pairing: Pairing, programs: Programs, new: Spec) -> Iterato
             yield incompatible(message, pair.new.span, help_, pair.old.span)
 
 
+def derived_keys(pairing: Pairing, programs: Programs) -> Iterator[Incompatible]:
+    """Yield the services that become a `Bucket`, or stop being one, and depend on its `keys`.
+
+    A bucket that is listed has the variable `keys` in the model, but a place derives that set from
+    the objects. So an ordinary service would not find it stored. And if that service changes
+    `objects` alone, the bucket's real keys change while those of the model do not.
+    """
+    olds = {role.type: role for role in pairing.last.roles}
+    for role in pairing.new.roles:
+        before = olds.get(role.type)
+        place = role.type.name, "keys"
+        pair = pairing.pairs.get(place)
+        if before is None or before.bucket == role.bucket or pair is None:
+            continue
+        change = f"{role.type} is a `Bucket` in only one version"
+        if role.bucket and pair.new is not None:
+            message = f"{change}, and the proof can't tell which keys it lists"
+            yield incompatible(message, role.span, "declare the bucket with another name")
+        elif pair.old is None:
+            continue
+        elif pair.new is not None or place in programs.read["upgrade"]:
+            message = f"{change}, and a bucket does not store its `keys`"
+            help_ = (
+                "use a variable with another name, and fill it in `on upgrade:` with "
+                "`for key in old(objects):`"
+            )
+            yield incompatible(message, (pair.new or role).span, help_)
+        elif not pairing.stop:
+            message = f"{change}, so the versions would disagree on its `keys`"
+            yield incompatible(message, role.span, "use `--mode stop`")
+
+
 def changed_operations(
     pairing: Pairing, last: Spec, embed: Translation, new: Spec
 ) -> frozenset[Operation]:

@@ -7,12 +7,15 @@ on these assertions. They show that the old nodes keep working during a rolling 
 They follow the rows of a database. An entry of a map is one row, and so is an element of a set.
 Where the keys are not known before the statement, all rows below the known keys count.
 A list counts as one row.
+
+In a chain they apply only to the version before the newest, since a place refuses all older ones
+once the newest has opened it. So v2 may add a member that v3 stores, although v1 lacks it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from itertools import takewhile
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from itertools import filterfalse, takewhile
 from typing import Any, NamedTuple
 
 from msgspec.structs import replace
@@ -65,9 +68,15 @@ def holds_old_values(
 
 
 def asserting(
-    handler: checked.Handler, grown: Mapping[str, types.Type], extension: Extension
+    handler: checked.Handler,
+    grown: Mapping[str, types.Type],
+    extension: Extension,
+    admitted: Sequence[Expression],
 ) -> checked.Handler:
-    """Return an old handler of a service, with an assertion before each use of a `grown` row."""
+    """Return an old handler of a service, with an assertion before each use of a `grown` row.
+
+    `admitted` are the conditions under which the caller's version may still use the service.
+    """
 
     def assertions(statement: Statement) -> Iterator[Statement]:
         for variable, keys, span, conditions in dict.fromkeys(_accesses(statement)):
@@ -80,9 +89,8 @@ def asserting(
             rows = terms.looked_up(whole, keys)
             condition = holds_old_values(extension, rows, old, terms.initial_of(variable))
             if not terms.is_true(condition):
-                yield checked.Assert(
-                    terms.implies(terms.all_of(conditions, span), condition), False, span
-                )
+                is_used = terms.all_of((*admitted, *conditions), span)
+                yield checked.Assert(terms.implies(is_used, condition), False, span)
 
     def block(body: Sequence[Statement]) -> tuple[Statement, ...]:
         return tuple(part for one in body for part in (*assertions(one), inside(one)))
@@ -98,6 +106,18 @@ def asserting(
                 return statement
 
     return replace(handler, body=block(handler.body))
+
+
+def without_assertions(handler: checked.Handler, places: Collection[Span]) -> checked.Handler:
+    """Return a handler without the assertions that `asserting` has added at some places."""
+
+    def is_added(node: object) -> bool:
+        return isinstance(node, checked.Assert) and node.span in places
+
+    def rule(node: Any) -> Any:
+        return tuple(filterfalse(is_added, node)) if isinstance(node, tuple) else node
+
+    return replace(handler, body=walk.rewritten(handler.body, rule))
 
 
 def added_assertions(before: object, after: object) -> set[Span]:

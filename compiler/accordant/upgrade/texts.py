@@ -114,7 +114,9 @@ def migration(
 
 
 def _marked(node: object) -> object:
-    if isinstance(node, checked.Variable):
+    if isinstance(node, checked.Variable) or (
+        isinstance(node, checked.IntName) and node.kind == "parameter"
+    ):
         return replace(node, name=OTHER + node.name)
     if isinstance(node, checked.Call):  # the function is one of the other version
         return node.value
