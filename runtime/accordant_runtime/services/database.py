@@ -33,7 +33,7 @@ from accordant_runtime.calls import Values
 from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.contract import clock_drift
 from accordant_runtime.plain_json import PlainCodec
-from accordant_runtime.services import overlaps, records
+from accordant_runtime.services import field_orders, overlaps, records
 from accordant_runtime.services.connection import Caller, ServiceError, State, Unknown
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import INDEXED_FORMAT, Identity, admit, stored_variables
@@ -360,6 +360,7 @@ class DatabaseConnection:
         identity, is_new = admit(self._declaration, stored, self.instance)
         before = msgspec.json.decode(stored, type=Identity) if stored else None
         migrated = before is not None and has_migration(self._declaration, before, identity)
+        identity = field_orders.with_all_orders(self._declaration, identity)
         identity = self._with_overlaps(self._upkeep.with_own(identity, migrated=migrated))
         seen = self._marks.check(run([self._marks.query()])[0]) if exists else {}
         names = table_names(self._declaration)
@@ -388,6 +389,8 @@ class DatabaseConnection:
                     sql("put", "", ["identity"], ["null"], [identity.text]),
                 ]
             )
+            if before is not None:
+                field_orders.check_ids(self._database, self._declaration, before, identity)
         # These change nothing, but fail if a table or a right is missing.
         if identity.format == INDEXED_FORMAT:
             names.append(self._upkeep.layout.table)

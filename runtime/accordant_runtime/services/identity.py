@@ -7,6 +7,7 @@ keep their stored form (stored_values.py). Only a service's `on upgrade` changes
 from __future__ import annotations
 
 import json
+from collections import Counter
 from typing import Final
 from uuid import uuid4
 
@@ -89,8 +90,7 @@ def admit(
     founding = _founding(declaration, old)
     last = old.versions[-1]
     upgrade = upgrade_from(module, last)
-    # A version that goes back to earlier code has that hash, but its migration must still run.
-    if own in old.admitted and not (upgrade and upgrade.has_statements(name)):
+    if own in old.admitted and not (upgrade and _is_revert(name, upgrade, old)):
         _compare(name, old.admitted[own], settings)
         return msgspec.structs.replace(old, founding=founding), founding != old.founding
     head = f"{name}: its state belongs to version {last[:12]} of the spec, and this is {own[:12]}"
@@ -108,6 +108,12 @@ def admit(
         )
     if back := [one for one in variables if one in old.removed]:
         raise ServiceError(f"{head}. An earlier version had a variable `{back[0]}`; rename yours")
+    kept = set(upgrade.kept(name)).intersection(variables)
+    if lacking := sorted(kept.difference(old.variables)):
+        raise ServiceError(
+            f"{head}. The proof of the upgrade assumes that `{lacking[0]}` keeps its value, but "
+            "that was never stored; build the module again"
+        )
     _compare(name, old.admitted[last], settings)
     return msgspec.structs.replace(
         _with_new_types(declaration, upgrade, old),
@@ -118,6 +124,20 @@ def admit(
         founding=founding,
         removed=(*old.removed, *(one for one in old.variables if one not in variables)),
     ), True
+
+
+def _is_revert(name: str, upgrade: Upgrade, old: Identity) -> bool:
+    """Whether a module with the hash of the previous version is the next version.
+
+    If v3 goes back to the code of v1, it has the hash of v1. It must still be recorded, since its
+    proof may exclude v2, and v4 will upgrade from it. Its proof covers the state's whole history,
+    and that of a node which merely restarts does not.
+    """
+    *earlier, last = old.versions
+    if upgrade.proved is not None and Counter(earlier) <= Counter(upgrade.earlier):
+        return True
+    # A migration must not be skipped, unless it has led to the previous version.
+    return upgrade.has_statements(name) and earlier[-2:-1] != [last]
 
 
 def _with_new_types(declaration: Declaration, upgrade: Upgrade, old: Identity) -> Identity:

@@ -5,7 +5,8 @@ is left out while it has the default with which it was added. So a value has one
 versions that can represent it, no row is rewritten, and a key keeps its id. Reading is exact: a
 version refuses a field, member or case that it lacks.
 
-The identity has the `Fields` of each record that has changed, by its path within its variable.
+The identity has the `Fields` of each record that has changed, by its path within its variable. An
+entry stays if a later version undoes the change, since the version before that may still run.
 """
 
 from __future__ import annotations
@@ -66,9 +67,21 @@ def grown(
             if name not in fields.first and name not in added:
                 value = declared[attribute] if attribute in declared else default(part)
                 added[name] = plain.encode(part, value)
-        if fields.first != names:
+        if fields.first != names or before[path].make in known:
             found[path] = Fields(fields.first, added)
     return found
+
+
+def unrecorded(shape: Shape, recorded: Mapping[str, Fields]) -> dict[str, Fields]:
+    """Return entries for the records within a type that have several fields and no entry."""
+    known = by_class(shape, recorded)
+    return {
+        path: Fields(names, {})
+        for path, record in _records(shape)
+        if record.make not in known
+        for names in (field_names(record),)
+        if 1 < len(names) == len(set(names))
+    }
 
 
 class StoredCodec(PlainCodec):
