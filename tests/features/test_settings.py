@@ -270,6 +270,41 @@ def test_a_race_is_not_won_by_a_value_that_the_operator_may_not_choose(tmp_path,
     assert verified(tmp_path, edited(RACE, *edits)).claim("finishes").status == status
 
 
+STUCK = """\
+protocol Tuned
+setting n: 1 to 100 default 37
+request Go
+output Done
+role N single never crashes:
+    t: int
+    on request Go when t = 0: t := n
+    every 10:
+        if t > 0 and 2 * t != 74: output Done
+eventually finishes: requested Go leads to output Done
+"""
+
+
+@pytest.mark.parametrize(
+    "edits",
+    [
+        (),
+        (("t > 0 and 2 * t", "2 * n"),),
+        (("!= 74", "!= 108642"), ("100 default 37", "1000000 default 54321")),
+        (("!= 74", "!= 200"),),
+    ],
+    ids=["stored", "read", "large", "end"],
+)
+def test_liveness_is_checked_at_the_default_and_the_ends(tmp_path, edits):
+    assert verified(tmp_path, edited(STUCK, *edits)).claim("finishes").status == "refuted"
+
+
+def test_a_pass_names_a_setting_unless_all_its_values_were_tried(tmp_path):
+    untried = verified(tmp_path, edited(STUCK, ("!= 74", "!= 120")))
+    assert "with the setting n within 2 of its default, its ends or a literal" in str(untried)
+    narrow = verified(tmp_path, edited(STUCK, ("100 default 37", "3 default 2")))
+    assert "holds in these instances; not a proof" in str(narrow)
+
+
 def test_a_cycle_in_which_a_setting_changes_says_so(tmp_path):
     note = "The setting `mode` keeps changing"
     assert note in " ".join(str(verified(tmp_path, TWICE)).split())

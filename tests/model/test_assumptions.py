@@ -174,7 +174,7 @@ HARMLESS = {
         Axiom.origin=option Axiom.origin=clock
     """,
     "it is the execution model of every spec, or adds executions to it": """
-        durable volatile unreliable setting Model.settings TimerLayout.tuned
+        durable volatile unreliable setting Model.settings Model.setting_defaults TimerLayout.tuned
         RoleLayout.failure=restarts VariableLayout.kind=durable VariableLayout.kind=volatile
         LinkLayout.order=any Action.loses_timers TimerLayout.crashes Forged.* Possibility.without
     """,

@@ -211,7 +211,8 @@ def integer_range(
 
     The constants are its literals and parameters, since behaviour changes near them. The literal 1
     is left out: it is mostly an increment. The constants of `further` terms count as well, and so
-    do the values at which a test of an input such as `amount < limit + 100` can change.
+    do the values at which a test of an input such as `amount < limit + 100` can change, and the
+    default and both ends of each setting that is an input.
     """
     centres = {0}
     for term in (*_terms(model), *further):
@@ -222,7 +223,28 @@ def integer_range(
         centres.update(*moved)
     if model.clocks is not None and model.clocks.within:  # ages are in the units of exact clocks
         centres = {c if c % model.clocks.units else c // model.clocks.units for c in centres}
+    centres.update(_setting_values(model))
     return tuple(sorted({c + d for c in centres for d in range(-radius, radius + 1)}))
+
+
+def setting_inputs(model: Model, action: Action) -> dict[Var, str]:
+    """Return the `inputs` of an action that stand for settings, with the names of these."""
+    names = dict(model.settings)
+    asked = {
+        variable: choice.name
+        for choice in action.choices
+        if choice.kind == "ask" and choice.name in names
+        for variable in choice.variables
+    }
+    return {one: asked[one] for one in inputs(action) if one in asked} if asked else {}
+
+
+def _setting_values(model: Model) -> Iterator[int]:
+    """Yield the values that operators are most likely to use. A default is in no term."""
+    ends, defaults = dict(model.settings), dict(model.setting_defaults)
+    for action in model.actions:
+        for name in setting_inputs(model, action).values():
+            yield from (*ends[name], defaults[name])
 
 
 def _applied_to_inputs(model: Model) -> Iterator[tuple[str, int]]:

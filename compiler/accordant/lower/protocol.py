@@ -180,6 +180,9 @@ def lower(protocol: checked.Protocol) -> Model:
         settings=tuple(
             (q.name, (q.setting.low, q.setting.high)) for q in protocol.questions if q.setting
         ),
+        setting_defaults=tuple(
+            (q.name, q.setting.default) for q in protocol.questions if q.setting
+        ),
         possibilities=tuple(
             system.Possibility(
                 p.name, _closed(storage, p.body), tuple(r.name for r in p.without), p.span

@@ -582,6 +582,7 @@ class Model(Struct, frozen=True):
     outlines: tuple[Outline, ...] = ()
     # The questions that stand for settings, with their ranges. A step uses the nearest value.
     settings: tuple[tuple[str, tuple[int, int]], ...] = ()
+    setting_defaults: tuple[tuple[str, int], ...] = ()  # no proof uses them; instances try them
 
     @property
     def assumed(self) -> tuple[Span, ...]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Final
 
-from accordant.finite.integers import inputs
+from accordant.finite.integers import inputs, setting_inputs
 from accordant.finite.ranges import computed_sorts, sorts_inside
 from accordant.finite.rigid import constants
 from accordant.finite.timed import timed_parameters, timed_symbols
@@ -64,15 +64,27 @@ def ranges(asked: Labelled, scopes: Collection[Scope]) -> Iterator[Bound]:
     model = asked.model
     timed = timed_symbols(model)
     sorts = {s.result for s in constants(model) if s in asked.kept and s not in timed}
+    settings = set[str]()
     for action in model.actions[: asked.actions]:
         if takes_inputs(model, action):
             given = set(inputs(action, computed_sorts(model))) - timed_parameters(action, timed)
             values = (u.value for u in action.updates if u.symbol in asked.kept)
             terms = action.unfolded(action.guard, *values)
-            sorts.update(v.sort for term in terms for v in free_variables(term) & given)
+            read = {v for term in terms for v in free_variables(term) & given}
+            names = setting_inputs(model, action)
+            settings.update(names[v] for v in read if v in names)
+            sorts.update(v.sort for v in read if v not in names)
     inside = sorts_inside(model, *sorts)
-    if radii := _sizes(scopes, [INT] if INT in inside else []):
-        yield Bound(f"integer inputs within {min(radii)} of zero or a literal", INT.name)
+    if radii := _sizes(scopes, [INT]):
+        limits = [
+            f"the setting {name} within {min(radii)} of its default, its ends or a literal"
+            for name in sorted(settings)
+            if not _takes_all_values(model, name, scopes)
+        ]
+        if INT in inside:
+            limits.insert(0, f"integer inputs within {min(radii)} of zero or a literal")
+        if limits:
+            yield Bound(", and ".join(limits), INT.name)
     lists = [d.sort for d in model.sorts_of(ListSort) if d.sort in inside]
     if lengths := _sizes(scopes, lists):
         yield Bound(f"lists up to length {min(lengths)} as inputs", lists[0].name)
@@ -84,6 +96,15 @@ def takes_inputs(model: Model, action: Action) -> bool:
         return True
     own = isinstance(action.trigger, TimedOut) or call_step(model, action) or is_late(model, action)
     return not own
+
+
+def _takes_all_values(model: Model, setting: str, scopes: Collection[Scope]) -> bool:
+    """Whether the integers of each instance include the whole range of a setting."""
+    low, high = dict(model.settings)[setting]
+    return all(
+        sum(low <= value <= high for value in scope.integers(model)) == high - low + 1
+        for scope in scopes
+    )
 
 
 def _sizes(scopes: Collection[Scope], sorts: Sequence[Sort]) -> list[int]:
