@@ -597,7 +597,8 @@ class Report(Struct, frozen=True):
 
         What holds in some instances, a `possible` or `eventually`, adds nothing to it: that is not
         proved. Nor does a scenario that happens, unless what it shows is the violation of a
-        property.
+        property. A `fact` is about quorums and not about the protocol, so it counts as a proof only
+        if nothing else is claimed.
         """
         statuses = [
             *(result.status for result in self.properties),
@@ -640,13 +641,11 @@ class Report(Struct, frozen=True):
         hidden = {p for claim in self.model.linearizabilities for p in (claim.marks, claim.lemma)}
         asserts = any(action.assertions for action in self.model.actions)
         claimed = asserts or not hidden.issuperset(self.model.properties)
-        if (
-            "proved" in statuses
-            or (results and claimed)
-            or any(r.kind == "fact" for r in self.facts)
-        ):
+        if "proved" in statuses or (results and claimed):
             return "proved"
-        return "as expected" if statuses else "nothing claimed"
+        if statuses:
+            return "as expected"
+        return "proved" if any(r.kind == "fact" for r in self.facts) else "nothing claimed"
 
 
 def report_so_far(model: Model, results: Sequence[Result]) -> Report:

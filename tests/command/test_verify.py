@@ -111,6 +111,23 @@ def test_what_an_action_keeps_is_not_proved_to_hold() -> None:
 
 
 @pytest.mark.parametrize(
+    ("claim", "status"), [("", "proved"), ("possible goes: forall n: Node: n.went", "as expected")]
+)
+def test_a_quorum_fact_proves_no_other_claim(work: Path, claim: str, status: str) -> None:
+    (work / "fact.accord").write_text(f"""\
+protocol Fact
+quorum Majority of Node: 2 * size > total
+fact meet: forall p, q: Majority: exists n: Node: n in p and n in q
+request Go
+role Node:
+    went: bool
+    on request Go: went := true
+{claim}
+""")
+    assert run("verify", "fact.accord").out.splitlines()[-1].startswith(f"{status}: Fact")
+
+
+@pytest.mark.parametrize(
     ("more", "code", "status"),
     [
         ("", 4, "nothing claimed"),
