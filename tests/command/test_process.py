@@ -41,6 +41,30 @@ def test_a_reader_that_goes_away(proofs: Path) -> None:
     assert (result.returncode, result.stderr) == (141, "")
 
 
+@pytest.mark.slow
+def test_a_project_is_complete_although_the_reader_has_gone(proofs: Path) -> None:
+    assert into_closed_pipe(proofs, "init") == 141
+    assert Path("AGENTS.md").exists()
+    assert Path("generated/lock.py").exists()
+
+
+def test_all_specs_are_formatted_although_the_reader_has_gone(proofs: Path) -> None:
+    specs = [Path("a.accord"), Path("b.accord")]
+    for spec in specs:
+        spec.write_text("protocol   Wide\n")
+    assert into_closed_pipe(proofs, "fmt", *map(str, specs)) == 141
+    assert [spec.read_text() for spec in specs] == ["protocol Wide\n"] * 2
+
+
+def into_closed_pipe(proofs: Path, *command: str) -> int:
+    """Return the exit code of a command whose every line fails to be written."""
+    reader, writer = os.pipe()
+    os.close(reader)
+    unbuffered = environment(proofs) | {"PYTHONUNBUFFERED": "1"}
+    with open(writer, "wb") as pipe:
+        return subprocess.call([*COMMAND, *command], env=unbuffered, stdout=pipe, stderr=pipe)
+
+
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs a device that is full")
 def test_a_disk_that_is_full(proofs: Path) -> None:
     with open("/dev/full", "w") as full:

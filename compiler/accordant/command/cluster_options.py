@@ -58,6 +58,7 @@ def add_cluster(
             "stopped; 1: a node exited unexpectedly; 2: the cluster cannot be started."
         ),
     )
+    up.set_defaults(endless=True)
     up.add_argument("module", type=library.module, metavar="MODULE")
     _data(up)
     _nodes(up, None)

@@ -16,12 +16,13 @@ import io
 import os
 import sys
 from collections.abc import Callable, Sequence
-from contextlib import nullcontext, suppress
+from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
 from accordant_common import hangups
 from accordant_common.errors import without_passwords
 
+from accordant.command.streams import discard, errors_deferred
 from accordant.interrupts import INTERRUPTED, end_now, whole_process
 
 if TYPE_CHECKING:
@@ -55,13 +56,13 @@ def main(arguments: Sequence[str] | None = None) -> int:
         return code
     except BrokenPipeError:
         # Whoever read the output has gone; there is nobody left to report to.
-        _discard_output()
+        discard(sys.stdout)
         return PIPE_CLOSED
     except OSError as error:
         # A command reports on its own files; what is left is a full disk, or no more processes.
         if os.environ.get("ACCORDANT_DEBUG"):
             raise
-        _discard_output()
+        discard(sys.stdout)
         sys.stderr.write(f"accordant: {error}\n")
         return INPUT_ERROR
     except KeyboardInterrupt:
@@ -72,12 +73,6 @@ def main(arguments: Sequence[str] | None = None) -> int:
 def _give_up() -> None:
     """End a process that is stuck in foreign code long after its time limit."""
     end_now("unknown: the time limit was reached, and a solver or search did not stop", UNKNOWN)
-
-
-def _discard_output() -> None:
-    """Let what is still to be written to standard output go nowhere."""
-    with suppress(OSError):
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 
 def report_errors(error: SpecError) -> int:
@@ -110,7 +105,9 @@ def _run(arguments: Sequence[str] | None) -> int:
             os.environ["ACCORDANT_CACHE"] = str(options.cache)  # for our processes as well
         check_cache_limit()
         run: Callable[[argparse.Namespace], int] = options.run
-        return run_published(run, options) if "junit" in options else run(options)
+        # A command that runs until it is stopped must still end when its reader has gone.
+        with nullcontext() if "endless" in options else errors_deferred():
+            return run_published(run, options) if "junit" in options else run(options)
     except SpecError as error:
         return report_errors(error)
     except UsageError as error:

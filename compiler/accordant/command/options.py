@@ -301,7 +301,7 @@ def _node_options(commands: argparse._SubParsersAction[Parser]) -> None:
     )
     add_options(parser, library.module)
     override_options(parser)
-    parser.set_defaults(run=lazily("node"))
+    parser.set_defaults(run=lazily("node"), endless=True)
 
 
 def _state_options(commands: argparse._SubParsersAction[Parser]) -> None:
@@ -410,7 +410,7 @@ def _step_options(commands: argparse._SubParsersAction[Parser]) -> None:
         metavar="N",
         help="the port for `--web` (default: a free one)",
     )
-    parser.set_defaults(run=lazily("step"))
+    parser.set_defaults(run=lazily("step"), endless=True)
 
 
 def _cache_options(commands: argparse._SubParsersAction[Parser]) -> None:
@@ -477,7 +477,7 @@ def _editor_options(commands: argparse._SubParsersAction[Parser]) -> None:
             "'pygls>=3'`."
         ),
     )
-    parser.set_defaults(run=lazily("lsp"))
+    parser.set_defaults(run=lazily("lsp"), endless=True)
 
 
 def _mcp_options(commands: argparse._SubParsersAction[Parser]) -> None:
@@ -497,7 +497,7 @@ def _mcp_options(commands: argparse._SubParsersAction[Parser]) -> None:
         help="only specs under it can be read (default: the current directory)",
     )
     parser.count("--jobs", "number of processes (default: one per core)")
-    parser.set_defaults(run=lazily("mcp"))
+    parser.set_defaults(run=lazily("mcp"), endless=True)
 
 
 def _bundled_options(commands: argparse._SubParsersAction[Parser]) -> None:

@@ -1,0 +1,59 @@
+"""Lets a command finish its work when its output can no longer be written.
+
+`accordant init | head -1` closes the pipe after the first line. If the next `print` raised, the
+project would be left half written, and a second `init` would refuse to complete it.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, redirect_stderr, redirect_stdout, suppress
+from typing import Any, TextIO, cast
+
+
+@contextmanager
+def errors_deferred() -> Iterator[None]:
+    """Raise an error of standard output or standard error only when the body has ended."""
+    out, err = _Deferring(sys.stdout), _Deferring(sys.stderr)
+    with redirect_stdout(cast(TextIO, out)), redirect_stderr(cast(TextIO, err)):
+        yield
+    if error := out.error or err.error:
+        raise error
+
+
+def discard(stream: TextIO) -> None:
+    """Let what is still to be written to a stream go nowhere."""
+    with suppress(OSError), open(os.devnull, "wb") as nowhere:
+        os.dup2(nowhere.fileno(), stream.fileno())
+
+
+class _Deferring:
+    """A stream that remembers its first `error`, and discards all text from then on."""
+
+    def __init__(self, stream: TextIO) -> None:
+        self._stream = stream
+        self.error: OSError | None = None
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._stream, name)
+
+    def write(self, text: str) -> int:
+        """Write some text."""
+        with self._remembering():
+            self._stream.write(text)
+        return len(text)
+
+    def flush(self) -> None:
+        """Write what is buffered."""
+        with self._remembering():
+            self._stream.flush()
+
+    @contextmanager
+    def _remembering(self) -> Iterator[None]:
+        try:
+            yield
+        except OSError as error:
+            self.error = self.error or error
+            discard(self._stream)
