@@ -11,12 +11,13 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
+import accordant
 import pytest
 from accordant import deadline, frontend
 from accordant.command.main import main
 from accordant.deadline import OutOfTime, budget, limited, time_left
 from accordant.model.term import BOOL, Iff, Var, symbols_of
-from accordant.pipeline import proof
+from accordant.pipeline import independent_checks, proof
 
 SPEC = """protocol Lamp
 request Press
@@ -187,30 +188,41 @@ def test_a_spec_that_is_finished_in_time_is_built(specs, monkeypatch, wait, caps
         return real(one, options, advance, *more)
 
     monkeypatch.setattr(proof, "verify_with_found", slow)
-    assert main(["build", *specs, "--timeout", "1000", "--jobs", "1"]) == 2
-    assert "the time limit was reached" in capsys.readouterr().err
+    assert main(["build", *specs, "--timeout", "1000", "--jobs", "1"]) == 3
+    assert "second.py: unknown: the time limit was reached" in capsys.readouterr().out
     assert "Validated: yes." in Path("generated/first.py").read_text()
-    assert not Path("generated/second.py").exists()
+    assert "Validated: NO" in Path("generated/second.py").read_text()
 
 
 @pytest.mark.parametrize(
     ("function", "doing"),
-    [
-        ("pipeline.independent_checks.certify", "checking the proof"),
-        ("pipeline.independent_checks.interpret", "running the interpreter"),
-        ("pipeline.build.emit", "generating the module"),
-    ],
+    [("certify", "checking the proof"), ("interpret", "running the interpreter")],
 )
 def test_an_interrupted_check_passes_nothing(specs, monkeypatch, capsys, function, doing):
-    hang_in(monkeypatch, function)
+    hang_in(monkeypatch, f"pipeline.independent_checks.{function}")
     message = f"the time limit was reached while {doing}"
+    assert main(["build", specs[0], "--jobs", "1"]) == 3
+    assert message in capsys.readouterr().out
+    assert "Proof checked: NO (the time limit" in Path("generated/first.py").read_text()
+    assert main(["verify", specs[0], "--check", "--certificate", "proof", "--jobs", "1"]) == 3
+    assert message in capsys.readouterr().out
+    assert not Path("proof").exists()
+
+
+def test_a_module_that_is_not_generated_in_time_is_refused(specs, monkeypatch, capsys):
+    hang_in(monkeypatch, "pipeline.build.emit")
     assert main(["build", specs[0], "--jobs", "1"]) == 2
-    assert message in capsys.readouterr().err
+    assert "the time limit was reached while generating the module" in capsys.readouterr().err
     assert not Path("generated/first.py").exists()
-    if "independent_checks" in function:
-        assert main(["verify", specs[0], "--check", "--certificate", "proof", "--jobs", "1"]) == 3
-        assert message in capsys.readouterr().out
-        assert not Path("proof").exists()
+
+
+def test_a_build_whose_proof_checker_runs_out_of_time_does_not_pass(specs, monkeypatch):
+    monkeypatch.setattr(independent_checks, "_SHARE", 0)
+    result = accordant.build(specs[0], jobs=1)
+    assert (result.status, result.exit_code, result.validated) == ("written", 3, True)
+    assert result.out_of_time is result.data["out_of_time"] is True
+    assert "Proof checked: NO." in result.path.read_text()
+    assert "the time limit was reached before the proof was rechecked" in result.junit()
 
 
 def test_a_process_that_cannot_be_interrupted_ends(spec):

@@ -371,7 +371,7 @@ def test_a_time_limit_is_stated_and_never_cached(monkeypatch, work):
     real = validator.validate
     answering(monkeypatch, late)
     result = building_late()
-    assert (result.code, "raise it with --timeout" in result.out) == (0, True)
+    assert (result.code, "raise it with --timeout" in result.out) == (3, True)
     assert header().endswith("Validated: NO (the time limit was reached).")
     assert building_late("--check").code == 3
     edit(MODULE, GUARD, "")

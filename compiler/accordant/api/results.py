@@ -316,11 +316,14 @@ class BuildResult(Result):
     """The verdicts of translation validation. An unproved module has none."""
     open: tuple[str, ...]
     """Undecided model-checked claims. The module is written, but the result does not pass."""
+    out_of_time: bool = False
+    """Whether the time limit has stopped the proof checker or the validator. Likewise no pass."""
 
     @property
     def exit_code(self) -> int:
         """The exit code of the same command on the command line."""
-        return EXIT_CODES[self.status] or (EXIT_CODES["unknown"] if self.open else 0)
+        is_undecided = self.open or self.out_of_time
+        return EXIT_CODES[self.status] or (EXIT_CODES["unknown"] if is_undecided else 0)
 
     @property
     def validated(self) -> bool:
@@ -421,6 +424,7 @@ def _attributes(d: common.Document, own: dict[str, Any]) -> tuple[type[Result], 
             return ExploreResult, dict(own, ending=d.ending, violated=d.violated)
         case modules.Build():
             proved = d.validation is not None
+            own["out_of_time"] = d.out_of_time
             return BuildResult, dict(own, path=Path(d.module), proved=proved, open=tuple(d.open))
         case modules.Validation():
             return ValidateResult, dict(own, spec=Path(d.spec))

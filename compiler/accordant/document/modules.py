@@ -73,7 +73,8 @@ class Build(Document, frozen=True, kw_only=True, tag="build"):
 
     `open` claims are undecided, and `next` has a command for each. `upgrades` are recorded in the
     module, and hold within the `limits`. Claims `on_demand` were not checked. Nodes of the
-    `anonymous` roles need no name and no data directory.
+    `anonymous` roles need no name and no data directory. If it ran `out_of_time`, the time limit
+    has stopped the proof checker, the interpreter or the validator.
     """
 
     module: str
@@ -87,3 +88,4 @@ class Build(Document, frozen=True, kw_only=True, tag="build"):
     renamed: list[Renamed]
     on_demand: list[Finding] = []
     anonymous: list[str] = []
+    out_of_time: bool = False

@@ -136,6 +136,7 @@ def _report(
         renamed=[Renamed(*names) for names in renamed(one.protocol)],
         on_demand=[] if proof is None else on_demand(one.model, one.source.path),
         anonymous=anonymous_roles(one.protocol),
+        out_of_time=late or _has_late_checker(module.check),
     )
     objects = {"source": module.text, "checks": checks}
     call.report(document, Extras(warnings=Warnings.of(one.warnings), objects=objects))
@@ -244,8 +245,35 @@ def _checked(
         found = recheck(one, proof.report, proof.upgrade, checking, call).checks
     except Contradicted as error:
         return _Module("", Validated(()), f"{error} {target} is not written.")
-    module = _validated(one, target, proof, settings, call, rechecks.statement(found.checker))
+    except OutOfTime as error:
+        if error is call.raised:
+            raise
+        return _unvalidated(one, target, proof, rechecks.INTERRUPTED, error)
+    stated = rechecks.statement(found.checker)
+    try:
+        module = _validated(one, target, proof, settings, call, stated)
+    except OutOfTime as error:
+        if error is call.raised or not _has_late_checker(found):
+            raise
+        module = _unvalidated(one, target, proof, stated, error)
     return replace(module, check=found)
+
+
+def _has_late_checker(check: Checks | None) -> bool:
+    """Whether the time limit has kept the proof checker from confirming an obligation."""
+    if check is None:
+        return False
+    from accordant.proofcheck.check import OUT_OF_TIME
+
+    return any(one.reason == OUT_OF_TIME for one in check.checker.undecided)
+
+
+def _unvalidated(
+    one: Compiled, target: Path, proof: _Proof, stated: str, error: OutOfTime
+) -> _Module:
+    """Return the module of a proved spec whose recheck has used up the time."""
+    text = _text(one, target, proof, stated + wording.statement((), late=True))
+    return _Module(text, Validated((Check("", "all parts", "undecided", str(error)),), True))
 
 
 def _validated(

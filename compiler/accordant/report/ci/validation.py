@@ -24,7 +24,7 @@ def of_parts(parts: list[Part], path: str, open_: Result = "unknown") -> Iterato
 
 
 def of_build(document: Build) -> Iterator[Outcome]:
-    """Yield the outcomes of `build`, which does not fail for a check that is undecided."""
+    """Yield the outcomes of `build`, which fails for an undecided check only if time ran out."""
     spec, module = document.file, document.module
     if document.validation is not None:
         yield from of_parts(document.validation.checks, module, "warning")

@@ -47,6 +47,12 @@ def comparison(document: Build) -> str:
 
 
 def undecided(document: Build) -> dict[str, str]:
-    """Return a message for each open claim."""
+    """Return a message for each open claim, and for checks that the time limit has stopped."""
     commands = zip(document.open, document.next, strict=True)
-    return {name: f"{name} is undecided; run `{run}` for the reason" for name, run in commands}
+    found = {name: f"{name} is undecided; run `{run}` for the reason" for name, run in commands}
+    if document.out_of_time and document.status == "written":
+        found["time limit"] = (
+            "the time limit was reached before the proof was rechecked and the code validated; "
+            "raise it with --timeout"
+        )
+    return found
