@@ -267,7 +267,7 @@ def convert_cluster(
 ) -> Any:
     """Return the `Cluster` of `target` with the same nodes, parameters and shared constants.
 
-    `names` has the source's names for the target's constants, where they differ.
+    `names` has the source's names for the target's parameters and constants, where they differ.
     """
     try:
         return target.Cluster(**cluster_fields(source, target, conversion, cluster, names))
@@ -283,14 +283,15 @@ def cluster_fields(
     names: Mapping[str, str] | None = None,
 ) -> dict[str, Any]:
     """Return those arguments of the target's `Cluster` that the source's has values for."""
+    names = names or {}
     fields = {
-        field: getattr(cluster, source.CLUSTER_FIELDS[name])
+        field: getattr(cluster, source_field)
         for name, field in target.CLUSTER_FIELDS.items()
-        if name in source.CLUSTER_FIELDS
+        if (source_field := source.CLUSTER_FIELDS.get(names.get(name, name))) is not None
     }
     known = shared_constants(source)
     for name, constant in shared_constants(target).items():
-        if (own := known.get((names or {}).get(name, name))) is not None:
+        if (own := known.get(names.get(name, name))) is not None:
             value = getattr(cluster, own.field)
             fields[constant.field] = conversion.of(own.shape(value), constant.shape(value))(value)
     return fields

@@ -4,6 +4,7 @@ import pytest
 from accordant.diagnostics import SpecError
 from accordant.model.text import show_term
 
+from tests.command.running import run
 from tests.upgrade.test_composition import is_proved, violation
 from tests.upgrade.versions import composed, edited
 
@@ -169,6 +170,31 @@ def test_only_the_previous_version_must_not_meet_a_new_value():
     second = edited(first, "some Red", "some Green")
     third = edited(second, "Red, Green", "Red, Green, Blue", "some Green", "some Blue")
     assert violation(composed("rolling", first, second, third))
+
+
+def simulated(folder, *texts, options=()):
+    paths = [folder / f"v{number}.accord" for number in range(len(texts))]
+    for path, text in zip(paths, texts, strict=True):
+        path.write_text(text)
+    earlier = (part for path in paths[:-1] for part in ("--from", path))
+    return run("simulate", paths[-1], *earlier, "--seeds", "3", "--jobs", "1", *options)
+
+
+@pytest.mark.ci
+def test_each_simulated_version_has_its_own_parameter(tmp_path):
+    third = QUOTA.partition("safety")[0]
+    result = simulated(tmp_path, third, UNLIMITED, third, options=("--nodes", "cap=1,cap_old=3"))
+    assert result.code == 0, result.out + result.err
+
+
+@pytest.mark.parametrize(
+    ("texts", "change"),
+    [((ROWS, ROWS_2, ROWS_3), "changes its default"), ((LEVELS, NO_LEVELS, LEVELS), "comes back")],
+    ids=["default", "field"],
+)
+def test_the_simulator_refuses_values_that_it_would_convert_otherwise(tmp_path, texts, change):
+    result = simulated(tmp_path, *texts)
+    assert (result.code, change in result.err) == (2, True)
 
 
 BUCKET = """\

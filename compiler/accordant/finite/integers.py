@@ -241,10 +241,11 @@ def setting_inputs(model: Model, action: Action) -> dict[Var, str]:
 
 def _setting_values(model: Model) -> Iterator[int]:
     """Yield the values that operators are most likely to use. A default is in no term."""
-    ends, defaults = dict(model.settings), dict(model.setting_defaults)
-    for action in model.actions:
-        for name in setting_inputs(model, action).values():
-            yield from (*ends[name], defaults[name])
+    ends = dict(model.settings)
+    asked = {name for action in model.actions for name in setting_inputs(model, action).values()}
+    for name, default in model.setting_defaults:
+        if name in asked:
+            yield from (*ends[name], default)
 
 
 def _applied_to_inputs(model: Model) -> Iterator[tuple[str, int]]:

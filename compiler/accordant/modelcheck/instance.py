@@ -7,6 +7,8 @@ from itertools import combinations
 from math import comb
 from typing import assert_never
 
+from msgspec.structs import replace
+
 from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import integer_range
 from accordant.finite.links import burst
@@ -78,8 +80,10 @@ def instance(
                 size = _size(model, scenario, declaration, more)
                 found[sort] = element_names(model, sort, size)
             case IntegerSort():
+                # One execution is enough, and the defaults of settings would only slow its search.
+                plain = replace(model, setting_defaults=())
                 found[sort] = integer_range(
-                    model, dict(scenario.parameters), further=_terms(scenario)
+                    plain, dict(scenario.parameters), further=_terms(scenario)
                 )
             case QuorumSort() | SetSort() | ListSort() | MapSort():
                 pass

@@ -29,6 +29,7 @@ from accordant.options.settings import MODES, Mode, UpgradeSettings
 from accordant.pipeline.upgrade_plan import Plan, plan_of
 from accordant.pipeline.upgrade_records import previous
 from accordant.upgrade import Composed, Incompatible, compose
+from accordant.upgrade.conversions import check_direct_conversions
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,6 +142,7 @@ def _compositions(plan: Plan, modes: Iterable[Mode]) -> Iterator[Composed]:
 def _mixed(composed: Composed, built: Module | None) -> Mixed:
     """Write and load the module. It runs `built` itself if that has the conversions."""
     specs = [version.compiled for version in composed.versions]
+    check_direct_conversions([one.protocol for one in specs])
     texts = [_text(one, before) for before, one in zip([None, *specs], specs, strict=False)]
     if built is not None and spec_hash(specs[-2].protocol) in upgrades(built):
         texts[-1] = locate(built).read_text(encoding="utf-8")

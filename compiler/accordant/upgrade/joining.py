@@ -67,6 +67,7 @@ def own_names(protocol: checked.Protocol) -> dict[Key, str]:
     keys += [("type", "", str(type_)) for type_ in named_types(p)]
     keys += [(_KINDS[type(event)], "", event.name) for event in events_of(p)]
     keys += [("question", "", question.name) for question in p.questions]
+    keys += [("parameter", "", parameter.name) for parameter in p.parameters]
     for role in p.roles:
         keys += [("timer", role.type.name, timer.name) for timer in role.timers]
         keys += [("handler", role.type.name, handler.name) for handler in role.handlers]
@@ -566,6 +567,9 @@ class Joining:
         }
         now |= {
             (_KINDS[kind], role, name): s.name for (kind, role, name), s in old.signatures.items()
+        }
+        now |= {
+            ("parameter", "", own): new for own, new in self.pairing.extension.parameters.items()
         }
         return {key: now.get((key[0], key[1], name), name) for key, name in names.items()}
 

@@ -13,7 +13,7 @@ from accordant.typecheck import checked
 Mode: TypeAlias = Literal["rolling", "stop", "rollback"]
 Direction: TypeAlias = Literal["upgrade", "rollback"]
 Kind: TypeAlias = Literal[
-    "type", "message", "request", "output", "question", "variable", "timer", "handler"
+    "type", "message", "request", "output", "question", "variable", "timer", "handler", "parameter"
 ]
 Key: TypeAlias = tuple[Kind, str, str]
 """A declaration: its kind, its role (empty if it has none), and its name."""

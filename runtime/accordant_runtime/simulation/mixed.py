@@ -116,9 +116,8 @@ class Version:
 
     def cluster(self, composed: Any) -> Any:
         """Return the version's `Cluster`."""
-        return convert_cluster(
-            self.composed, self.module, self.lower, composed, self.names("variable")
-        )
+        names = self.names("variable") | self.names("parameter")
+        return convert_cluster(self.composed, self.module, self.lower, composed, names)
 
     def constants(self, role: str, composed: Mapping[str, object]) -> dict[str, object]:
         """Return the version's constants of a node."""
