@@ -106,8 +106,13 @@ class _Selection(NamedTuple):
             return self
         return self._replace(conditions=(*self.conditions, self.applied(each, condition)))
 
+    @property
+    def maps_elements(self) -> bool:
+        """Whether the set has values that are made of the stored elements, and not those."""
+        return self.value != self.row[-1]
+
     def require_elements(self) -> None:
-        if self.value != self.row[-1]:
+        if self.maps_elements:
             raise NoIndex(
                 "an index can count or choose stored elements, but no values made of them"
             )
@@ -200,7 +205,14 @@ def _sized(size: checked.Size, place: Callable[[Expression], Node]) -> Callable[
 def _search(
     kind: Kind, queries: tuple[Query, ...], set_: Expression, place: Callable[[Expression], Node]
 ) -> Search:
-    """Return a search that replaces the innermost set, so that the code still tests its result."""
+    """Return a search that replaces a set of stored elements, since an index returns those.
+
+    In `{seat_of[o] for o in orders} - {0}` that is `orders`. The code around it still maps and
+    tests what the index has found.
+    """
+    if isinstance(set_, checked.Changed) and _maps_elements(set_):
+        difference = set_
+        return _search(kind, queries, set_.set, lambda inner: place(replace(difference, set=inner)))
     if isinstance(set_, checked.SetOf):
         builder = set_
         [each] = builder.ranges
@@ -212,6 +224,12 @@ def _search(
             lambda inner: place(replace(builder, ranges=(replace(each, domain=inner),))),
         )
     return Search(kind, queries, set_, place)
+
+
+def _maps_elements(set_: Expression) -> bool:
+    found = _selection(set_)
+    assert found is not None
+    return found.maps_elements
 
 
 def _selection(node: Expression) -> _Selection | None:

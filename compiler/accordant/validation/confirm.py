@@ -11,8 +11,9 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
+from operator import itemgetter
 from types import ModuleType
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 from accordant.validation import algebra, logic
 from accordant.validation.actions import Handler
@@ -25,8 +26,10 @@ from accordant.validation.concrete import (
     shown,
     within,
 )
+from accordant.validation.concrete_index import ConcreteIndex
 from accordant.validation.durability import Durability
 from accordant.validation.events import WRAPPERS, Event, Vocabulary
+from accordant.validation.indexes import ATTRIBUTE
 from accordant.validation.logic import NODE, Term, both, negate
 from accordant.validation.nodes import Node
 from accordant.validation.result import Difference
@@ -40,6 +43,9 @@ from accordant.validation.world import Variable, depth_of
 
 _OPTIONS: Final = 200
 """With more possible picks than this, a difference is not confirmed."""
+
+_Choose: TypeAlias = Callable[[list[Any]], Any]
+"""Which of the allowed elements an index returns."""
 
 
 class _Writes:
@@ -64,10 +70,21 @@ class Confirmation:
         self.durability, self.node = durability, node
 
     def step(
-        self, event: Event, handlers: Sequence[Handler], direct: bool, given: Input
+        self,
+        event: Event,
+        handlers: Sequence[Handler],
+        direct: bool,
+        given: Input,
+        indexed: bool = False,
     ) -> Difference | None:
         """Return how a step differs from the model's, if it does."""
-        return _trying(lambda: Trial(self, given).step(event, handlers, direct))
+
+        def step(choose: _Choose | None) -> Difference | None:
+            return _trying(lambda: Trial(self, given).step(event, handlers, direct, choose))
+
+        if not indexed:
+            return step(None)
+        return step(itemgetter(0)) or step(itemgetter(-1))
 
     def constructor(
         self, expected: Mapping[str, Value], stored: Mapping[str, Term], given: Input
@@ -146,7 +163,7 @@ class Trial:
             return self._objects.real(value)
 
         whole = self._of.semantics.constant(constant)
-        if constant.arity and depth_of(constant.type) > 1:
+        if constant is self._world.shared.get(constant.name) and depth_of(constant.type) > 1:
             return Total(lambda keys: at(whole, constant.type, keys))
         return at(whole, constant.type, ())
 
@@ -293,12 +310,26 @@ class Trial:
 
         return call, *_outcome(step)
 
-    def step(self, event: Event, handlers: Sequence[Handler], direct: bool) -> Difference | None:
-        """Take a step, and compare it with each that the model allows."""
+    def _keep_indexes(self, node: Any, choose: _Choose) -> None:
+        def rows(name: str) -> list[tuple[Any, ...]]:
+            value = getattr(node, self._of.node.attributes[name])
+            return list(self._layouts[name].keys(value))
+
+        index = ConcreteIndex(node, self._of.node.service.indexes, rows, choose)
+        node.__class__ = type(type(node).__name__, (type(node),), {"__slots__": (), ATTRIBUTE: index})
+
+    def step(
+        self, event: Event, handlers: Sequence[Handler], direct: bool, choose: _Choose | None = None
+    ) -> Difference | None:
+        """Take a step, and compare it with each that the model allows; `choose` adds indexes."""
         node = self.prepared_node()
+        if choose is not None:
+            self._keep_indexes(node, choose)
         before = self.state(node)
         exactly = {name: shown(value) for name, value in self._values(node).items()}
         call, result, error = self.run(event, node, direct)
+        if choose is not None:
+            call += ", with indexes"
         after = self.state(node)
         self._given.integers.update(v for v in within(result) if type(v) is int)
         effects = result if isinstance(result, list) else []

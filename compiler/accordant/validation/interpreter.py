@@ -11,6 +11,7 @@ from typing import Final
 
 from accordant.validation import algebra, builtins, functions, logic, operations
 from accordant.validation.builtins import Arguments, Routine
+from accordant.validation.heap import Change
 from accordant.validation.library import Encoder, Library, Stored
 from accordant.validation.logic import FALSE, NO_NODE, TAG, TRUE, ZERO, Term, negate
 from accordant.validation.loops import Machine
@@ -336,11 +337,15 @@ class Interpreter(Machine):
                 self.each(self.value(subject), lambda one: self.set_attribute(one, name, value))
             case ast.Subscript(value=subject, slice=index):
                 whole, key = self.value(subject), self.value(index)
-                self.each(whole, lambda one: operations.put(self, one, key, value))
+                self.each(whole, lambda one: self.put(one, key, value))
             case ast.Tuple(elts=targets):
                 self.each(value, partial(self._unpack, targets))
             case _:
                 raise outside(target)
+
+    def put(self, subject: Value, key: Value, value: Value) -> None:
+        """Carry out `subject[key] = value`."""
+        operations.put(self, subject, key, value)
 
     def _unpack(self, targets: list[ast.expr], value: Value) -> None:
         if not isinstance(value, Product) or not value.is_tuple or len(value.parts) != len(targets):
@@ -541,8 +546,7 @@ class Interpreter(Machine):
         found = self.each(callee, lambda one: self.call(one, given))
         if lazy or "key" in given.keywords:  # Python runs these at other times, or less often
             for change in self.changes[start:]:
-                fills_cache = change.path and str(change.path[-1]).rstrip("_").endswith("_whole")
-                if change.cell in cells and not (fills_cache and change.operation == "set"):
+                if change.cell in cells and not fills_cache(change):
                     raise Unsupported("a generator or a key changes an object")
         return found
 
@@ -645,6 +649,12 @@ class Interpreter(Machine):
         if isinstance(node, ast.SetComp):
             return self.allocate(replace(operations.set_of(self, result), mutable=True))
         return result
+
+
+def fills_cache(change: Change) -> bool:
+    """Whether a change only stores the tuple that the property of a list has computed."""
+    slot = str(change.path[-1]) if change.path else ""
+    return change.operation == "set" and slot.rstrip("_").endswith("_whole")
 
 
 @lru_cache(maxsize=4096)

@@ -19,17 +19,20 @@ from accordant.validation.heap import Change, Heap, changed
 from accordant.validation.logic import BOOL, FALSE, TRUE, Row, Symbol, Term, both, either, negate
 from accordant.validation.source import Unsupported
 from accordant.validation.values import (
+    EMPTY_SET,
     UNSORTED,
     Item,
     Items,
     Loop,
     Product,
     Reference,
+    Set,
     Stream,
     Value,
     View,
     cases,
     flattened,
+    frozen,
     guarded,
     opened,
     substituted,
@@ -63,6 +66,7 @@ class Machine(Heap):
     def items(self, value: Value) -> Items:
         """Return what iterating over a value yields."""
         found: list[Item | Loop] = []
+        sets: Value = EMPTY_SET
         for condition, case in cases(self.narrowed(value)):
             if isinstance(case, View):
                 found += guarded(condition, case.items())
@@ -70,8 +74,13 @@ class Machine(Heap):
             for own, content in cases(self.snapshot(case) if isinstance(case, Reference) else case):
                 if isinstance(content, Stream) and content.journal:
                     raise Unsupported("iteration over the noted writes")
-                found += guarded(both(condition, own), algebra.items_of(content))
-        return tuple(found)
+                there = both(condition, own)
+                if isinstance(content, Set) and there is not TRUE:
+                    # Alternative sets become one loop, as `sorted` and `min` need it.
+                    sets = algebra.merge(there, frozen(content), sets)
+                else:
+                    found += guarded(there, algebra.items_of(content))
+        return (*found, *algebra.items_of(sets))
 
     def for_each(self, value: Value, visit: Visit, partly: bool = False) -> None:
         """Run a body for the elements of a value; if `partly`, for some of them."""

@@ -10,12 +10,15 @@ from functools import cached_property, partial
 from accordant.validation import algebra, logic
 from accordant.validation.algebra import merge
 from accordant.validation.builtins import Arguments
+from accordant.validation.durability import Durability
 from accordant.validation.events import WRAPPERS, Event, Vocabulary
+from accordant.validation.indexes import declared
 from accordant.validation.interpreter import Interpreter
 from accordant.validation.library import SharedFunction, Stored
 from accordant.validation.logic import BOOL, FALSE, NODE, TRUE, Term
 from accordant.validation.operations import Table
 from accordant.validation.paths import Fault, PathEnded
+from accordant.validation.searches import SearchingInterpreter, Service
 from accordant.validation.semantics import Semantics
 from accordant.validation.source import Unsupported, plain
 from accordant.validation.values import (
@@ -44,7 +47,8 @@ class Run:
     """What code did, wherever it has none of the `faults`.
 
     `variables` are Python values. `intact` says that the rest of the node is as it should be.
-    `direct` is false if `step` did more than to call the method for the event.
+    `direct` is false if `step` did more than to call the method for the event. `reads_index`
+    is whether the code has looked for the runtime's indexes.
     """
 
     faults: tuple[Fault, ...]
@@ -53,6 +57,7 @@ class Run:
     intact: Term
     choices: tuple[tuple[str, Term, Value], ...] = ()
     direct: bool = True
+    reads_index: bool = False
 
 
 class Node:
@@ -78,6 +83,8 @@ class Node:
         if len(set(slots)) < len(slots) or not set(slots) <= set(self.class_.slots):
             raise Unsupported(f"the variables of `{self.class_.name}` do not have their own slots")
         self._cluster = self._make_cluster()
+        durability = Durability(semantics, vocabulary)
+        self.service = Service(declared(self.class_), self.attributes, semantics, durability)
         for name in ("__init__", "step", *WRAPPERS):
             self._check_default(self.class_.methods.get(name), name == "__init__")
 
@@ -119,7 +126,7 @@ class Node:
             given[role] = Stream((loop,), first=first)
         for name, constant in world.shared.items():
             function = Constant(SharedFunction(partial(_applied, constant)))
-            given[name] = function if constant.arity else constant.value
+            given[name] = function if depth_of(constant.type) else constant.value
         fields = {field: given.get(name, UNBOUND) for name, field in self.cluster_fields()}
         if class_.kind != "record" or fields.keys() != class_.fields.keys() - {"_"}:
             raise Unsupported("the fields of `Cluster` are not those of the spec")
@@ -163,14 +170,16 @@ class Node:
 
         return self._attempt(run)
 
-    def step(self, event: Event, direct: bool = False) -> Run:
-        """Run `step`, or if `direct` the method for the event."""
+    def step(self, event: Event, direct: bool = False, indexed: bool = False) -> Run:
+        """Run `step`, or if `direct` the method for the event; if `indexed`, with the indexes."""
         interpreter, node, rewind = self._in_any_state
         rewind()
 
-        def run(interpreter: Interpreter) -> Run:
+        def run(_: Interpreter) -> Run:
             if node is None:
                 raise PathEnded
+            if indexed:
+                interpreter.keep_indexes(node)
             start = _object(interpreter, node)
             parts = [part for part in (event.content, event.sender) if part is not None]
             if isinstance(event.content, Product):
@@ -198,16 +207,29 @@ class Node:
             found = self._result(interpreter, node, start, interpreter.snapshot(result))
             return replace(found, direct=direct or passed_on)
 
-        return self._attempt(run, interpreter)
+        return replace(self._attempt(run, interpreter), reads_index=interpreter.reads_index)
+
+    def in_state(self, values: Mapping[str, Value]) -> tuple[SearchingInterpreter, Reference]:
+        """Return an interpreter with a node, some of whose variables have the given values."""
+        interpreter, node, rewind = self._in_any_state
+        rewind()
+        if node is None:
+            raise Unsupported("the constructor does not return")
+        slots = dict(_object(interpreter, node).slots)
+        for name, value in values.items():
+            variable = replace(self._world.variables[name], value=value)
+            slots.update(zip(self.slots(name), self._represented(variable), strict=True))
+        interpreter.heap[node.cell] = Object(self.class_, slots)
+        return interpreter, node
 
     @cached_property
-    def _in_any_state(self) -> tuple[Interpreter, Reference | None, Callable[[], None]]:
+    def _in_any_state(self) -> tuple[SearchingInterpreter, Reference | None, Callable[[], None]]:
         """An interpreter with a node whose variables have any values, and what returns to there.
 
         All steps start from it, so the constructor runs once and not for each event. Its faults
         are part of that state. There is no node if no path gets through the constructor.
         """
-        interpreter = Interpreter(self._source)
+        interpreter = SearchingInterpreter(self.service)
 
         def prepare() -> Reference:
             node = self._construct(interpreter, Stored(()))

@@ -8,6 +8,9 @@ from typing import Final, Literal, TypeAlias
 Status: TypeAlias = Literal["validated", "undecided", "unsupported", "differs"]
 """`undecided`: neither proved nor refuted. `unsupported`: outside the subset of Python."""
 
+INDEXES: Final = "indexes"
+"""The name of the part that stands for the definitions of a service's indexes."""
+
 _SEVERITY: Final[tuple[Status, ...]] = ("validated", "undecided", "unsupported", "differs")
 
 
@@ -34,8 +37,8 @@ class Check:
     """The verdict on one part of a module.
 
     `name` is a handler of the model, such as `on_prepare`, or `dispatch` (the events that no
-    handler takes), `initial state` or `recovery`. `role` is empty for the module as a whole.
-    `line` is a line of the module. Only `differs` has a `difference`.
+    handler takes), `initial state`, `recovery` or `indexes`. `role` is empty for the module as a
+    whole. `line` is a line of the module. Only `differs` has a `difference`.
     """
 
     role: str

@@ -196,13 +196,13 @@ class Schema:
         """Return the type of what a node or the cluster keeps for a variable."""
         constant = variable.kind == "const"
 
-        def kept(type_: Type, depth: int) -> Type:
-            if isinstance(type_, MapType) and depth:
-                value = kept(type_.value, depth - 1)
+        def kept(type_: Type) -> Type:
+            if isinstance(type_, MapType):
+                value = kept(type_.value)
                 return MapType(type_.key, value, "constant" if constant else "variable")
             return SetType(type_.element, not constant) if isinstance(type_, SetType) else type_
 
-        return kept(self.of(variable.type), -1 if variable.role or variable.arity else 0)
+        return kept(self.of(variable.type))
 
     # --- the model's columns -------------------------------------------------------------------
 

@@ -31,6 +31,11 @@ class Layout:
         inner = (self.places(entry, (*keys, key)) for key, entry in value.items())
         return {place: entry for own in inner for place, entry in own.items()}
 
+    def keys(self, value: Any) -> Iterator[tuple[Any, ...]]:
+        """Yield the keys of a value's entries, each followed by an element if it is a set."""
+        for keys, entry in self.places(value).items():
+            yield from ((*keys, element) for element in entry) if self._set else [keys]
+
     def text_of(self, value: Any) -> str:
         """Return a value as text, which is the same for values that mean the same."""
         try:

@@ -26,12 +26,14 @@ from accordant.validation.concrete import load
 from accordant.validation.confirm import Confirmation
 from accordant.validation.durability import Durability
 from accordant.validation.events import Event, Vocabulary
+from accordant.validation.index_upkeep import Upkeep
+from accordant.validation.indexes import Index
 from accordant.validation.interpreter import Interpreter
 from accordant.validation.library import Stored
 from accordant.validation.logic import FALSE, INT, TRUE, ZERO, Term, all_of, both, either, negate
 from accordant.validation.nodes import Node, Run
 from accordant.validation.obligations import Goal, Obligations
-from accordant.validation.result import Check, Difference, Validation
+from accordant.validation.result import INDEXES, Check, Difference, Validation
 from accordant.validation.schema import Schema, Undecidable
 from accordant.validation.semantics import Semantics
 from accordant.validation.solver import Effort, Query
@@ -183,6 +185,8 @@ class _Role:
         for name, stored in ("initial state", False), ("recovery", True):
             yield from _checked(self._name, name, partial(self._constructor, name, stored))
         yield from _checked(self._name, "dispatch", self._records)
+        for index in self._node.service.indexes:
+            yield from _checked(self._name, INDEXES, partial(self._index, index))
         for event in self._vocabulary.events():
             names = [action.handler for action in event.actions if not action.raises]
             for check in _checked(self._name, "", partial(self._event, event)):
@@ -213,18 +217,25 @@ class _Role:
                     premise, line = both(self._facts, valid), class_.methods["__post_init__"].lineno
                     yield self._decide(_Claim("dispatch", premise, [goals], lambda _: None, line))
 
+    def _index(self, index: Index) -> Iterator[Check]:
+        """Check that the runtime can keep an index up to date, on which the searches rely."""
+        goals = Upkeep(self._node, index).goals
+        yield self._decide(
+            _Claim(INDEXES, self._facts, [goals], lambda _: None, self._line(index.entry))
+        )
+
     def _line(self, *methods: str) -> int | None:
         found = (self._node.class_.methods.get(name) for name in methods)
         return next((method.lineno for method in found if method is not None), None)
 
-    def _event(self, event: Event, direct: bool = False) -> Iterator[Check]:
+    def _event(self, event: Event, direct: bool = False, indexed: bool = False) -> Iterator[Check]:
         self._clock.left()
-        run = self._node.step(event, direct)
+        run = self._node.step(event, direct, indexed)
         every = [Handler(self._semantics, self._vocabulary, a, event) for a in event.actions]
         handlers = [handler for handler in every if not handler.action.raises]
         raises = (logic.exists(h.parameters, h.step.guard) for h in every if h.action.raises)
         facts = both(self._facts, *event.facts, *map(negate, raises))
-        confirm = partial(self._confirm.step, event, every, direct)
+        confirm = partial(self._confirm.step, event, every, direct, indexed=indexed)
         premise, name, line = facts, "dispatch", self._line(event.method)
         for handler in handlers:
             name, line = handler.action.handler, self._line(handler.action.handler, event.method)
@@ -240,7 +251,9 @@ class _Role:
         asked = partial(self._obligations.asked, run, event, handlers)
         yield self._decide(_Claim(name, facts, [asked], confirm, line))
         if not run.direct:
-            yield from self._event(event, direct=True)
+            yield from self._event(event, direct=True, indexed=indexed)
+        if run.reads_index and not indexed:
+            yield from self._event(event, direct, indexed=True)
 
     def _taken(self, run: Run, handler: Handler, picks: logic.Substitution) -> list[Goal]:
         return self._obligations.taken(run, handler.instance(picks))

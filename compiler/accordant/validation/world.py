@@ -48,7 +48,6 @@ class Variable:
     stored: layout.Stored
     type: Type
     value: Value
-    arity: int = 0
 
 
 def unknown(type_: Type) -> tuple[Value, Term]:
@@ -106,7 +105,7 @@ class World:
             else:
                 continue
             value = self.input(type_)
-            yield one.name, Variable(one.name, one.kind, one.stored, type_, value, one.arity)
+            yield one.name, Variable(one.name, one.kind, one.stored, type_, value)
 
     def is_node(self, role: str, node: Term) -> Term:
         """Return that a node has a role."""

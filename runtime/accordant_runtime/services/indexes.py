@@ -229,8 +229,10 @@ class Searcher:
 
     def finish(self, writes: Iterable[Write]) -> None:
         """Update the indexes after an operation has returned."""
+        # A search may have seen a tracked write, so those count even if they are not stored.
+        changes = dict.fromkeys((*((one.variable, one.keys) for one in writes), *self.open_writes))
         self._forget_writes()
-        if changes := [(one.variable, one.keys) for one in writes]:
+        if changes:
             self.update(changes)
 
     def update(self, changes: Collection[Change], only: Iterable[Index] | None = None) -> None:
