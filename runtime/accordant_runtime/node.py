@@ -80,7 +80,7 @@ class Node:
     ) -> None:
         self.id = id
         self.role = role
-        self._class = steerable(module.ROLES[role])
+        self._class = self.class_of(module, cluster, role)
         self._cluster = cluster
         self._constants = by_argument(self._class, constants)
         self.store: Store = {}
@@ -89,6 +89,11 @@ class Node:
         self.rate = 1.0
         self.side = 0
         self.boot()
+
+    @staticmethod
+    def class_of(module: Module, cluster: Any, role: str) -> Any:
+        """Return the class of the node's code."""
+        return steerable(module.ROLES[role])
 
     def boot(self) -> None:
         """Make the node's code from what is durable."""

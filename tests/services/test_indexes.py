@@ -14,12 +14,11 @@ from random import Random
 import accordant
 import pytest
 from accordant.emit.scans import scans
-from accordant_runtime.replicated import counted_tree
 from accordant_runtime.replicated import declared_commands as commands
 from accordant_runtime.replicated.declared_machine import Machine
 from accordant_runtime.replicated.declared_rows import decoded
 from accordant_runtime.roster import by_role
-from accordant_runtime.services import index_rows, index_upkeep
+from accordant_runtime.services import counted_tree, index_rows, index_upkeep
 from accordant_runtime.services.connection import Unknown
 from accordant_runtime.services.database import DatabaseConnection
 from accordant_runtime.services.declaration import Declaration

@@ -1,7 +1,8 @@
 """The indexes of a service in its generated class, and the searches that may use them.
 
-The class only describes them. Its `_index` is None, so it scans, which is what the validator and
-the simulator see. accordant_runtime/services/indexes.py sets `_index`, and trusts the description.
+The class only describes them. Its `_index` is None, so it scans, until
+accordant_runtime/services/indexes.py sets that. The validator checks both paths, and the
+description (validation/searches.py).
 """
 
 from __future__ import annotations

@@ -316,7 +316,9 @@ class Trial:
             return list(self._layouts[name].keys(value))
 
         index = ConcreteIndex(node, self._of.node.service.indexes, rows, choose)
-        node.__class__ = type(type(node).__name__, (type(node),), {"__slots__": (), ATTRIBUTE: index})
+        node.__class__ = type(
+            type(node).__name__, (type(node),), {"__slots__": (), ATTRIBUTE: index}
+        )
 
     def step(
         self, event: Event, handlers: Sequence[Handler], direct: bool, choose: _Choose | None = None

@@ -77,7 +77,7 @@ _SEARCHER: Final = Product((), Class("the index", "record"))
 
 @dataclass(frozen=True, slots=True)
 class Service:
-    """A role's `indexes`, with the `attributes` of its variables and what the model says of them."""
+    """A role's `indexes`, the `attributes` of its variables, and what the model says of those."""
 
     indexes: list[Index]
     attributes: Mapping[str, str]
@@ -386,7 +386,7 @@ def _is_within(key: tuple[Value, ...], sign: str, bound: Value) -> Term:
 
 
 def _is_first(query: _Matches, variables: Row) -> Term:
-    """Return that no matching row has an earlier key. One is first, since rows are finitely many."""
+    """Return that no matching row has an earlier key. Among finitely many, one is first."""
     others = logic.fresh_like(variables)
     other = substituted(query.key, others)
     if query.index.order == "ascending":

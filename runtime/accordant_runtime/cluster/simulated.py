@@ -55,6 +55,7 @@ from accordant_runtime.schedule import encode_step
 from accordant_runtime.settings import TunedTimers, setting_values
 from accordant_runtime.simulation.clocks import Clocks
 from accordant_runtime.simulation.faults import Latency
+from accordant_runtime.simulation.indexed_node import IndexedNode
 from accordant_runtime.simulation.links import InFlight
 from accordant_runtime.simulation.network import TABLE_SIZE, latency_table
 from accordant_runtime.simulation.observer import Observer
@@ -134,7 +135,7 @@ class SimulatedCluster:
 
     async def __aenter__(self) -> SimulatedCluster:
         for id, role in self._roles.items():
-            self._nodes[id] = Node(self._code, self._cluster, id, role, self._constants[id])
+            self._nodes[id] = IndexedNode(self._code, self._cluster, id, role, self._constants[id])
         if self._observer is not None:
             code = {node.id: node.code for node in self._nodes.values()}
             if self._world.clocks is not None:

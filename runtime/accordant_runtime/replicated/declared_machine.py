@@ -31,12 +31,12 @@ from accordant_runtime.replicated.batch import (
     read_commands,
 )
 from accordant_runtime.replicated.declared_commands import REQUESTS, About, Nodes
-from accordant_runtime.replicated.declared_indexes import MemoryIndexes, pick_rank
 from accordant_runtime.replicated.declared_rows import NewerValue, Rows, View, decoded, encoded
 from accordant_runtime.replicated.errors import ReplicaError, described
 from accordant_runtime.services import stored_values
 from accordant_runtime.services.declaration import Declaration, declared_with
 from accordant_runtime.services.identity import Identity
+from accordant_runtime.services.memory_indexes import MemoryIndexes, pick_rank
 from accordant_runtime.versions import MigrationError, upgrade_from
 
 RECORD: Final = ""

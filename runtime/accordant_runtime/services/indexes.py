@@ -7,6 +7,9 @@ write affects. An entry's position is its group, its key, and then its element i
 the code breaks ties. So `min`, `max` and `first` return what a scan does.
 
 Where an index cannot be kept right, because its method raises, the code scans instead.
+
+The validator checks the description and the code against the contract of `Searcher.find`, which
+compiler/accordant/validation/searches.py states. Change both together.
 """
 
 from __future__ import annotations
@@ -259,10 +262,15 @@ class Searcher:
                     continue
                 helper = self._indexes[read.index]
                 group = self._indexes.group_text(helper, keys[: read.keys])
-                start, stop = positions.beginning_with(group)
-                while entry := self._store.first(helper, Range(start, stop)):
-                    yield entry.row
-                    start = positions.after(entry.position)
+                yield from (
+                    one.row for one in self._all_in(helper, positions.beginning_with(group))
+                )
+
+    def _all_in(self, index: Index, within: Range) -> Iterator[Entry]:
+        start = within.start
+        while entry := self._store.first(index, Range(start, within.stop)):
+            yield entry
+            start = positions.after(entry.position)
 
     def _ranges(self, index: Index, prefix: str, bounds: list[tuple[str, Any]]) -> list[Range]:
         is_reversed = index.order == "descending"

@@ -34,6 +34,7 @@ from accordant_runtime.contract import (
 )
 from accordant_runtime.conversion import Conversion, Convert, is_alike
 from accordant_runtime.node import Node, keep
+from accordant_runtime.simulation.indexed_node import IndexedNode
 from accordant_runtime.step import Deliver, Handled, Recover, Request, Start, Timeout, call
 from accordant_runtime.versions import (
     MigrationError,
@@ -254,7 +255,7 @@ class MixedNode:
         version = self._version = self._mixture.versions[index]
         cluster = version.cluster(self.cluster)
         constants = version.constants(self.ROLE, self._constants)
-        self._inner = Node(version.module, cluster, self.id, self.ROLE, constants)
+        self._inner = IndexedNode(version.module, cluster, self.id, self.ROLE, constants)
         keep(self._inner.store, rows)
         self._inner.boot()
         self._readers = version.readers(self.ROLE)

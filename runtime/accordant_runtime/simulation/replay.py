@@ -44,6 +44,7 @@ from accordant_runtime.node import Node
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.simulation.byzantine import FaultyNodes
 from accordant_runtime.simulation.clocks import drift_obstacle
+from accordant_runtime.simulation.indexed_node import IndexedNode
 from accordant_runtime.simulation.links import InFlight
 from accordant_runtime.simulation.network import Sent
 from accordant_runtime.simulation.observer import Observer
@@ -252,7 +253,9 @@ class Player:
         self._carry_out = carrier(module, self)
         self._stopping = stopping(module)
         self.nodes = {
-            node: Node(module, schedule.cluster, node, role, schedule.constants.get(node, {}))
+            node: IndexedNode(
+                module, schedule.cluster, node, role, schedule.constants.get(node, {})
+            )
             for node, role in nodes(module, schedule.cluster).items()
         }
         self._faults = FaultyNodes(module, schedule.cluster)

@@ -46,6 +46,7 @@ from accordant_runtime.simulation.byzantine import Adversary
 from accordant_runtime.simulation.calling import Calling
 from accordant_runtime.simulation.fault_injection import Mishaps
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, Faults, weather
+from accordant_runtime.simulation.indexed_node import IndexedNode
 from accordant_runtime.simulation.linked_world import DeclaredWorld
 from accordant_runtime.simulation.mixed import mixture_of
 from accordant_runtime.simulation.observer import Observer, Witness
@@ -217,7 +218,7 @@ class Simulation:
         self._constants = draw_constants(module, cluster, given, Random(f"{seed}:constants"))
         self._rollout: Rollout | None = None
         self._nodes = {
-            node: Node(module, cluster, node, role, self._constants.get(node, {}))
+            node: IndexedNode(module, cluster, node, role, self._constants.get(node, {}))
             for node, role in nodes(module, cluster).items()
         }
         self._witness = Witness(observer, record)

@@ -1,4 +1,4 @@
-"""The indexes of a service on Raft. They are in memory, and in neither the log nor a snapshot.
+"""The indexes of a service on Raft or in the simulator. They are in memory, and are never stored.
 
 A search returns exactly what a scan does, also for a `pick`. So replicas with and without indexes
 stay equal, and an old log gives the same state.
@@ -12,8 +12,7 @@ from typing import Any
 
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Role, Write
-from accordant_runtime.replicated.counted_tree import CountedTree
-from accordant_runtime.replicated.declared_rows import Rows
+from accordant_runtime.services.counted_tree import CountedTree
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.index_positions import Range
 from accordant_runtime.services.indexes import Change, Entry, Index, Indexes, Searcher
@@ -28,7 +27,13 @@ def pick_rank(codec: Codec, candidate: object) -> str:
 class MemoryIndexes:
     """A `Store` with the indexes of the version whose `code` holds the `rows`."""
 
-    def __init__(self, declaration: Declaration, code: Role, rows: Rows) -> None:
+    def __init__(
+        self,
+        declaration: Declaration,
+        code: Role,
+        rows: Iterable[Change],
+        searcher: type[Searcher] = Searcher,
+    ) -> None:
         self._indexes = Indexes(declaration)
         self._codec = declaration.codec
         self._sources = {self._indexes.stored(one.source) for one in self._indexes}
@@ -37,7 +42,7 @@ class MemoryIndexes:
         self._by_position: dict[str, Entry] = {}
         # Equal keys can differ, like 1 and 1.0. A scan sees the one that the source got first.
         self._spelled: dict[Change, Keys] = {at: at[1] for at in rows if at[0] in self._sources}
-        self._searcher = Searcher(self._indexes, self, code)
+        self._searcher = searcher(self._indexes, self, code)
         sets = getattr(code, "_sets", None)
         initial = [
             (variable, (element,))
